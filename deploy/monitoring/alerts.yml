@@ -137,6 +137,13 @@ groups:
         annotations:
           summary: "A managed network interface of a host has no link or has other settings"
           description: 'Run "quorate status" to see the hosts and the interfaces, and check the cables and the switch ports.'
+      - alert: QuorateHostReplacementUnfinished
+        expr: max(quorate_health_check_status{code="HOST_REPLACEMENT_UNFINISHED"}) == 1
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "The replacement of a host is not finished"
+          description: 'Run "quorate host replacement list" to see the hosts and the next steps.'
       - alert: QuorateHostServiceFailed
         expr: max(quorate_health_check_status{code="HOST_SERVICE_FAILED"}) == 1
         for: 5m

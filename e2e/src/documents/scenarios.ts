@@ -323,6 +323,21 @@ const keyRotation: readonly Step[] = [
 
 const WAIT_FOR_UPGRADE = `soon 'quorate upgrade status --json | jq -e ".upgrade.state == \\"done\\""'; voters 3`;
 
+const hostReplacement: readonly Step[] = [
+  ...threeReplicas,
+  setUp(2, STOP),
+  run(0, 'quorate host replace quorate-2', {
+    before: "soon 'quorate host replace quorate-2 --dry-run'",
+    expectedOutput: /Waiting for the new host/,
+    outcome: 'interrupted',
+  }),
+  run(0, 'quorate host replacement show', {
+    after: 'keep INVITATION "$(quorate host replace quorate-2 --yes --json | jq -r .invitation)"',
+  }),
+  joinReplica(2),
+  run(0, 'quorate host replacement finish', { before: 'voters 3', expectedOutput: /was replaced/ }),
+];
+
 const upgrades: readonly Step[] = [
   ...threeReplicas,
   run(0, 'quorated install', {
@@ -374,6 +389,7 @@ export const SCENARIOS: readonly Scenario[] = Object.entries({
   damage: corruption,
   'lost-quorum': lostQuorum,
   keys: keyRotation,
+  'host-replacement': hostReplacement,
   upgrades,
   'host-operations': hostOperations,
 }).map(([name, steps]) => ({ name, steps }));

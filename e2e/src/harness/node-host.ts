@@ -16,6 +16,9 @@ import type { Replica } from './replica';
 import { type NewVmSpec, runVmRequest, toNewVm } from './vm-requests';
 import { waitFor } from './wait-for';
 
+/** A host whose name another host has had. Without `invitation`, it joins with a new token. */
+type NewHost = { readonly name: string; readonly dirName: string; readonly invitation?: string | undefined };
+
 const WAIT = { timeoutMs: 90_000, everyMs: 200 };
 
 /** Returns the PIDs of the processes whose command line contains all of the given strings. */
@@ -91,8 +94,9 @@ export const createNodeHosts = (getAgentCommand = getLocalAgentCommand) => {
     for (const pid of findProcesses(`${dir}/node/`)) sendSignal(pid, 'SIGKILL');
   };
   /** Starts an agent and joins it to the cluster. `enter` is a command prefix that enters the host's namespaces. */
-  const add = async (cluster: Cluster, name: string, enter: readonly string[] = []) => {
-    const dir = path.join(cluster.dir, name);
+  const add = async (cluster: Cluster, host: string | NewHost, enter: readonly string[] = []) => {
+    const { name, dirName, invitation }: NewHost = typeof host === 'string' ? { name: host, dirName: host } : host;
+    const dir = path.join(cluster.dir, dirName);
     dirs.push(dir);
     const forwardAddress = cluster.replica(0).address.clientHost.replace(/\d+$/, String(100 + dirs.length));
     const network = await cluster.networks?.addHost({ name, forwardAddress });
@@ -115,11 +119,12 @@ export const createNodeHosts = (getAgentCommand = getLocalAgentCommand) => {
     const invite = async () =>
       CreateJoinTokenOutputSchema.parse(await cluster.replica(0).mutate('joinTokens.create', { kind: 'node' }))
         .invitation;
-    let agent = run('--invite', await invite(), '--name', name);
+    let agent = run('--invite', invitation ?? (await invite()), '--name', name);
     return {
       name,
       dir,
       agent: () => agent,
+      readLog: (): string => readFileSync(`${dir}.log`, 'utf8'),
       start: (): void => {
         agent = run();
       },

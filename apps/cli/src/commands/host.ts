@@ -10,6 +10,7 @@ import { defineListCommand, defineShowCommand, WATCH_OPTION } from './declared-c
 import { hostDiskCommand } from './host-disk';
 import { hostNetworkCommand } from './host-network';
 import { hostOperationCommands } from './host-operations';
+import { hostReplaceCommands } from './host-replace';
 
 const formatRoles = ({ isReplica, isNode }: Host): string =>
   [...(isReplica ? ['replica'] : []), ...(isNode ? ['node'] : [])].join(', ');
@@ -76,4 +77,5 @@ export const hostCommand = defineCommandGroup('host', 'Manage the operating syst
   hostDiskCommand,
   hostShutdownCommand,
   hostNetworkCommand,
+  ...hostReplaceCommands,
 ]);

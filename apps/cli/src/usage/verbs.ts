@@ -23,7 +23,7 @@ export type Impact = (typeof IMPACTS)[number];
 const VERBS: Readonly<Record<Impact, string>> = {
   'read-only': `actions active activity browse bundle changes check completion database deleted diff download events explain export export-password failover-safe find get history hosts list logs members metrics
     inventory plan reboot-safe report schema show simulate ssh-config status top topology updates verify version volumes wait watch whoami`,
-  changes: `accept add adopt approve attach clone confirm console copy cordon check-updates create enable end enqueue fetch grant import label login logout mount-nfs mute password port-forward promote
+  changes: `accept add adopt approve attach clone confirm console copy cordon check-updates create enable end enqueue fetch finish grant import label login logout mount-nfs mute password port-forward promote
     prune put recovery-codes rename renew resize resume retry run scan set set-rules ssh start test transfer trust uncordon undelete unlock unmute unset upload use`,
   interrupts: `abort cancel connect-lan defrag demote deny detach disable drain install-updates migrate move pause rebalance reboot
     change-password reset-password restart rotate shutdown stop suspend take-over unlink unmount-nfs untrust`,

@@ -77,6 +77,8 @@ export const JoinTokenSchema = z.object({
   maxUses: z.number().int(),
   /** True if hosts that use this token join as non-voting standbys. */
   standby: z.boolean().optional(),
+  /** The name of the dead host whose replacement the token admits. A host can use the token only with this name. */
+  replaces: z.string().optional(),
   uses: z.array(JoinTokenUseSchema),
 });
 export type JoinToken = z.infer<typeof JoinTokenSchema>;

@@ -215,6 +215,7 @@ const KINDS = {
   'hosts/reports': { rejection: 'is a copy of what a host reports, and is updated automatically', category: 'status' },
   // A restored operation would reboot hosts again.
   'hosts/operation': { category: 'internal', restored: 'always-deleted' },
+  'hosts/replacements': { rejection: CLUSTER_STATE_REASON },
   'hosts/lock': { category: 'internal', restored: 'always-deleted' },
 
   schedules: { rejection: null },

@@ -46,6 +46,19 @@ export const hostErrors = {
     remedy:
       'The host has its previous network configuration. Check the settings, the cables and the switch, and retry.',
   },
+  HOST_ONLINE: {
+    http: 409,
+    trpc: 'CONFLICT',
+    exit: 69,
+    remedy:
+      'Only a dead host can be replaced. Power off the host, and wait until "quorate host list" shows it as offline.',
+  },
+  HOST_REPLACEMENT_INCOMPLETE: {
+    http: 409,
+    trpc: 'CONFLICT',
+    exit: 69,
+    remedy: 'Fix the cause that the message names, and run "quorate host replacement finish NAME" again.',
+  },
   HOST_BUSY: {
     http: 409,
     trpc: 'CONFLICT',

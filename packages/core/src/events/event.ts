@@ -109,6 +109,9 @@ export const EVENT_TYPES = [
   'node.confirmed-off',
   'ha.suspended',
   'ha.released',
+  'host.replacement-started',
+  'host.replacement-canceled',
+  'host.replaced',
 ] as const;
 export const EventTypeSchema = z.enum(EVENT_TYPES);
 export type EventType = z.infer<typeof EventTypeSchema>;

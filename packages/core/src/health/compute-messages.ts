@@ -52,6 +52,7 @@ export type HostFacts = {
   HOST_NFS_NOT_MOUNTED: readonly { readonly host: string; readonly pool: string; readonly source: string }[];
   HOST_CLUSTER_SHUTDOWN: readonly { readonly requestedBy: string; readonly isEmergency: boolean }[];
   HOST_NETWORK_DEGRADED: readonly { readonly host: string; readonly reason: string }[];
+  HOST_REPLACEMENT_UNFINISHED: readonly { readonly host: string; readonly reason: string }[];
   HOST_SERVICE_FAILED: readonly { readonly host: string; readonly reason: string }[];
 };
 

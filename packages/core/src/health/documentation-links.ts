@@ -57,6 +57,7 @@ export const healthCheckDocumentationLinks = {
   HOST_NFS_NOT_MOUNTED: 'guides/host-disks#mount-an-nfs-export',
   HOST_CLUSTER_SHUTDOWN: 'guides/cluster-shutdown#shut-down-the-cluster',
   HOST_NETWORK_DEGRADED: 'guides/host-networking#health-check',
+  HOST_REPLACEMENT_UNFINISHED: 'guides/replace-a-host#continue-or-cancel',
   HOST_SERVICE_FAILED: 'guides/hosts#the-host-service',
   NODE_WATCHDOG_FAILED: 'guides/vm-high-availability#use-a-watchdog-device',
   HA_SUSPENDED: 'guides/suspend-ha',

@@ -157,6 +157,7 @@ export const exampleFacts: { readonly [Code in HealthCheckCode]: HealthCheckFact
   HOST_NFS_NOT_MOUNTED: [{ host: 'host-4', pool: 'nas', source: 'nas:/srv/vms' }],
   HOST_CLUSTER_SHUTDOWN: [{ requestedBy: 'ada', isEmergency: false }],
   HOST_NETWORK_DEGRADED: [{ host: 'host-4', reason: 'eno2, a port of bond0, has no link' }],
+  HOST_REPLACEMENT_UNFINISHED: [{ host: 'host-4', reason: 'waiting for the new host to join' }],
   HOST_SERVICE_FAILED: [{ host: 'host-4', reason: 'the host service does not respond' }],
   NODE_WATCHDOG_FAILED: [{ node: 'host-4', reason: '/dev/watchdog0 has a timeout of less than 5 seconds' }],
   HA_SUSPENDED: [{ reason: 'replacing the core switch', by: 'ada', isActive: true }],

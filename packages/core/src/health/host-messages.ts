@@ -61,6 +61,14 @@ export const hostMessages = {
     remedy: `Run "quorate host network show ${hosts[0]?.host}". Check the cable and the switch port, or undo the manual change.`,
     subject: null,
   }),
+  HOST_REPLACEMENT_UNFINISHED: (hosts) => ({
+    severity: 'warning',
+    title: `The replacement of ${nameHosts(hosts)} is not finished.`,
+    impact: 'The cluster lacks the vote or the capacity of the old host, and its VMs may not have been restored.',
+    evidence: describeFirst(hosts, ({ host, reason }) => `${host}: ${reason}`),
+    remedy: 'Run "quorate host replacement show NAME" to see the next step.',
+    subject: null,
+  }),
   HOST_SERVICE_FAILED: (hosts) => ({
     severity: 'warning',
     title: `The host service does not work on ${nameHosts(hosts)}.`,

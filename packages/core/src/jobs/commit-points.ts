@@ -21,6 +21,7 @@ export const COMMIT_POINTS = {
   'backup.snapshot': 'commit',
   'backup.verify': 'nothing-to-undo',
   'backup.fetch': 'nothing-to-undo',
+  'host.replace': 'nothing-to-undo',
   'backup.site-upload': 'nothing-to-undo',
   'backup.site-restore': 'commit',
   'host.network': 'commit',

@@ -32,6 +32,7 @@ export const BUILT_IN_FAMILIES: readonly string[] = [
   'storage-pool',
   'vm',
   'image',
+  'host',
 ];
 
 /** Returns true if the kind is reserved for Quorate's built-in workers. */

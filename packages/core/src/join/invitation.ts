@@ -139,6 +139,8 @@ type InstallOptions = {
   readonly caSha256: string;
   readonly invitation: string;
   readonly isNode?: boolean;
+  /** More arguments of the join, and further commands, with a leading space. They must contain no single quote. */
+  readonly suffix?: string;
 };
 
 /**
@@ -150,11 +152,11 @@ type InstallOptions = {
  * @param from - The URL of a replica listener, https://HOST:PORT.
  * @param caSha256 - The hex SHA-256 hash of the CA's PEM text, as that listener serves it.
  */
-export const installCommand = ({ from, caSha256, invitation, isNode = false }: InstallOptions): string =>
+export const installCommand = ({ from, caSha256, invitation, isNode = false, suffix = '' }: InstallOptions): string =>
   [
     `sudo sh -c 'set -e; cd "$(mktemp -d)"`,
     `curl -fsSko ca.pem --noproxy "*" ${from}${INSTALL_PATHS.ca}`,
     `echo "${caSha256}  ca.pem" | sha256sum -c --quiet`,
     `curl -fsS --retry 5 --cacert ca.pem --noproxy "*" ${from}${INSTALL_PATHS.program} | tar -x`,
-    `QUORATE_FROM=${from} sh quorate/install.sh ${isNode ? '--node ' : ''}--invite ${invitation}'`,
+    `QUORATE_FROM=${from} sh quorate/install.sh ${isNode ? '--node ' : ''}--invite ${invitation}${suffix}'`,
   ].join('; ');

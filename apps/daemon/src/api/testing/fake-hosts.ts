@@ -9,6 +9,7 @@ import type { ApiServices } from '../../platform/rpc/services';
 import { fakeClusterShutdown } from './fake-cluster-shutdown';
 import { fakeHostDisks } from './fake-host-disks';
 import { fakeHostNetworks } from './fake-host-networks';
+import { fakeHostReplacements } from './fake-host-replacements';
 
 const PACKAGES: PackageUpdate[] = [
   { name: 'linux-image-amd64', installedVersion: '6.12.48-1', newVersion: '6.12.57-1', isSecurity: true },
@@ -80,6 +81,7 @@ export const fakeHostServices = () =>
     hostDisks: fakeHostDisks(),
     clusterShutdown: fakeClusterShutdown(),
     hostNetworks: fakeHostNetworks(),
+    hostReplacements: fakeHostReplacements(),
     hosts: {
       list: async () => ({ items: ['quorate-0', 'quorate-1', 'quorate-2'].map(getHost), lock: null }),
       get: async (name) => getHost(name),

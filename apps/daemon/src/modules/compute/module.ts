@@ -23,6 +23,7 @@ import { startLoadBalancersService } from './load-balancers/service';
 import { startNetworksService } from './networks/service';
 import { createNodesApi } from './node-operations/api';
 import { watchDepartures } from './node-operations/departed-replicas';
+import { createNodeReplacement } from './node-operations/replacement';
 import { createNodeCache, type NodesService, startNodesService } from './nodes/service';
 import { storagePoolScanKind, withDirectoryScans } from './pools/jobs/storage-pool-scan';
 import { createPoolsService } from './pools/service';
@@ -177,6 +178,7 @@ export const startComputeModule = (context: ComputeContext, deps: ComputeDeps) =
   const kinds = [pools, catalogs, backups, vms, site].flatMap((service) => service.kinds);
   return {
     nodeApi: nodes.endpoints,
+    nodeReplacement: createNodeReplacement({ ...context, ...nodes, pools, lostVms: vms.lostVms, queue }),
     haSuspension: ha.operations,
     forHosts: {
       links,

@@ -8,8 +8,10 @@ import { FullNameSchema, VmIdSchema, type VmSpec } from '@quorate/core/compute/v
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { getErrorDefinition } from '@quorate/core/errors/codes';
 import type { BuiltInKind } from '@quorate/core/jobs/built-in-kinds';
+import { isJobSettled } from '@quorate/core/jobs/phase';
 import { z } from 'zod';
 import { type CommittingRun, type DeclaredJobKind, defineJobKind, type JobKind, type UndoOf } from '../jobs/job-kind';
+import type { JobQueue } from '../jobs/service';
 import type { VmRecord, VmsStore } from './definitions/vm';
 
 /** Retries for about two minutes, which is long enough for a node to restart. */
@@ -62,6 +64,15 @@ export const failOnFinalError = <T>(run: CommittingRun, work: Promise<T>): Promi
     if (!run.signal.aborted && !isRetryableVmJobError(toAppError(error))) run.allowFailure('keep');
     throw error;
   });
+
+/** Waits for another job, and returns its result. Throws `JOB_FAILED` with that job's error message. */
+export const waitForJob = async (queue: Pick<JobQueue, 'jobs'>, id: string, signal: AbortSignal): Promise<unknown> => {
+  for await (const { phase, error, result } of queue.jobs.watch(id, signal)) {
+    if (phase === 'succeeded') return result;
+    if (isJobSettled(phase)) throw new AppError('JOB_FAILED', { message: error?.message ?? `job ${id} was canceled` });
+  }
+  throw new AppError('TIMEOUT', { message: `the result of job ${id} is unknown` });
+};
 
 /** Declares a job kind with the default retry policy. Errors that are not transient are marked as final. */
 export const defineVmJobKind = <S extends z.ZodType, K extends BuiltInKind>(

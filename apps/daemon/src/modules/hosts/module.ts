@@ -14,12 +14,14 @@ import type { OperationsContext } from './operations/deps';
 import { startHostOperations } from './operations/service';
 import type { ShutdownContext } from './shutdown/deps';
 import { startShutdownService } from './shutdown/service';
+import type { ReplacementContext } from './replacement/deps';
+import { startHostReplacements } from './replacement/service';
 
 type HostsContext = ContextOf<
   typeof createHostCalls | typeof createHostLock | typeof startHostDisks | typeof startInventory
 > &
   OperationsContext &
-  ShutdownContext;
+  ShutdownContextReplacementContext;
 type HostsDeps = {
   readonly cluster: ClusterModule;
   readonly compute: ComputeModule;
@@ -55,12 +57,15 @@ export const startHostsModule = (context: HostsContext, { cluster, compute, queu
     readRecords,
     refresh,
   });
+  const replacements = startHostReplacements(context, { cluster, compute, listHosts, queue });
   return {
     jobKinds: [networks.kind],
+    jobKinds: [replacements.kind],
     metricsText: disks.metricsText,
     services: {
       hostDisks: disks.api,
       hostNetworks: networks.api,
+      hostReplacements: replacements.api,
       hosts: inventory.api,
       hostOperations: startHostOperations(operationsDeps),
       clusterShutdown: startShutdownService(context, {

@@ -2,10 +2,12 @@ import { createDecoder, type RecordDecoders } from '../../platform/store/record-
 import { HostLockRecordSchema } from './definitions/lock';
 import { HostRecordSchema } from './definitions/reports';
 import { OperationRecordSchema } from './operations/store';
+import { ReplacementRecordSchema } from './replacement/store';
 
 /** The decoders of the records that the hosts module stores, by record kind. */
 export const hostsRecords = {
   'hosts/lock': createDecoder(HostLockRecordSchema),
   'hosts/operation': createDecoder(OperationRecordSchema),
+  'hosts/replacements': createDecoder(ReplacementRecordSchema),
   'hosts/reports': createDecoder(HostRecordSchema),
 } satisfies RecordDecoders;

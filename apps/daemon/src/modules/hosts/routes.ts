@@ -3,11 +3,13 @@ import { hostsRouter } from './inventory/router';
 import { hostNetworksRouter } from './network/router';
 import { hostOperationsRouter } from './operations/router';
 import { clusterShutdownRouter } from './shutdown/router';
+import { hostReplacementsRouter } from './replacement/router';
 
 /** The hosts module's tRPC routers, keyed by their name in the API. */
 export const hostsRoutes = {
   hostDisks: hostDisksRouter,
   hostNetworks: hostNetworksRouter,
+  hostReplacements: hostReplacementsRouter,
   hosts: hostsRouter,
   hostOperations: hostOperationsRouter,
   clusterShutdown: clusterShutdownRouter,

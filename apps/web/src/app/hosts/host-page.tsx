@@ -8,6 +8,7 @@ import { LogPanel } from '../../features/diagnostics/log-panel';
 import { DisksPanel } from '../../features/hosts/disks-panel';
 import { HostNetworkPanel } from '../../features/hosts/network-panel';
 import { OperationPanel } from '../../features/hosts/operation-panel';
+import { ReplacementPanels } from '../../features/hosts/replacement-panel';
 import { SystemPanel } from '../../features/hosts/system-panel';
 import { useHostActions } from '../../features/hosts/use-host-actions';
 import { LagSparkline } from '../../features/metrics/lag-sparkline';
@@ -41,6 +42,7 @@ export const HostPage = ({ name }: { readonly name: string }) => {
           <>
             {replica.notice}
             <OperationPanel host={name} />
+            <ReplacementPanels host={name} />
           </>
         }
         summary={

@@ -4,6 +4,7 @@ import { useSearchParams } from 'next/navigation';
 import { usePageContext } from '../../components/page-context';
 import { ClusterShutdownAction } from '../../features/hosts/cluster-shutdown';
 import { OperationPanel } from '../../features/hosts/operation-panel';
+import { ReplacementPanels } from '../../features/hosts/replacement-panel';
 import { UpdatesPanel } from '../../features/hosts/updates-panel';
 import { useHostActions } from '../../features/hosts/use-host-actions';
 import { HostsPanel } from '../../features/nodes/hosts-panel';
@@ -37,6 +38,7 @@ const HostList = () => {
     <>
       {replica.notice}
       <OperationPanel />
+      <ReplacementPanels />
       <HostsPanel
         getHostActions={host.getActions}
         getReplicaActions={replica.getActions}

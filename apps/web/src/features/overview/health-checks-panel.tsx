@@ -32,6 +32,7 @@ const FIX_LINKS: Partial<Record<HealthCheckCode, { readonly label: string; reado
   HOST_MIRROR_DEGRADED: { label: 'View hosts', href: '/hosts' },
   HOST_CLUSTER_SHUTDOWN: { label: 'View progress', href: '/hosts' },
   HOST_NETWORK_DEGRADED: { label: 'View hosts', href: '/hosts' },
+  HOST_REPLACEMENT_UNFINISHED: { label: 'View hosts', href: '/hosts' },
   HOST_SERVICE_FAILED: { label: 'View hosts', href: '/hosts' },
   HA_SUSPENDED: { label: 'View hosts', href: '/hosts' },
   HA_NODE_NOT_REARMED: { label: 'View hosts', href: '/hosts' },

@@ -27,7 +27,7 @@ import type { Stored } from '../../../platform/store/records';
 import { findJoinsAhead, positionInQueue, requireFreeUse } from './admission-order';
 import { applyProgressReport, buildReservation, shouldPersist } from './record-updates';
 import type { JoinsStore } from './store';
-import { verifyJoinToken } from './tokens';
+import { requireTokenName, verifyJoinToken } from './tokens';
 import type { JoinTokenRecord, JoinTokensStore } from './tokens-store';
 import { belongsToJoin, CHANGE_TIMEOUT_MS, isUnstartedLearner, undoJoin } from './undo-join';
 
@@ -88,6 +88,7 @@ export const createClusterSide = (deps: ClusterSideDeps & { readonly runChecks: 
       { plaintext: request.token, joinId: request.joiner.joinId },
       signal,
     );
+    requireTokenName(token.value, request.joiner.name);
     const stored = await loadJoinRecord(deps, request.joiner, signal);
     await requireFreeUse(deps, { token: token.value, joiner: request.joiner }, signal);
     if (!stored?.value.admittedAtMs) requireStandbySupport(deps, token.value, request.joiner);
@@ -230,6 +231,7 @@ const consumeToken = async (
 ): Promise<Stored<JoinRecord>> => {
   const { stored, token, joiner, from } = input;
   const nowMs = deps.clock.now();
+  requireTokenName(token.value, joiner.name);
   await requireFreeUse(deps, { token: token.value, joiner }, signal);
   requireStandbySupport(deps, token.value, joiner);
   const members = await deps.etcd.memberList({ signal });

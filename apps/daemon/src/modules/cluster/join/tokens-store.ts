@@ -29,6 +29,8 @@ export const JoinTokenRecordSchema = z.object({
   expiresAtMs: z.number().int(),
   maxUses: z.number().int().positive(),
   standby: z.boolean().optional(),
+  /** The name of the dead host whose replacement the token admits. */
+  replaces: z.string().optional(),
   revokedAtMs: z.number().int().nullable(),
   uses: z.array(z.object({ joinId: z.string(), memberName: z.string(), atMs: z.number().int(), from: z.string() })),
 });

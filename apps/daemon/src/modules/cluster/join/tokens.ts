@@ -51,10 +51,14 @@ type TokensDeps = {
 
 const defaultClusterToken = lazy(() => ConfigSchema.parse({}).etcd.cluster_token);
 
+/** The dead host that a token replaces. With `enablesNode`, the commands also turn the new replica into a node. */
+type ReplacedHost = { readonly name: string; readonly enablesNode: boolean };
+
 export const createJoinTokens = (deps: TokensDeps) => ({
   create: async (
     input: CreateJoinTokenInput,
     { actor, idempotency, audit, signal }: AuditedMutationContext,
+    replaces?: ReplacedHost,
   ): Promise<CreateJoinTokenOutput> => {
     const isNode = input.kind === 'node';
     if (isNode && input.standby)
@@ -78,6 +82,7 @@ export const createJoinTokens = (deps: TokensDeps) => ({
       id,
       kind: input.kind,
       name: input.name ?? null,
+      ...(replaces && { name: `replacement of ${replaces.name}`.slice(0, 63), replaces: replaces.name }),
       sha256: digest(plaintext).toString('hex'),
       createdAtMs: nowMs,
       createdBy: actor.name,
@@ -107,15 +112,16 @@ export const createJoinTokens = (deps: TokensDeps) => ({
       caFingerprint: deps.caFingerprint,
       ...(deps.clusterToken === defaultClusterToken() ? {} : { clusterToken: deps.clusterToken }),
     });
+    const suffix = formatSuffix(replaces, '');
     return {
       token: describeToken(record, nowMs),
       plaintext,
       invitation,
       caFingerprint: deps.caFingerprint,
       replicaUrls: urls,
-      joinCommand: `sudo quorated ${isNode ? 'agent' : 'join'} --invite ${invitation} --name "$(hostname)"`,
+      joinCommand: `sudo quorated ${isNode ? 'agent' : 'join'} --invite ${invitation}${formatSuffix(replaces, 'sudo ') || ' --name "$(hostname)"'}`,
       installCommand:
-        from === undefined || caSha256 === null ? null : installCommand({ from, caSha256, invitation, isNode }),
+        from === undefined || caSha256 === null ? null : installCommand({ from, caSha256, invitation, isNode, suffix }),
     };
   },
 
@@ -149,6 +155,10 @@ export const createJoinTokens = (deps: TokensDeps) => ({
     }
   },
 });
+
+/** Returns what follows the invitation in the commands of a replacement. */
+const formatSuffix = (replaces: ReplacedHost | undefined, sudo: string): string =>
+  replaces ? ` --name ${replaces.name}${replaces.enablesNode ? ` && ${sudo}quorated node enable` : ''}` : '';
 
 export type JoinTokens = ReturnType<typeof createJoinTokens>;
 
@@ -220,6 +230,15 @@ export const verifyJoinToken = async (
   return stored;
 };
 
+/** Throws `FORBIDDEN` if the token admits the replacement of a host with another name. */
+export const requireTokenName = ({ replaces }: JoinTokenRecord, name: string): void => {
+  if (replaces === undefined || replaces === name) return;
+  throw new AppError('FORBIDDEN', {
+    message: `this invitation is for the replacement of host ${replaces}, and cannot be used with the name ${name}`,
+    hint: `Run the command again with --name ${replaces}.`,
+  });
+};
+
 const invalidToken = (): AppError => new AppError('JOIN_TOKEN_INVALID', { message: 'the join token is not valid' });
 
 const digest = (plaintext: string): Buffer => hash('sha256', plaintext, 'buffer');
@@ -235,6 +254,7 @@ export const describeToken = (record: JoinTokenRecord, nowMs: number): JoinToken
   expiresAt: new Date(record.expiresAtMs).toISOString(),
   maxUses: record.maxUses,
   ...(record.standby ? { standby: true } : {}),
+  ...(record.replaces === undefined ? {} : { replaces: record.replaces }),
   uses: record.uses.map((use) => ({
     joinId: use.joinId,
     memberName: use.memberName,

@@ -37,6 +37,8 @@ export type RejoinsDeps = {
     options: { readonly name: string; readonly standby: boolean },
     signal: AbortSignal,
   ) => Promise<RejoinTicket>;
+  /** Returns true if the host with this key was replaced. */
+  readonly isReplaced?: (publicKeySha256: string, signal: AbortSignal) => Promise<boolean>;
   readonly isInContact: (memberId: string) => boolean;
   readonly removeMember: (memberId: string, signal: AbortSignal) => Promise<void>;
 };
@@ -54,6 +56,8 @@ export const createRejoins = (deps: RejoinsDeps) => {
       signal: AbortSignal,
     ): Promise<RejoinResponse> => {
       const { memberName: name, generation, publicKeySha256 } = peer;
+      if (await deps.isReplaced?.(publicKeySha256, signal))
+        return { verdict: 'refused', reason: `an administrator has replaced ${name} with another host` };
       const record = await store.get(name, { signal });
       const existing = (await deps.etcd.memberList({ signal })).find((member) => member.name === name);
       const memberId = existing?.id.toString(16) ?? null;

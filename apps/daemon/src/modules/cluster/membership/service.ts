@@ -10,6 +10,7 @@ import type { BoundWork } from '@quorate/core/jobs/waits-for';
 import type { RejoinTicket } from '@quorate/core/join/rejoin';
 import { type HandOverRequest, type HandOverResponse, HandOverResponseSchema } from '@quorate/core/join/wire';
 import { systemClock } from '@quorate/kit/clock';
+import { nodeSerial } from '@quorate/pki/names';
 import type { PeerIdentity } from '@quorate/pki/types';
 import type { ServiceContext } from '../../../platform/context';
 import type { JoinTokens } from '../join/tokens';
@@ -225,6 +226,8 @@ const createRejoinService = (context: MembershipContext, { createToken, removeMe
     events: async (subject, signal) =>
       (await context.events.list({ limit: EVENT_SEARCH_LIMIT, ...(subject === null ? {} : { subject }) }, signal))
         .events,
+    isReplaced: async (publicKeySha256, signal) =>
+      (await context.stores.revocations.list({ signal })).some(({ serial }) => serial === nodeSerial(publicKeySha256)),
     isInContact: (memberId) => context.observer.isResponding(memberId),
     removeMember: async (id, signal) => void (await removeMember(id, signal)),
     findStandby: async (name, signal) =>

@@ -34,6 +34,8 @@ const NodeRecordSchema = ClusterRecordSchema.extend({
   isDrained: z.boolean(),
   /** No new VMs are placed on the node. */
   isCordoned: z.boolean().optional(),
+  /** The node's host is dead and locked out. The record passes to the new host of a replacement. */
+  isVacant: z.boolean().optional(),
   /** The cluster generation in which an administrator trusted the node. A restore must not return revoked trust. */
   trustedInGeneration: z.number().int().optional(),
   joinedAtMs: z.number().int(),

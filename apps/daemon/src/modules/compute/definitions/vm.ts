@@ -177,8 +177,13 @@ export const VmRecordSchema = z.object({
   isStranded: z.boolean().optional(),
   /** The size that the VM's process may still have after the spec was reduced. It counts toward the project's quota. */
   runningSize: VmSpecSchema.pick({ cpus: true, memoryBytes: true }).optional(),
-  /** Set during a site restore, until the VM's volumes exist again. `order` is that of the restored record. */
-  lost: z.object({ wasRunning: z.boolean(), order: OrderSchema.optional() }).optional(),
+  /**
+   * Set by a site restore or the replacement of a host, until the VM's volumes exist again. `order` is that of the
+   * restored record.
+   */
+  lost: z
+    .object({ wasRunning: z.boolean(), order: OrderSchema.optional(), isHostReplaced: z.boolean().optional() })
+    .optional(),
   /** The mark that locks a restored or lost record. See "Move marks" in the DESIGN.md of the VM service. */
   laterMove: MoveMarkSchema.optional(),
   /** Set if failover has left the VM stopped. The value is the reason of the condition `Scheduled`. */
@@ -206,11 +211,21 @@ export type VmResource = Resource<VmRecord>;
 export const getAllocatedNodes = ({ node, task }: VmRecord): readonly string[] =>
   task?.targetNode === undefined || task.targetNode === node ? [node] : [node, task.targetNode];
 
+/** Throws `VM_STATE` if the VM's node has a new host, which has the old name but not the VM. */
+export const requireHostNotReplaced = ({ lost, node, spec }: VmRecord): void => {
+  if (!lost?.isHostReplaced) return;
+  throw new AppError('VM_STATE', {
+    message: `VM ${spec.name} was lost with host ${node}, and has not been restored`,
+    hint: `Restore the VM with "quorate host replacement finish ${node}", or delete the VM.`,
+  });
+};
+
 /**
  * Throws a retryable `VM_BUSY` for a restored or lost record, whose disks may belong to another project by now, and
  * during an instant restore. Call it before you read a VM's disks outside a task.
  */
 export const requireCurrentRecord = (record: VmRecord, generation: number): void => {
+  requireHostNotReplaced(record);
   requireRestoreComplete(record.spec);
   if (record.generation === generation && record.lost === undefined) return;
   throw new AppError('VM_BUSY', {

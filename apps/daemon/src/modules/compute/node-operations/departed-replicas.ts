@@ -62,13 +62,13 @@ export const watchDepartures = (context: DeparturesContext, deps: DeparturesDeps
 /**
  * Returns true if the node's record may be removed with the member. For a learner, that applies only to a node that its
  * join created, because a failed join must not remove an earlier node of that name. A drained node stays, because it
- * must still be drained if the replica comes back.
+ * must still be drained if the replica comes back. A vacant node stays for the new host of a replacement.
  */
 const isNodeOfDeparted = (
-  node: Pick<NodeRecord, 'publicKeyPem' | 'isDrained' | 'joinedAtMs'>,
+  node: Pick<NodeRecord, 'publicKeyPem' | 'isDrained' | 'isVacant' | 'joinedAtMs'>,
   { role, join }: Omit<Departed, 'name'>,
 ): boolean => {
-  if (node.publicKeyPem !== null || node.isDrained) return false;
+  if (node.publicKeyPem !== null || node.isDrained || node.isVacant) return false;
   return role !== 'learner' || (join !== null && node.joinedAtMs >= Date.parse(join.startedAt));
 };
 

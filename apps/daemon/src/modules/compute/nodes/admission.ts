@@ -20,6 +20,7 @@ import type { PeerIdentity } from '@quorate/pki/types';
 import type { ServiceContext } from '../../../platform/context';
 import { commit, type Txn } from '../../../platform/store/txn';
 import type { JoinService } from '../../cluster/join/service';
+import { requireTokenName } from '../../cluster/join/tokens';
 import type { JoinTokenRecord } from '../../cluster/join/tokens-store';
 import type { WithClusterStores } from '../../cluster/stores';
 import { buildNodeRecord, type KnownNodes, type NodeRecord, type NodesStore } from '../definitions/node';
@@ -93,7 +94,9 @@ export const checkCaller = (
     return new AppError('UNAUTHENTICATED', {
       message: 'the client certificate does not belong to a node of this cluster',
     });
-  if (context.revokedCertificates.revokedAt(caller) !== null) return nodeRemovedError(caller.name);
+  // A vacant record still has the key of the old host, for longer than a revocation lasts.
+  const isReplaced = record?.isVacant && isRecorded && caller.publicKeyPem !== null;
+  if (isReplaced || context.revokedCertificates.revokedAt(caller) !== null) return nodeRemovedError(caller.name);
   if (record !== undefined && !isRecorded) return nameTakenError(caller.name);
   if (record === undefined && !caller.needsNoRecord)
     return new AppError('UNAUTHENTICATED', { message: `node ${caller.name} is not registered in this cluster` });
@@ -131,7 +134,12 @@ export const createAdmission = (
       const { uses } = token.value;
       const isRetry = hasUsedToken(token.value, { serial, name });
       const found = await store.get(name, signal);
-      requireJoinable(name, publicKeyPem, found?.value ?? null);
+      requireTokenName(token.value, name);
+      const isTakeover =
+        token.value.replaces !== undefined && found?.value.isVacant && found.value.publicKeyPem !== null;
+      const existing =
+        found && isTakeover && !isRetry ? { ...found.value, publicKeyPem, facts, isVacant: undefined } : found?.value;
+      requireJoinable(name, publicKeyPem, existing ?? null);
       if (found === null && isRetry) throw nodeRemovedError(name);
       // Issue the certificate before using up the token, because this replica may not have the CA's key.
       const certificate = await issueCertificate(name, publicKeyPem);
@@ -145,7 +153,7 @@ export const createAdmission = (
       const parts: Txn[] = [
         {
           compares: [store.unchanged(name, found?.modRevision ?? 0n)],
-          then: [event, store.put(found?.value ?? record)],
+          then: [event, store.put(existing ?? record)],
         },
       ];
       const used = { ...token.value, uses: [...uses, { joinId: serial, memberName: name, atMs, from }] };
@@ -201,7 +209,7 @@ const nodeRemovedError = (name: string): AppError =>
 const nameTakenError = (name: string): AppError =>
   new AppError('CONFLICT', {
     message: `another host in this cluster is already named ${name}`,
-    hint: `Choose a different name. If the other host is permanently gone, run "quorate node delete ${name}".`,
+    hint: `Choose a different name. If the other host is permanently gone, run "quorate host replace ${name}" or "quorate node delete ${name}".`,
   });
 
 const gateClosedError = ({ gate }: Pick<AdmissionContext, 'gate'>): AppError =>

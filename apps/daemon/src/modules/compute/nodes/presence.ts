@@ -176,7 +176,8 @@ const createHeartbeatHandler = (context: PresenceContext, { store, getKnown }: H
       : [await events.toPut({ type: found === null ? 'node.joined' : 'node.ready', subject: name, detail }, runSignal)];
     const after = {
       ...before,
-      facts: { ...before.facts, ...facts },
+      facts: before.isVacant ? facts : { ...before.facts, ...facts },
+      isVacant: undefined,
       isAlive: true,
       sinceMs: before.isAlive ? before.sinceMs : clock.now(),
     };

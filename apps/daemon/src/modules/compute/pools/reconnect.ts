@@ -52,3 +52,31 @@ export const reconnectPool = async (
   if (saved !== null) deps.events.record({ type: 'pool.changed', subject: name, detail });
   return exposures.map(toExposureWarning);
 };
+
+/**
+ * Connects a pool to the new host of one of its nodes. The pool's record does not change.
+ *
+ * @throws AppError `POOL_UNUSABLE`, and the errors of the pool's controller.
+ */
+export const reattachNode = async (
+  deps: PoolsDeps,
+  { name, node }: { readonly name: string; readonly node: string },
+  signal: AbortSignal,
+): Promise<void> => {
+  const record = (await deps.store.pools.get(name, signal))?.value;
+  if (record === undefined) return;
+  const pool = record.place;
+  const controller = POOL_CONTROLLERS[pool.type];
+  const requireUsable = (on: string) =>
+    deps.links.call({ node: on, call: poolCalls.space }, { pool }, { signal: withTimeout(signal, CALL_TIMEOUT_MS) });
+  await controller.testNode(deps, { record, node }, signal);
+  const nodes = [node];
+  if (record.isShared) {
+    // The new host must already see the pool's marker, because an empty mount point is not the shared directory.
+    await requireUsable(node);
+    const others = record.nodes.filter((other) => other !== node && deps.links.connectedNodes().includes(other));
+    const witness = await Promise.any(others.map((other) => requireUsable(other).then(() => other))).catch(() => null);
+    if (witness !== null) nodes.unshift(witness);
+  }
+  await controller.reconnect(deps, { record, nodes }, signal);
+};

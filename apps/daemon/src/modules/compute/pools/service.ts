@@ -20,7 +20,7 @@ import { createImages } from './images';
 import { importDisk } from './node-import';
 import { createPools } from './pools';
 import type { ReadyImage } from './ready-image';
-import { reconnectPool } from './reconnect';
+import { reattachNode, reconnectPool } from './reconnect';
 import { scanPool } from './scan';
 import { transferVolume } from './volume-transfer';
 
@@ -49,6 +49,7 @@ export const createPoolsService = (context: PoolsContext, services: PoolsService
       lookUpCopies(deps, { image, isSelected: () => true }, signal),
     /** Connects a pool to new nodes after the loss of the site. See `reconnectPool`. */
     reconnect: reconnectPool.bind(null, deps),
+    reattach: reattachNode.bind(null, deps),
     /** Warns about the backups that nodes can delete without being trusted. See `warnAboutExposedBackups`. */
     warnAboutExposedBackups: warnAboutExposedBackups.bind(null, deps),
     requireNoNewExposure: requireNoNewExposure.bind(null, deps),

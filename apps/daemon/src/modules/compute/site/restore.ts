@@ -7,13 +7,12 @@ import type { EnqueueJob } from '@quorate/core/api/jobs';
 import type { SiteRestoreOptions, SiteRestoreResult } from '@quorate/core/api/site';
 import { VmBackupScanResultSchema } from '@quorate/core/api/vm-backups';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
-import { isJobSettled } from '@quorate/core/jobs/phase';
 import { pluralize } from '@quorate/core/text/format';
 import type { CommittingRun, JobRun } from '../../jobs/job-kind';
 import { createVmsStore } from '../definitions/vm';
 import { formatNames } from '../pools/deps';
 import { toJobMutation } from '../resources/writer';
-import { buildVmJob } from '../vm-job';
+import { buildVmJob, waitForJob } from '../vm-job';
 import { isAvailable, listContent, withContentBucket } from './content';
 import type { SiteDeps } from './deps';
 import { readVmInventory, type SiteVm } from './inventory';
@@ -66,7 +65,7 @@ export const runSiteRestore = async (
   if (options.scan && (await deps.nodes(signal)).length > 0) {
     run.progress({ percent: null, message: 'scanning the object store for VM backups' });
     const scan = await enqueue(buildVmJob('vm.backup-scan', {}));
-    const { objectStoreError } = VmBackupScanResultSchema.parse(await waitForJob(deps, scan.job.id, signal));
+    const { objectStoreError } = VmBackupScanResultSchema.parse(await waitForJob(deps.queue, scan.job.id, signal));
     // Without a complete scan, a VM could be restored from an outdated backup.
     if (objectStoreError !== null)
       throw new AppError('SITE_RESTORE_INCOMPLETE', {
@@ -153,12 +152,12 @@ const restoreVm = async (deps: SiteDeps, { options, run, report }: Restore, vm: 
       if (options.fallbackPool === undefined) throw error;
       return deps.vms.restore({ ...input, pool: options.fallbackPool, ha: false }, context);
     });
-    await waitForJob(deps, task.jobId, run.signal);
+    await waitForJob(deps.queue, task.jobId, run.signal);
     return report.warn(`VM ${name} was not started, because the cluster backup does not contain this VM.`);
   }
   if (vm.warning !== undefined) report.warn(vm.warning);
   const { jobId, changes } = await deps.vms.recover({ ...options, name, backup: backup?.name ?? null }, context);
-  await waitForJob(deps, jobId, run.signal);
+  await waitForJob(deps.queue, jobId, run.signal);
   for (const change of changes) report.warn(change);
 };
 
@@ -170,14 +169,6 @@ const deleteLostNodes = async (deps: SiteDeps, { options, run: { signal }, repor
     await deps.removeNode({ name, force: true, confirm: name }, mutation).catch((error: unknown) => {
       report.warn(`Node ${name} was not deleted: ${toAppError(error).message}`);
     });
-};
-
-const waitForJob = async ({ queue }: SiteDeps, id: string, signal: AbortSignal): Promise<unknown> => {
-  for await (const { phase, error, result } of queue.jobs.watch(id, signal)) {
-    if (phase === 'succeeded') return result;
-    if (isJobSettled(phase)) throw new AppError('JOB_FAILED', { message: error?.message ?? `job ${id} was canceled` });
-  }
-  throw new AppError('TIMEOUT', { message: `the result of job ${id} is unknown` });
 };
 
 /** Collects the outcome of each step in the job's log and result. */

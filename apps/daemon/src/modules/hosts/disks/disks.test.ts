@@ -53,6 +53,12 @@ describe('a pool on disks', () => {
     expect(steps).toEqual([]);
   });
 
+  it('is created again on a host that has replaced one of its nodes', async () => {
+    const { deps, steps } = createCluster([toPool('spare', { nodes: ['n1'] })]);
+    await createDiskPool(deps, { name: 'n1', pool: 'spare', disks: [{ id: 'A', fingerprint: '' }] }, mutation);
+    expect(steps).toEqual(['n1 createDiskPool']);
+  });
+
   it.each([
     ['n1 deleteDiskPool check', ['n1 deleteDiskPool check']],
     ['delete', ['n1 deleteDiskPool check', 'delete']],

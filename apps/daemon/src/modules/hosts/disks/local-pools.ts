@@ -31,7 +31,11 @@ export const createDiskPool = async (deps: Deps, input: CreateDiskPoolInput, mut
     });
   const existing = await findPool(deps, pool, signal);
   const hasHost = existing?.nodes.includes(name) === true;
-  if (existing && (existing.place.path !== path || existing.isShared || (hasHost && !idempotency.isRetry)))
+  // The new host of a replacement is a node of the pool, but does not have the file system yet.
+  if (hasHost) await refreshHosts(deps, [name], signal);
+  const mounts = (await deps.readRecords(signal)).get(name)?.report?.disks.mounts;
+  const isDuplicate = hasHost && !idempotency.isRetry && (mounts?.some((mount) => mount.pool === pool) ?? true);
+  if (existing && (existing.place.path !== path || existing.isShared || isDuplicate))
     throw alreadyExistsError(poolKind, pool);
   await deps.calls(name).call('createDiskPool', { pool, disks }, signal);
   await refreshHosts(deps, [name], signal);

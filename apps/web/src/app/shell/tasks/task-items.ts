@@ -46,6 +46,7 @@ const LABELS: Readonly<Record<string, Labels>> = {
   'backup.snapshot': ['Backing up the cluster', 'back up the cluster', CLUSTER_BACKUPS],
   'backup.verify': ['Verifying a cluster backup', 'verify a cluster backup', CLUSTER_BACKUPS],
   'backup.fetch': ['Fetching a cluster backup', 'fetch a cluster backup', CLUSTER_BACKUPS],
+  'host.replace': ['Setting up the new host', 'set up the new host'],
   'backup.site-upload': ['Uploading site recovery data', 'upload site recovery data', SITE],
   'backup.site-restore': ['Restoring the site', 'restore the site', SITE],
   'host.network': ['Changing the network of a host', 'change the network of a host', { name: 'Hosts', href: '/hosts' }],

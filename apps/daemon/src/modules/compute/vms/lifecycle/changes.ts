@@ -8,7 +8,7 @@ import type { TaskKindName } from '@quorate/core/compute/task-kinds';
 import type { DesiredPower } from '@quorate/core/compute/vm';
 import type { Op } from '@quorate/etcd/api';
 import { commit } from '../../../../platform/store/txn';
-import type { SpecChange, VmRecord } from '../../definitions/vm';
+import { requireHostNotReplaced, type SpecChange, type VmRecord } from '../../definitions/vm';
 import { admitVm } from '../state/admission';
 import { getOpenChange } from '../state/change-state';
 import { confirmRecord, isConfirmed } from '../state/confirm-restored-records';
@@ -95,6 +95,7 @@ const writeChange = async <Input extends Named>(
     await confirmRecord(deps, found, signal);
     return 'retry';
   }
+  requireHostNotReplaced(current);
   await requireAvailable(deps, { vm: found, input, replacesChange: true }, signal);
   const planned = await plan(current, input, signal);
   const { record: after = current, power, needsJob, warnings, allocationGuard, ops = [] } = planned;

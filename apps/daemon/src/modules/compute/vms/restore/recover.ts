@@ -1,6 +1,7 @@
 /**
- * Recovers a VM that was lost together with its node, for a site restore. The VM keeps its record, and therefore its
- * identity and settings. Unlike a failed creation, a failed recovery never deletes the record.
+ * Recovers a VM that was lost together with its node, for a site restore or the replacement of a host. The VM keeps
+ * its record, and therefore its identity and settings. Unlike a failed creation, a failed recovery never deletes the
+ * record.
  */
 import type { SiteRestoreOptions } from '@quorate/core/api/site';
 import { getCopyFirstWarnings, planInstantRestore } from '@quorate/core/compute/instant-restore';
@@ -19,9 +20,11 @@ import {
 } from '@quorate/core/compute/vm';
 import { findDisk, getAllDisks } from '@quorate/core/compute/vm-disks';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
+import { withCondition } from '@quorate/core/resources/metadata';
 import { z } from 'zod';
+import type { StatusUpdate } from '../../../../platform/resources/resource-status';
 import { commit } from '../../../../platform/store/txn';
-import type { StoredVm, VmRecord } from '../../definitions/vm';
+import type { StoredVm, VmRecord, VmReport, VmResource } from '../../definitions/vm';
 import { writeNewSeed } from '../lifecycle/cloud-init';
 import { provideFirmwareForNewVm } from '../lifecycle/firmware';
 import { withInsertedIsos } from '../lifecycle/isos';
@@ -31,6 +34,7 @@ import { readProjectLimits } from '../state/admission';
 import type { VmsDeps } from '../state/deps';
 import { requireNoLaterMove } from '../state/move-marks';
 import { readKnownOrder } from '../state/record-order';
+import { MISSING_CONDITION } from '../state/status';
 import { defineTaskHandler, failIfRejected, type TaskHandler } from '../state/task-handler';
 import {
   findVm,
@@ -45,8 +49,13 @@ import {
 } from '../state/tasks';
 import { planRestoredSpec } from './restore-in-place-plan';
 
-/** `backup` is the ID of the backup to restore, or null if the VM has none. */
-type RecoverRequest = SiteRestoreOptions & { readonly name: string; readonly backup: string | null };
+type RecoverRequest = Pick<SiteRestoreOptions, 'lostNodes' | 'start' | 'copyFirst' | 'fallbackPool'> & {
+  readonly name: string;
+  /** The ID of the backup to restore, or null if the VM has none. */
+  readonly backup: string | null;
+  /** True if `lostNodes` leaves only the VM's own node, whose new host may have the disks of the old one. */
+  readonly isSameNode?: boolean;
+};
 type Planning = { readonly request: RecoverRequest; readonly cluster: PlacementState; readonly signal: AbortSignal };
 /** The volumes to create from a backup, in the backup's order. */
 const SourceSchema = z.object({ backup: z.string(), volumes: z.array(VolumeSchema), includesSeed: z.boolean() });
@@ -54,7 +63,11 @@ const SourceSchema = z.object({ backup: z.string(), volumes: z.array(VolumeSchem
 /** Creates the operations on lost VMs. The caller must have checked that no reachable node has the VM. */
 export const createLostVmOperations = (deps: VmsDeps) => ({
   /** Marks a VM as lost, so that failover ignores the VM. Skips a VM that has moved or has a running job or a lease. */
-  markLost: async ({ spec: { id, name }, node }: VmRecord, signal: AbortSignal): Promise<void> => {
+  markLost: async (
+    { spec: { id, name }, node }: VmRecord,
+    signal: AbortSignal,
+    cause: { readonly isHostReplaced?: true } = {},
+  ): Promise<void> => {
     const { claims, generation, store } = deps;
     const found = await store.get(name, signal);
     if (found?.value.spec.id !== id || found.value.node !== node) return;
@@ -65,14 +78,22 @@ export const createLostVmOperations = (deps: VmsDeps) => ({
     const order = await readKnownOrder(deps, found, signal);
     const state = {
       generation,
-      lost: { wasRunning, order: record.lost?.order ?? order?.toString() },
+      lost: { ...record.lost, ...cause, wasRunning, order: record.lost?.order ?? order?.toString() },
       validUpToFence: undefined,
       confirmedOn: undefined,
       provisional: order === null ? undefined : { order: String(order) },
     };
     const marked: VmRecord = { ...record, ...WITHOUT_PENDING_WORK, desired: 'stopped', ...state };
     const compares = [store.unchanged(name, found.modRevision), claims.unclaimed(id)];
-    await commit(deps, { compares, then: [store.put(marked), store.operations.removeForVm(id)] }, { signal });
+    const then = [store.put(marked), store.operations.removeForVm(id)];
+    if (!(await commit(deps, { compares, then }, { signal })).ok || !cause.isHostReplaced) return;
+    // The last report of the old host would otherwise count as a report of the new one.
+    const update: StatusUpdate<VmResource, VmReport> = (status) => ({
+      ...status,
+      report: null,
+      conditions: withCondition(status.conditions, MISSING_CONDITION, deps.clock.now()),
+    });
+    await store.updateStatuses(new Map([[name, update]]), signal);
   },
   /**
    * Starts the recovery of a VM that is marked as lost, or returns the recovery that is in progress.
@@ -108,7 +129,7 @@ const planRecovery = async (deps: VmsDeps, { value: record, modRevision }: Store
   const { request, cluster, signal } = planning;
   await requireNoActiveJob(deps, record, signal);
   if (record.lost === undefined)
-    throw new AppError('VM_BUSY', { message: 'the VM changed during the site restore, or still has an HA lease' });
+    throw new AppError('VM_BUSY', { message: 'the VM changed during the restore, or still has an HA lease' });
   const surviving = await findSurvivingVolumes(deps, record.spec, planning);
   // The VM can run without the memory of a snapshot, which may have been deleted since the cluster backup.
   const required = getOwnedVolumes({ ...record.spec, snapshots: [] });
@@ -132,11 +153,13 @@ const planRecovery = async (deps: VmsDeps, { value: record, modRevision }: Store
   return { records, payload: { source }, allocationGuard: cluster.inventory.allocationGuard, changes };
 };
 
-/** Returns the VM's volumes that still exist on shared storage. They are newer than any backup. */
+/** Returns the VM's volumes that still exist on shared storage or on its own node. They are newer than any backup. */
 const findSurvivingVolumes = async ({ links }: VmsDeps, spec: VmSpec, { request, cluster, signal }: Planning) => {
   const surviving: Volume[] = [];
   for (const volume of getOwnedVolumes(spec)) {
-    const pool = cluster.pools.find(({ place, isShared }) => isShared && place.name === volume.pool.name);
+    const pool = cluster.pools.find(
+      ({ place, isShared }) => (isShared || request.isSameNode) && place.name === volume.pool.name,
+    );
     const node = pool?.nodes.find((name) => !request.lostNodes.includes(name));
     if (node === undefined) continue;
     const found = await links

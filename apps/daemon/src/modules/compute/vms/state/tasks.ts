@@ -21,6 +21,7 @@ import { listPlannedUse } from '../../admission/pool-use';
 import {
   type PoolUse,
   RequestedFieldsSchema,
+  requireHostNotReplaced,
   type StoredVm,
   type VmRecord,
   type VmResource,
@@ -229,9 +230,7 @@ const writeTask = async (
     await confirmRecord(deps, found, signal);
     return 'retry';
   }
-  // A recovery checks the marks only if it uses the existing disks.
-  if (found !== null && found.value.lost !== undefined && kind !== 'vm.recover')
-    await requireNoLaterMove(deps, found, signal);
+  if (found?.value.lost !== undefined) await requireAllowedOnLostVm(deps, { found, kind }, signal);
   if (found !== null && hasTaskTrait(kind, 'needsCompleteDisks')) requireRestoreComplete(found.value.spec);
   const planned = await plan(found);
   const { records, payload, secrets, warnings, allocationGuard, plannedSpec, targetNode, progress } = planned;
@@ -386,3 +385,14 @@ export const createTaskContext = (deps: VmsDeps, record: VmRecord, run: JobRun):
 /** Builds the error of a job whose VM now belongs to another job. */
 export const supersededError = (name: string): AppError =>
   new AppError('JOB_LEASE_LOST', { message: `another job has taken over VM ${name}`, data: { isFinal: true } });
+
+const requireAllowedOnLostVm = async (
+  deps: VmsDeps,
+  { found, kind }: Pick<TaskRequest, 'kind'> & { readonly found: VmResource },
+  signal: AbortSignal,
+): Promise<void> => {
+  // A recovery checks the marks only if it uses the existing disks.
+  if (kind === 'vm.recover') return;
+  if (kind !== 'vm.delete') requireHostNotReplaced(found.value);
+  await requireNoLaterMove(deps, found, signal);
+};

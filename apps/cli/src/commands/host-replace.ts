@@ -1,0 +1,262 @@
+// Implements `quorate host replace` and `quorate host replacement`, which replace a dead host with a blank one.
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import {
+  describeReplacedRoles,
+  describeUnrecoverableVms,
+  FinishHostReplacementInputSchema,
+  HOST_REPLACEMENT_STATES,
+  type HostReplacement,
+  type HostReplacementPlan,
+  HostReplacementPlanSchema,
+  HostReplacementResultSchema,
+  HostReplacementSchema,
+  ListHostReplacementsOutputSchema,
+  type ReplacedVm,
+  type StartHostReplacementOutput,
+  StartHostReplacementOutputSchema,
+  VM_RECOVERY_TEXTS,
+} from '@quorate/core/api/host-replacements';
+import { NamedHostSchema } from '@quorate/core/api/hosts';
+import { SiteTaskSchema } from '@quorate/core/api/site';
+import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { pluralize } from '@quorate/core/text/format';
+import type { Session } from '../session';
+import { formatTimeAgo, formatTimestamp } from '../view/format';
+import { formatKeyValues, formatTable, sanitizeLine } from '../view/table';
+import {
+  type CommandFactory,
+  confirm,
+  defineCommand,
+  defineCommandGroup,
+  isRetryableQueryError,
+  printResult,
+  validateInput,
+} from './command';
+import { defineListCommand, defineShowCommand, WATCH_OPTION } from './declared-commands';
+import { followTask, NO_WAIT_OPTION } from './vm-task';
+
+type ReplaceOptions = { readonly yes?: boolean; readonly dryRun?: boolean; readonly wait: boolean };
+type FinishOptions = {
+  readonly restoreVms?: boolean | undefined;
+  readonly fallbackPool?: string;
+  readonly wait: boolean;
+};
+
+const POLL_MS = 2_000;
+const HOST_ARGUMENT = ['<name>', 'name of the host'] as const;
+
+const formatWarnings = (warnings: readonly (string | null)[]): string =>
+  warnings.map((warning) => (warning === null ? '' : `Warning: ${sanitizeLine(warning)}\n`)).join('');
+
+const formatVms = (vms: readonly ReplacedVm[], { terminal }: Session): string => {
+  if (vms.length === 0) return '';
+  const table = formatTable<ReplacedVm>(
+    [
+      { title: 'VM', cell: ({ name }) => name },
+      { title: 'BACKUP', cell: ({ backedUpAt: at }) => (at === null ? 'NONE' : formatTimeAgo(at, terminal.now())) },
+      { title: 'OUTCOME', cell: ({ recovery }) => VM_RECOVERY_TEXTS[recovery] },
+    ],
+    vms,
+  );
+  return `\n${table}\n${formatWarnings([describeUnrecoverableVms(vms)])}`;
+};
+
+const formatPlan = (plan: HostReplacementPlan, session: Session): string =>
+  [
+    `A new host takes over the name ${plan.name} and the role of ${describeReplacedRoles(plan)}.\n`,
+    plan.isInProgress ? 'This continues an earlier replacement, whose invitation is revoked.\n' : '',
+    'The old host is removed now, and can never rejoin. It must be off, and must stay off.\n',
+    formatVms(plan.vms, session),
+    formatWarnings(plan.warnings),
+  ].join('');
+
+const formatInvitation = (started: StartHostReplacementOutput, { terminal }: Session): string =>
+  [
+    started.installCommand === null ? '' : `Run this command on the blank host:\n\n  ${started.installCommand}\n\n`,
+    `If Quorate is already installed on the new host, run:\n\n  ${started.joinCommand}\n\n`,
+    `The invitation is secret, and is shown only once. It expires at ${formatTimestamp(started.expiresAt, terminal.now())}.\n`,
+  ].join('');
+
+const getNextStep = ({ name, state, jobId, vms }: HostReplacement): string | null => {
+  if (state === 'removing') return `quorate host replace ${name}`;
+  if (state === 'waiting') return `run the invitation's command, or get a new one with "quorate host replace ${name}"`;
+  if (state === 'finishing') return `quorate job wait ${jobId}`;
+  const canRestore = state === 'finished' && vms.some(({ recovery }) => recovery !== 'none');
+  return state === 'joined' || canRestore ? `quorate host replacement finish ${name}` : null;
+};
+
+const formatReplacement = (replacement: HostReplacement, session: Session): string =>
+  formatKeyValues([
+    ['Host', replacement.name],
+    ['Role', describeReplacedRoles(replacement)],
+    ['State', HOST_REPLACEMENT_STATES[replacement.state]],
+    ['Started', `${formatTimestamp(replacement.startedAt, session.terminal.now())} by ${replacement.startedBy}`],
+    ['Failure', replacement.failure],
+    ['Next step', getNextStep(replacement)],
+  ]) +
+  formatVms(replacement.vms, session) +
+  formatWarnings(replacement.warnings);
+
+const readReplacement = async (session: Session, name: string): Promise<HostReplacement> =>
+  (await session.connect()).request(HostReplacementSchema, (api, call) =>
+    api.hostReplacements.get.query({ name }, call),
+  );
+
+/** Never guesses, because a restore takes the VMs back in time. */
+const askToRestore = async (session: Session, { vms }: HostReplacement): Promise<boolean> => {
+  const { terminal, signal } = session;
+  if (vms.length === 0) return true;
+  if (!terminal.isInteractive)
+    throw new AppError('CONFIRMATION_REQUIRED', {
+      message: `the old host had ${pluralize(vms.length, 'VM')}, and the terminal is not interactive`,
+      hint: 'Run the command again with --restore-vms or --no-restore-vms.',
+    });
+  terminal.err(formatVms(vms, session));
+  return /^y(es)?$/i.test((await terminal.prompt('Restore the VMs on the new host now? [y/N] ', signal)).trim());
+};
+
+const finish = async (session: Session, options: FinishOptions, [argument = '']: readonly string[]): Promise<void> => {
+  const { name } = validateInput(NamedHostSchema, { name: argument }, 'host replacement finish');
+  const client = await session.connect();
+  const replacement = await readReplacement(session, name);
+  // The server rejects a replacement that is not ready, and names the reason.
+  const isReady = !['removing', 'waiting', 'finishing'].includes(replacement.state);
+  const restoreVms = options.restoreVms ?? (isReady && (await askToRestore(session, replacement)));
+  const input = validateInput(FinishHostReplacementInputSchema, {
+    name,
+    restoreVms,
+    fallbackPool: options.fallbackPool,
+  });
+  const task = await client.request(SiteTaskSchema, (api, call) => api.hostReplacements.finish.mutate(input, call));
+  if (!options.wait) return printResult(session, task, () => `${task.jobId}\n`);
+  const { restoredVms } = HostReplacementResultSchema.parse((await followTask(session, client, task.jobId)).result);
+  const after = await readReplacement(session, name);
+  const summary = `Host ${name} was replaced${after.isNode ? `, and ${pluralize(restoredVms, 'VM')} restored` : ''}.\n`;
+  printResult(session, after, () => summary + formatVms(after.vms, session) + formatWarnings(after.warnings));
+};
+
+/** The replicas can be unavailable for a moment while the new host joins. */
+const waitForNewHost = async (session: Session, name: string): Promise<HostReplacement> => {
+  for (;;) {
+    const replacement = await readReplacement(session, name).catch((error: unknown) =>
+      isRetryableQueryError(toAppError(error)) ? null : Promise.reject(error),
+    );
+    if (replacement !== null && replacement.state !== 'waiting') return replacement;
+    await sleep(POLL_MS, undefined, { signal: session.signal });
+  }
+};
+
+const replace = async (
+  session: Session,
+  options: ReplaceOptions,
+  [argument = '']: readonly string[],
+): Promise<void> => {
+  const { name } = validateInput(NamedHostSchema, { name: argument }, 'host replace');
+  const { terminal, isJson } = session;
+  const client = await session.connect();
+  const plan = await client.request(HostReplacementPlanSchema, (api, call) =>
+    api.hostReplacements.plan.query({ name }, call),
+  );
+  if (options.dryRun) return printResult(session, plan, () => formatPlan(plan, session));
+  if (!options.yes || !isJson) terminal.err(formatPlan(plan, session));
+  if (!options.yes)
+    await confirm(session, {
+      expected: name,
+      operation: `replacing host ${name}`,
+      action: 'confirm that the old host is permanently off',
+      pastParticiple: 'changed',
+    });
+  const started = await client.request(StartHostReplacementOutputSchema, (api, call) =>
+    api.hostReplacements.start.mutate({ name, confirm: name }, call),
+  );
+  printResult(session, started, () => formatInvitation(started, session));
+  if (isJson) return;
+  const command = `"quorate host replacement finish ${name}"`;
+  if (!options.wait || !terminal.isInteractive) return terminal.err(`When the new host has joined, run ${command}.\n`);
+  terminal.err(`\nWaiting for the new host. You can press Ctrl-C, and run ${command} later.\n`);
+  const replacement = await waitForNewHost(session, name);
+  if (replacement.state === 'joined') await finish(session, { wait: true }, [name]);
+  else terminal.out(formatReplacement(replacement, session));
+};
+
+const replaceCommand: CommandFactory = (run) =>
+  defineCommand(
+    'replace',
+    'Remove a dead host, and print the command with which a blank host takes its place. Run it again to continue an interrupted replacement, or to get a new invitation.',
+    ['quorate host replace host-4 --dry-run', 'quorate host replace host-4'],
+  )
+    .argument(...HOST_ARGUMENT)
+    .option('--dry-run', 'show what is taken over and what is lost, without changing anything')
+    .option('--yes', 'confirm that the old host is permanently off, without a prompt')
+    .option('--no-wait', 'exit without waiting for the new host')
+    .action(run(replace));
+
+const finishCommand: CommandFactory = (run) =>
+  defineCommand(
+    'finish',
+    'Set up the new host after it has joined, and restore the VMs of the old host. The command can be repeated.',
+    ['quorate host replacement finish host-4', 'quorate host replacement finish host-4 --restore-vms'],
+  )
+    .argument(...HOST_ARGUMENT)
+    .option('--restore-vms', 'restore the VMs without a prompt')
+    .option('--no-restore-vms', 'leave the VMs missing, so that they can be restored later')
+    .option('--fallback-pool <pool>', 'storage pool for the disks whose own pool the new host lacks')
+    .option(...NO_WAIT_OPTION)
+    .action(run(finish));
+
+const cancelCommand: CommandFactory = (run) =>
+  defineCommand('cancel', 'Cancel a replacement and revoke its invitation. The old host stays removed.', [
+    'quorate host replacement cancel host-4',
+  ])
+    .argument(...HOST_ARGUMENT)
+    .action(
+      run(async (session, _options: object, [name = '']: readonly string[]) => {
+        const input = validateInput(NamedHostSchema, { name }, 'host replacement cancel');
+        const client = await session.connect();
+        const result = await client.request(HostReplacementSchema, (api, call) =>
+          api.hostReplacements.cancel.mutate(input, call),
+        );
+        printResult(session, result, () => formatReplacement(result, session));
+      }),
+    );
+
+const listCommand = defineListCommand({
+  description: 'List the replacements that are in progress, or that have left VMs to restore.',
+  examples: ['quorate host replacement list'],
+  output: ListHostReplacementsOutputSchema,
+  call: (api, _input, call) => api.hostReplacements.list.query(undefined, call),
+  format: ({ items }) =>
+    items.length === 0
+      ? 'No host is being replaced.\n'
+      : formatTable<HostReplacement>(
+          [
+            { title: 'HOST', cell: ({ name }) => name },
+            { title: 'ROLE', cell: describeReplacedRoles },
+            { title: 'STATE', cell: ({ state }) => state },
+            { title: 'MISSING VMS', cell: ({ vms }) => String(vms.length) },
+          ],
+          items,
+        ),
+});
+
+const showCommand = defineShowCommand({
+  description: 'Show the latest replacement of a host, with its next step.',
+  examples: ['quorate host replacement show host-4'],
+  argument: HOST_ARGUMENT,
+  nameSchema: NamedHostSchema,
+  options: [WATCH_OPTION],
+  output: HostReplacementSchema,
+  call: (api, { name }, call) => api.hostReplacements.get.query({ name }, call),
+  format: formatReplacement,
+});
+
+export const hostReplaceCommands: readonly CommandFactory[] = [
+  replaceCommand,
+  defineCommandGroup('replacement', 'Follow, finish or cancel the replacement of a dead host.', [
+    listCommand,
+    showCommand,
+    finishCommand,
+    cancelCommand,
+  ]),
+];

@@ -1,0 +1,38 @@
+/** A fake of host replacement. Any host can be replaced, and its new host joins when the replacement is next read. */
+import type { HostReplacement, ReplacedVm } from '@quorate/core/api/host-replacements';
+import { AppError } from '@quorate/core/errors/app-error';
+import type { ApiServices } from '../../platform/rpc/services';
+
+const AT = '2026-01-02T03:04:05.000Z';
+const JOB_ID = '01HZZZZZZZZZZZZZZZZZZZZZZZ';
+const ROLES = { replica: 'voter', isNode: true } as const;
+const VMS: ReplacedVm[] = [
+  { name: 'db', recovery: 'backup', backedUpAt: AT },
+  { name: 'scratch', recovery: 'none', backedUpAt: null },
+];
+
+export const fakeHostReplacements = (): ApiServices['hostReplacements'] => {
+  const replacements = new Map<string, HostReplacement>();
+  const update = (name: string, changes: Partial<HostReplacement> = {}): HostReplacement => {
+    const found = replacements.get(name);
+    if (found === undefined) throw new AppError('NOT_FOUND', { message: `host ${name} has no replacement` });
+    return Object.assign(found, found.state === 'waiting' && { state: 'joined' }, changes);
+  };
+  return {
+    list: async () => ({ items: [...replacements.keys()].map((name) => update(name)) }),
+    get: async (name) => update(name),
+    plan: async (name) => ({ name, ...ROLES, isInProgress: false, vms: VMS, warnings: [] }),
+    start: async ({ name }, { actor }) => {
+      const progress = { state: 'waiting', jobId: null, failure: null } as const;
+      const replacement = { name, ...ROLES, ...progress, startedBy: actor.name, startedAt: AT, vms: VMS, warnings: [] };
+      replacements.set(name, { ...replacement });
+      const joinCommand = `sudo quorated join --invite qri_example --name ${name}`;
+      return { replacement, invitation: 'qri_example', expiresAt: AT, joinCommand, installCommand: null };
+    },
+    finish: async ({ name, restoreVms }) => {
+      update(name, { state: 'finished', vms: VMS.filter(({ recovery }) => !restoreVms || recovery === 'none') });
+      return { jobId: JOB_ID };
+    },
+    cancel: async (name) => update(name, { state: 'canceled' }),
+  };
+};

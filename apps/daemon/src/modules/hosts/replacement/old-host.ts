@@ -1,0 +1,111 @@
+/** Finds the dead host that a replacement concerns, and removes it. See DESIGN.md. */
+import type { HostReplacementPlan } from '@quorate/core/api/host-replacements';
+import { withMaintenance } from '@quorate/core/cluster/duties';
+import { isUp } from '@quorate/core/cluster/member';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { nodeSerial } from '@quorate/pki/names';
+import { findHost } from '../definitions/cluster-hosts';
+import type { ReplacementDeps } from './deps';
+import { isOpen, type ReplacementRecord } from './store';
+
+type OldHost = Pick<ReplacementRecord, 'name' | 'replica' | 'isNode' | 'memberId'>;
+type Lookup = { readonly name: string; readonly earlier: ReplacementRecord | null };
+
+/**
+ * Returns the roles of a host that can be replaced. `earlier` is its latest replacement.
+ *
+ * @throws AppError `NOT_FOUND`, `HOST_ONLINE`, `MEMBER_REMOVE_REFUSED`, or `CONFLICT` if a new host has the name.
+ */
+export const findOldHost = async (
+  deps: ReplacementDeps,
+  { name, earlier }: Lookup,
+  signal: AbortSignal,
+): Promise<OldHost> => {
+  const hosts = await deps.listHosts(signal);
+  const { member = null, node = null, isOnline = false } = hosts.find((host) => host.name === name) ?? {};
+  const isNodeTaken = node !== null && !(await deps.compute.nodeReplacement.isVacant(name, signal));
+  const isMemberTaken = member !== null && member.id !== earlier?.memberId;
+  if (earlier !== null && isOpen(earlier) && (isMemberTaken || (isNodeTaken && earlier.phase === 'invited')))
+    throw new AppError('CONFLICT', {
+      message: `a new host has already joined as ${name}`,
+      hint: `Run "quorate host replacement finish ${name}". To replace the new host too, cancel this replacement first.`,
+    });
+  if (isOnline || node?.isAlive)
+    throw new AppError('HOST_ONLINE', { message: `host ${name} is online, and cannot be replaced` });
+  if (member !== null) {
+    const { verdict, consequences } = deps.cluster.membership.previewRemoval(member.id);
+    if (verdict === 'refused')
+      throw new AppError('MEMBER_REMOVE_REFUSED', { message: `cannot replace ${name}: ${consequences.join(' ')}` });
+    return {
+      name,
+      replica: member.role === 'standby' ? 'standby' : 'voter',
+      isNode: node !== null,
+      memberId: member.id,
+    };
+  }
+  if (earlier !== null && earlier.phase !== 'finished' && !isNodeTaken)
+    return { name, replica: earlier.replica, isNode: node !== null, memberId: earlier.memberId };
+  // An administrator, or a standby that took its vote, may have removed the member already.
+  const isStandby = deps.observer.duties().standbys?.some((standby) => standby.name === name) === true;
+  if (!isStandby) findHost(hosts, name);
+  if (node?.isReplica === false) return { name, replica: null, isNode: true, memberId: null };
+  return { name, replica: isStandby ? 'standby' : 'voter', isNode: node !== null, memberId: null };
+};
+
+/** Describes the replacement without changing anything. Throws like `findOldHost`. */
+export const planReplacement = async (
+  deps: ReplacementDeps,
+  name: string,
+  signal: AbortSignal,
+): Promise<HostReplacementPlan> => {
+  const { nodeReplacement } = deps.compute;
+  const earlier = await deps.store.get(name, signal);
+  const { replica, isNode } = await findOldHost(deps, { name, earlier }, signal);
+  const down = deps.observer.feed
+    .get()
+    .members.filter((member) => member.role === 'voter' && member.name !== name && !isUp(member));
+  const warnings = isNode ? await nodeReplacement.listWarnings(name, signal) : [];
+  if (replica !== null)
+    warnings.push(
+      ...down.map((voter) => `Voter ${voter.name} is also down. No replica can join until it is started or removed.`),
+      "The old host's disk holds the cluster's keys. If an untrusted person can read the disk, rotate the CA and the cluster key.",
+    );
+  const vms = isNode ? await nodeReplacement.listVms(name, { onlyLost: false }, signal) : [];
+  return { name, replica, isNode, isInProgress: earlier !== null && isOpen(earlier), vms, warnings };
+};
+
+/**
+ * Locks the old host out and frees its name. The member goes last, because a new replica could join from then on.
+ *
+ * @throws AppError `HOST_ONLINE`, and the errors of the removal of a member.
+ */
+export const removeOldHost = async (
+  deps: ReplacementDeps,
+  record: ReplacementRecord,
+  signal: AbortSignal,
+): Promise<void> => {
+  const { clock, cluster, compute, stores } = deps;
+  const { name, memberId, by } = record;
+  if (record.isNode) await compute.nodeReplacement.vacate(name, signal);
+  // The user has confirmed that the host is off, so a suspension of HA no longer has to keep its VMs from failing over.
+  if (record.isNode) await compute.haSuspension.confirmOff({ name, confirm: name }, { actor: { name: by }, signal });
+  deps.failpoint('host-replacement.vacated');
+  if (record.replica === null) return;
+  const { standbys = [] } = await stores.duties.change(
+    async (duties) =>
+      duties.maintenance.some((mark) => mark.name === name) ? { duties: withMaintenance(duties, name, null) } : null,
+    signal,
+  );
+  // A revoked certificate can still request a rejoin, so the key itself is revoked.
+  const revoked = [...(await stores.replicas.list({ signal })), ...standbys].flatMap((entry) =>
+    entry.name === name && entry.publicKeySha256
+      ? { serial: nodeSerial(entry.publicKeySha256), atMs: clock.now() }
+      : [],
+  );
+  await stores.revocations.add(revoked, { signal });
+  if (memberId === null) return;
+  // The removal of a member that is down never costs the cluster a vote.
+  await cluster.membership.removeMember({ id: memberId, force: true }, { name: by }, signal).catch((error: unknown) => {
+    if (!isAppError(error, 'MEMBER_NOT_FOUND')) throw error;
+  });
+};
