@@ -33,15 +33,14 @@ it('every documented command is run in the lab or by a step of the installation 
   const covered = new Set(
     [
       goCommand,
-       lanCommand, cephCommand,
+      lanCommand,
+      cephCommand,
       nfsCommand,
       ...acmeCommands,
       ...COVERED_ELSEWHERE,
       ...labCommands,
       ...scenarioCommands,
-    ].map(
-      withoutSudo,
-    ),
+    ].map(withoutSudo),
   );
   expect(
     commands

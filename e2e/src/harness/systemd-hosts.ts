@@ -122,7 +122,8 @@ export const createSystemdHosts = async (
   const { areNodes = false } = options;
   const baseImage = await buildHostImage(log, options.suite);
   const qemuImage = areNodes ? await addLayer(log, baseImage, QEMU_LAYER) : baseImage;
-  const nodeImagenetworkImage = options.hasNuthasNetworkd ? await addLayer(log, qemuImage, NUT_LAYER) : qemuImagenodeImage, NETWORKD_LAYER) : nodeImage;
+  const nodeImage = options.hasNut ? await addLayer(log, qemuImage, NUT_LAYER) : qemuImage;
+  const networkImage = options.hasNetworkd ? await addLayer(log, nodeImage, NETWORKD_LAYER) : nodeImage;
   const image = options.hasLibguestfs ? await addLayer(log, networkImage, LIBGUESTFS_LAYER) : networkImage;
   const packages = options.packages ?? (await buildPackages(log));
   const prefix = `qs${randomBytes(2).toString('hex')}`;

@@ -1,4 +1,4 @@
-/** The kinds that a manifest can describe: all resources, and thefive kinds of settings that are not resources. */
+/** The kinds that a manifest can describe: all resources, and the kinds of settings that are not resources. */
 import { z } from 'zod';
 import { type KnownKind, RESOURCE_KINDS } from './resource-kinds';
 

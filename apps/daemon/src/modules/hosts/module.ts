@@ -21,7 +21,8 @@ type HostsContext = ContextOf<
   typeof createHostCalls | typeof createHostLock | typeof startHostDisks | typeof startInventory
 > &
   OperationsContext &
-  ShutdownContextReplacementContext;
+  ShutdownContext &
+  ReplacementContext;
 type HostsDeps = {
   readonly cluster: ClusterModule;
   readonly compute: ComputeModule;
@@ -59,8 +60,7 @@ export const startHostsModule = (context: HostsContext, { cluster, compute, queu
   });
   const replacements = startHostReplacements(context, { cluster, compute, listHosts, queue });
   return {
-    jobKinds: [networks.kind],
-    jobKinds: [replacements.kind],
+    jobKinds: [networks.kind, replacements.kind],
     metricsText: disks.metricsText,
     services: {
       hostDisks: disks.api,
