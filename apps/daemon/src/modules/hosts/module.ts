@@ -12,10 +12,10 @@ import { startInventory } from './inventory/service';
 import { createHostNetworksService } from './network/service';
 import type { OperationsContext } from './operations/deps';
 import { startHostOperations } from './operations/service';
-import type { ShutdownContext } from './shutdown/deps';
-import { startShutdownService } from './shutdown/service';
 import type { ReplacementContext } from './replacement/deps';
 import { startHostReplacements } from './replacement/service';
+import type { ShutdownContext } from './shutdown/deps';
+import { startShutdownService } from './shutdown/service';
 
 type HostsContext = ContextOf<
   typeof createHostCalls | typeof createHostLock | typeof startHostDisks | typeof startInventory

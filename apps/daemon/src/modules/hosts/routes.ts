@@ -2,8 +2,8 @@ import { hostDisksRouter } from './disks/router';
 import { hostsRouter } from './inventory/router';
 import { hostNetworksRouter } from './network/router';
 import { hostOperationsRouter } from './operations/router';
-import { clusterShutdownRouter } from './shutdown/router';
 import { hostReplacementsRouter } from './replacement/router';
+import { clusterShutdownRouter } from './shutdown/router';
 
 /** The hosts module's tRPC routers, keyed by their name in the API. */
 export const hostsRoutes = {

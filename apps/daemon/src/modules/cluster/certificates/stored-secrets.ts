@@ -16,8 +16,8 @@ import { scheduleCodec } from '../../jobs/schedules/store';
 import { payloadContext } from '../../jobs/store/payload-vault';
 import { channelContext } from '../alerts/channels';
 import { CHANNELS, channelCodec } from '../alerts/store';
-import { ACME_CONTEXTS, acmeSettingsCodec, acmeStateCodec } from './acme/store';
 import { settingsCodec } from '../settings/store';
+import { ACME_CONTEXTS, acmeSettingsCodec, acmeStateCodec } from './acme/store';
 
 /** Returns the secret encrypted with the new key, or the same text if the secret is to be left as it is. */
 export type Reencrypt = (ciphertext: string, context: string) => string;
