@@ -1,6 +1,5 @@
 /** The texts about a host's network that the CLI, the dashboard and the job share. */
 import type { HostRoute } from './config';
-import type { NetworkPlan } from './plan';
 import type { HostLink, NetworkTrial } from './report';
 
 /** Each phrase follows "because". */
@@ -49,7 +48,10 @@ export const describeLinkRole = ({ vlan, bond, bridge, master }: HostLink): stri
     .join('; ');
 
 /** Lists, as sentences, what happens when the plans are applied. */
-export const describeSafety = (plans: readonly NetworkPlan[], timeoutSeconds: number): string[] => [
+export const describeSafety = (
+  plans: readonly Readonly<Record<'affectsManagement' | 'needsConfirmation', boolean>>[],
+  timeoutSeconds: number,
+): string[] => [
   ...(plans.some(({ affectsManagement }) => affectsManagement)
     ? [
         'The change can interrupt the connection to the cluster. HA is suspended during the change, so no VM is stopped.',
