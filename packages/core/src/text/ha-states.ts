@@ -1,5 +1,4 @@
 /** The descriptions of the states of `HaStatus`, for the CLI, the dashboard and the health checks. */
-import type { HaNode } from '../api/ha';
 
 export const HA_STATE_TEXTS = {
   armed: 'HA VMs fail over, and a node that loses quorum powers off its HA VMs.',
@@ -18,7 +17,13 @@ export const HA_NODE_STATE_TEXTS = {
 };
 
 /** Returns whether the host that a node's state describes is reachable. */
-export const describeHaReachability = ({ isAlive, isReplaced }: HaNode): string => {
+export const describeHaReachability = ({
+  isAlive,
+  isReplaced,
+}: {
+  isAlive: boolean;
+  isReplaced?: boolean | undefined;
+}): string => {
   if (isReplaced) return 'no (another host has its name)';
   return isAlive ? 'yes' : 'no';
 };

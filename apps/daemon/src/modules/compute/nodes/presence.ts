@@ -170,7 +170,7 @@ const createHeartbeatHandler = (context: PresenceContext, { store, getKnown }: H
     if (before.publicKeyPem !== publicKeyPem)
       throw new AppError('CONFLICT', { message: `another host is already registered as node ${name}` });
     const alive = await store.alive(name, ttlSeconds, runSignal);
-    const detail = `${pluralize(facts.cpus, 'CPU')}, ${facts.qemuVersion === null ? 'QEMU not installed' : `QEMU ${facts.qemuVersion} (${facts.accel})`}`;
+    const detail = describeFacts(facts);
     const event = before.isAlive
       ? []
       : [await events.toPut({ type: found === null ? 'node.joined' : 'node.ready', subject: name, detail }, runSignal)];
@@ -196,6 +196,9 @@ const createHeartbeatHandler = (context: PresenceContext, { store, getKnown }: H
   };
   return heartbeat;
 };
+
+const describeFacts = ({ cpus, qemuVersion, accel }: NodeFacts): string =>
+  `${pluralize(cpus, 'CPU')}, ${qemuVersion === null ? 'QEMU not installed' : `QEMU ${qemuVersion} (${accel})`}`;
 
 /** Subtracts a second from two heartbeat intervals, because etcd checks for expired leases only twice a second. */
 const getTtlSeconds = ({ node }: PresenceContext['config']): number => Math.floor((2 * node.heartbeat) / 1_000) - 1;
