@@ -67,7 +67,7 @@ describe.runIf(hasQemu())('a suspension of HA', { timeout: 240_000 }, () => {
     await Promise.all(nodes.map((name) => vmApi().waitForNodeState(name, 'ready')));
     const pool = path.join(cluster.dir, 'pool');
     mkdirSync(pool);
-    await vmApi().createSharedPool('shared', { path: pool, nodes });
+    await quorate('pool', 'create', 'shared', '--node', a.name, '--node', b.name, '--path', pool, '--shared');
     await vmApi().createVm('db', { ...TINY_GUEST, node: b.name, nics: [], ha: true });
     await waitForProcess(b.name);
     backup = await saveSnapshot(cluster, backupDir);
