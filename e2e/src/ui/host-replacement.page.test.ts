@@ -20,6 +20,9 @@ test('a host is replaced after a confirmation, and a VM without a backup stays l
 
   const panel = page.getByRole('region', { name: 'Replacement of quorate-2' });
   await panel.getByRole('button', { name: 'Finish…' }).click();
+  await dialog.getByLabel('New NIC for eno1').selectOption('');
+  await expect(dialog.getByRole('button', { name: 'Finish replacement' })).toBeDisabled();
+  await dialog.getByLabel('New NIC for eno1').selectOption('eth1');
   await saveScreenshot(page, 'host-replacement-finish');
   await dialog.getByRole('button', { name: 'Finish replacement' }).click();
   await expect(panel.getByRole('status').first()).toHaveText('Finished.');

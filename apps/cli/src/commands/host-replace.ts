@@ -20,6 +20,8 @@ import {
 import { NamedHostSchema } from '@quorate/core/api/hosts';
 import { SiteTaskSchema } from '@quorate/core/api/site';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { describeInterfaces, type NetworkTakeover } from '@quorate/core/hosts/network/takeover';
+import { splitList } from '@quorate/core/text/address';
 import { pluralize } from '@quorate/core/text/format';
 import type { Session } from '../session';
 import { formatTimeAgo, formatTimestamp } from '../view/format';
@@ -40,6 +42,8 @@ type ReplaceOptions = { readonly yes?: boolean; readonly dryRun?: boolean; reado
 type FinishOptions = {
   readonly restoreVms?: boolean | undefined;
   readonly fallbackPool?: string;
+  readonly nics?: string;
+  readonly keepNetwork?: boolean;
   readonly wait: boolean;
 };
 
@@ -116,17 +120,55 @@ const askToRestore = async (session: Session, { vms }: HostReplacement): Promise
   return /^y(es)?$/i.test((await terminal.prompt('Restore the VMs on the new host now? [y/N] ', signal)).trim());
 };
 
+const formatNetwork = ({ config, oldNics, newNics }: NetworkTakeover): string =>
+  [
+    'The network of the old host:',
+    ...describeInterfaces(config).map((line) => `  ${line}`),
+    'Its NICs:',
+    ...oldNics.map(({ name, description }) => `  ${name}: ${description}`),
+    'The NICs of the new host:',
+    ...newNics.map(({ name, description }) => `  ${name}: ${description}`),
+  ]
+    .map((line) => `${sanitizeLine(line)}\n`)
+    .join('');
+
+/** Parses "eno1=eth0,eno2=eth1". The schema of the request rejects a part without a new name. */
+const parseNics = (text: string): Record<string, string> =>
+  Object.fromEntries(splitList(text).map((pair) => [pair.split('=')[0] ?? '', pair.split('=').slice(1).join('=')]));
+
+/** Returns the fields of the request that decide about the network. */
+const askForNics = async ({ terminal, signal }: Session, network: NetworkTakeover) => {
+  const suggested = network.oldNics.map(({ name, suggestion }) => `${name}=${suggestion ?? 'NIC'}`).join(',');
+  terminal.err(formatNetwork(network));
+  if (!terminal.isInteractive)
+    throw new AppError('CONFIRMATION_REQUIRED', {
+      message: 'the mapping of the NICs requires confirmation, but the terminal is not interactive',
+      hint: sanitizeLine(
+        `Check the mapping, and run the command again with --nics ${suggested || '""'}, or with --keep-network.`,
+      ),
+    });
+  const question = `Map the old NICs to the new ones, or type "keep" to keep the current network [${suggested}]: `;
+  const response = (await terminal.prompt(`${sanitizeLine(question.trim())} `, signal)).trim();
+  return response === 'keep' ? { keepNetwork: true } : { nics: parseNics(response || suggested) };
+};
+
 const finish = async (session: Session, options: FinishOptions, [argument = '']: readonly string[]): Promise<void> => {
   const { name } = validateInput(NamedHostSchema, { name: argument }, 'host replacement finish');
   const client = await session.connect();
   const replacement = await readReplacement(session, name);
   // The server rejects a replacement that is not ready, and names the reason.
   const isReady = !['removing', 'waiting', 'finishing'].includes(replacement.state);
+  const { nics, keepNetwork } = options;
+  const undecided = isReady && nics === undefined && !keepNetwork ? replacement.network : null;
+  const network = undecided
+    ? await askForNics(session, undecided)
+    : { keepNetwork, nics: nics === undefined ? undefined : parseNics(nics) };
   const restoreVms = options.restoreVms ?? (isReady && (await askToRestore(session, replacement)));
   const input = validateInput(FinishHostReplacementInputSchema, {
     name,
     restoreVms,
     fallbackPool: options.fallbackPool,
+    ...network,
   });
   const task = await client.request(SiteTaskSchema, (api, call) => api.hostReplacements.finish.mutate(input, call));
   if (!options.wait) return printResult(session, task, () => `${task.jobId}\n`);
@@ -196,9 +238,11 @@ const finishCommand: CommandFactory = (run) =>
   defineCommand(
     'finish',
     'Set up the new host after it has joined, and restore the VMs of the old host. The command can be repeated.',
-    ['quorate host replacement finish host-4', 'quorate host replacement finish host-4 --restore-vms'],
+    ['quorate host replacement finish host-4', 'quorate host replacement finish host-4 --nics eno1=eth0 --restore-vms'],
   )
     .argument(...HOST_ARGUMENT)
+    .option('--nics <old=new,…>', 'NIC of the new host for each NIC in the network configuration of the old host')
+    .option('--keep-network', 'leave the network of the new host unchanged')
     .option('--restore-vms', 'restore the VMs without a prompt')
     .option('--no-restore-vms', 'leave the VMs missing, so that they can be restored later')
     .option('--fallback-pool <pool>', 'storage pool for the disks whose own pool the new host lacks')

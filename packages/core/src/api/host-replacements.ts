@@ -1,6 +1,8 @@
 /** The API that replaces a dead host with a blank one. */
 import { z } from 'zod';
 import { ComputeNameSchema } from '../compute/vm';
+import { InterfaceNameSchema } from '../hosts/network/config';
+import { NetworkTakeoverSchema } from '../hosts/network/takeover';
 import { pluralize } from '../text/format';
 import { NamedHostSchema } from './hosts';
 
@@ -46,6 +48,7 @@ export const HostReplacementSchema = z.object({
   startedBy: z.string(),
   startedAt: z.string(),
   vms: z.array(ReplacedVmSchema).describe('The VMs of the old host that have not been restored or deleted.'),
+  network: NetworkTakeoverSchema.nullable().describe('The network configuration that is still to be taken over.'),
   jobId: z.string().nullable().describe('The job of the latest attempt to finish the replacement.'),
   failure: z.string().nullable().describe('Why that job has failed.'),
   warnings: z.array(z.string()).describe('What that job could not take over unchanged.'),
@@ -73,6 +76,12 @@ export type StartHostReplacementOutput = z.infer<typeof StartHostReplacementOutp
 export const FinishHostReplacementInputSchema = z.strictObject({
   ...NamedHostSchema.shape,
   restoreVms: z.boolean().describe('Restore the VMs of the old host, and start those that were running.'),
+  nics: z
+    .record(InterfaceNameSchema, InterfaceNameSchema)
+    .refine((nics) => Object.keys(nics).length <= 64, 'must have at most 64 entries')
+    .optional()
+    .describe('The NIC of the new host for each NIC in `network.oldNics`.'),
+  keepNetwork: z.boolean().optional().describe('Leave the network of the new host unchanged, instead of `nics`.'),
   fallbackPool: ComputeNameSchema.optional().describe('Storage pool for disks whose own pool the new host lacks.'),
 });
 export type FinishHostReplacementInput = z.output<typeof FinishHostReplacementInputSchema>;

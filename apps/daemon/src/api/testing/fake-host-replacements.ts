@@ -1,6 +1,9 @@
 /** A fake of host replacement. Any host can be replaced, and its new host joins when the replacement is next read. */
 import type { HostReplacement, ReplacedVm } from '@quorate/core/api/host-replacements';
 import { AppError } from '@quorate/core/errors/app-error';
+import { HostNetworkConfigSchema } from '@quorate/core/hosts/network/config';
+import { exampleLink } from '@quorate/core/hosts/network/example-report';
+import { mapTakeover, planTakeover } from '@quorate/core/hosts/network/takeover';
 import type { ApiServices } from '../../platform/rpc/services';
 
 const AT = '2026-01-02T03:04:05.000Z';
@@ -12,6 +15,9 @@ const VMS: ReplacedVm[] = [
 ];
 
 export const fakeHostReplacements = (): ApiServices['hostReplacements'] => {
+  const bridge = { type: 'bridge', name: 'br0', ports: ['eno1'], addresses: ['10.0.0.12/24'] };
+  const config = HostNetworkConfigSchema.parse({ interfaces: [{ type: 'ethernet', name: 'eno1' }, bridge] });
+  const network = planTakeover({ config, links: [exampleLink('eno1')] }, [exampleLink('eth0'), exampleLink('eth1')]);
   const replacements = new Map<string, HostReplacement>();
   const update = (name: string, changes: Partial<HostReplacement> = {}): HostReplacement => {
     const found = replacements.get(name);
@@ -23,14 +29,19 @@ export const fakeHostReplacements = (): ApiServices['hostReplacements'] => {
     get: async (name) => update(name),
     plan: async (name) => ({ name, ...ROLES, isInProgress: false, vms: VMS, warnings: [] }),
     start: async ({ name }, { actor }) => {
-      const progress = { state: 'waiting', jobId: null, failure: null } as const;
+      const progress = { state: 'waiting', network, jobId: null, failure: null } as const;
       const replacement = { name, ...ROLES, ...progress, startedBy: actor.name, startedAt: AT, vms: VMS, warnings: [] };
       replacements.set(name, { ...replacement });
       const joinCommand = `sudo quorated join --invite qri_example --name ${name}`;
       return { replacement, invitation: 'qri_example', expiresAt: AT, joinCommand, installCommand: null };
     },
-    finish: async ({ name, restoreVms }) => {
-      update(name, { state: 'finished', vms: VMS.filter(({ recovery }) => !restoreVms || recovery === 'none') });
+    finish: async ({ name, restoreVms, nics }) => {
+      if (nics !== undefined) mapTakeover(network, nics);
+      update(name, {
+        state: 'finished',
+        network: null,
+        vms: VMS.filter(({ recovery }) => !restoreVms || recovery === 'none'),
+      });
       return { jobId: JOB_ID };
     },
     cancel: async (name) => update(name, { state: 'canceled' }),

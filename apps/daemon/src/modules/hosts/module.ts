@@ -58,7 +58,8 @@ export const startHostsModule = (context: HostsContext, { cluster, compute, queu
     readRecords,
     refresh,
   });
-  const replacements = startHostReplacements(context, { cluster, compute, listHosts, queue });
+  const replacementDeps = { calls, cluster, compute, inventory, listHosts, networks: networks.api, queue };
+  const replacements = startHostReplacements(context, replacementDeps);
   return {
     jobKinds: [networks.kind, replacements.kind],
     metricsText: disks.metricsText,

@@ -18,6 +18,7 @@ import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
 import { ProgressBar } from '../../ui/progress-bar';
 import { SelectField } from '../../ui/select-field';
+import { useNicMapping } from './nic-mapping';
 import { ReplacedVms, ReplaceHostDialog, refreshReplacements } from './replace-dialog';
 
 type DialogProps = { readonly replacement: HostReplacement; readonly onClose: () => void };
@@ -92,6 +93,7 @@ const FinishDialog = ({ replacement, onClose }: DialogProps) => {
   const { name, isNode, vms } = replacement;
   const [restoreVms, setRestoreVms] = useState(true);
   const [fallbackPool, setFallbackPool] = useState('');
+  const network = useNicMapping(replacement.network);
   const pools = (usePools().data?.items ?? []).map(({ metadata }) => ({ value: metadata.name, label: metadata.name }));
   return (
     <ConfirmDialog
@@ -100,7 +102,8 @@ const FinishDialog = ({ replacement, onClose }: DialogProps) => {
       variant="primary"
       rule="admin"
       request={(api) => api.hostReplacements.finish.mutate}
-      input={{ name, restoreVms, ...(fallbackPool !== '' && { fallbackPool }) }}
+      disabledReason={network.disabledReason}
+      input={{ name, restoreVms, ...network.input, ...(fallbackPool !== '' && { fallbackPool }) }}
       refresh={refreshReplacements}
       errorTitle="Failed to finish the replacement"
       onClose={onClose}
@@ -110,6 +113,7 @@ const FinishDialog = ({ replacement, onClose }: DialogProps) => {
           ? 'The node is connected to its storage pools, and becomes schedulable. Provide their storage on the host first.'
           : 'The new replica has the role and the settings of the old one.'}
       </p>
+      {network.content}
       <ReplacedVms vms={vms} />
       {vms.length > 0 && (
         <Checkbox checked={restoreVms} onChange={setRestoreVms}>

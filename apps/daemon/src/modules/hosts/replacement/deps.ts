@@ -4,7 +4,10 @@ import type { ClusterModule } from '../../cluster/module';
 import type { WithClusterStores } from '../../cluster/stores';
 import type { ComputeModule } from '../../compute/module';
 import type { JobsModule } from '../../jobs/module';
+import type { HostCalls } from '../definitions/calls';
 import type { ListClusterHosts } from '../definitions/cluster-hosts';
+import type { Inventory } from '../inventory/service';
+import type { HostNetworksService } from '../network/service';
 import type { ReplacementsStore } from './store';
 
 export type ReplacementContext = WithClusterStores &
@@ -14,9 +17,12 @@ export type ReplacementContext = WithClusterStores &
   >;
 
 export type ReplacementServices = {
+  readonly calls: HostCalls;
   readonly cluster: Pick<ClusterModule, 'join' | 'membership'>;
   readonly compute: ComputeModule;
+  readonly inventory: Inventory;
   readonly listHosts: ListClusterHosts;
+  readonly networks: HostNetworksService['api'];
   readonly queue: Pick<JobsModule['queue'], 'jobFactory' | 'jobs'>;
 };
 

@@ -5,7 +5,7 @@ import { pluralize } from '@quorate/core/text/format';
 import { z } from 'zod';
 import { formatNames } from '../../compute/pools/deps';
 import { toJobMutation } from '../../compute/resources/writer';
-import { defineVmJobKind } from '../../compute/vm-job';
+import { defineVmJobKind, waitForJob } from '../../compute/vm-job';
 import type { JobRun } from '../../jobs/job-kind';
 import type { ReplacementDeps } from './deps';
 import type { ReplacementRecord } from './store';
@@ -15,7 +15,11 @@ const JOB_TIMEOUT_MS = 24 * 3_600_000;
 const MAX_REPORTED_WARNINGS = 50;
 
 /** `startedAtMs` identifies the replacement. */
-const PayloadSchema = FinishHostReplacementInputSchema.extend({ by: z.string(), startedAtMs: z.number() });
+const PayloadSchema = FinishHostReplacementInputSchema.extend({
+  by: z.string(),
+  startedAtMs: z.number(),
+  networkJobId: z.string().nullable(),
+});
 type Payload = z.output<typeof PayloadSchema>;
 
 export const createReplaceJobKind = (deps: ReplacementDeps) =>
@@ -40,7 +44,14 @@ const runJob = async (deps: ReplacementDeps, payload: Payload, run: JobRun): Pro
     warnings.push(message);
     run.log(message, 'note');
   };
-  const record = requireSame(await store.get(name, signal), payload);
+  if (payload.networkJobId !== null) {
+    run.progress({ percent: null, message: `taking over the network configuration in job ${payload.networkJobId}` });
+    await waitForJob(deps.queue, payload.networkJobId, signal);
+  }
+  const dropNetwork = async (found: ReplacementRecord | null) => ({
+    value: { ...requireSame(found, payload), network: undefined },
+  });
+  const record = await store.change(name, dropNetwork, signal);
   let restoredVms = 0;
   if (record.isNode) {
     run.progress({ percent: null, message: 'connecting the storage pools' });

@@ -3,6 +3,7 @@ import type { HostReplacementPlan } from '@quorate/core/api/host-replacements';
 import { withMaintenance } from '@quorate/core/cluster/duties';
 import { isUp } from '@quorate/core/cluster/member';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { type OldNetwork, toOldNetwork } from '@quorate/core/hosts/network/takeover';
 import { nodeSerial } from '@quorate/pki/names';
 import { findHost } from '../definitions/cluster-hosts';
 import type { ReplacementDeps } from './deps';
@@ -52,6 +53,14 @@ export const findOldHost = async (
   return { name, replica: isStandby ? 'standby' : 'voter', isNode: node !== null, memberId: null };
 };
 
+/** Returns the network configuration of the old host, which an unfinished replacement may have copied already. */
+export const readOldNetwork = async (
+  { inventory }: ReplacementDeps,
+  { name, earlier }: Lookup,
+  signal: AbortSignal,
+): Promise<OldNetwork | undefined> =>
+  toOldNetwork((await inventory.readRecords(signal)).get(name)?.report?.network) ?? earlier?.network;
+
 /** Describes the replacement without changing anything. Throws like `findOldHost`. */
 export const planReplacement = async (
   deps: ReplacementDeps,
@@ -70,6 +79,8 @@ export const planReplacement = async (
       ...down.map((voter) => `Voter ${voter.name} is also down. No replica can join until it is started or removed.`),
       "The old host's disk holds the cluster's keys. If an untrusted person can read the disk, rotate the CA and the cluster key.",
     );
+  if ((await readOldNetwork(deps, { name, earlier }, signal)) === undefined)
+    warnings.push('Quorate did not manage the network of the old host, so the new host keeps its own configuration.');
   const vms = isNode ? await nodeReplacement.listVms(name, { onlyLost: false }, signal) : [];
   return { name, replica, isNode, isInProgress: earlier !== null && isOpen(earlier), vms, warnings };
 };

@@ -10,7 +10,9 @@ import {
 } from '@quorate/core/api/host-replacements';
 import { JOIN_TOKEN_TTL_MS } from '@quorate/core/api/join-tokens';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { planTakeover } from '@quorate/core/hosts/network/takeover';
 import { isJobSettled } from '@quorate/core/jobs/phase';
+import { withTimeout } from '@quorate/kit/abort';
 import { runLoop } from '@quorate/kit/loop';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
 import { toJobMutation } from '../../compute/resources/writer';
@@ -18,10 +20,12 @@ import { buildVmJob } from '../../compute/vm-job';
 import { findRetriedJob, toEnqueueOptions } from '../../jobs/queue/job-factory';
 import type { ReplacementContext, ReplacementDeps, ReplacementServices } from './deps';
 import { createReplaceJobKind, REPLACE_JOB } from './job';
-import { findOldHost, planReplacement, removeOldHost } from './old-host';
+import { takeOverNetwork } from './network';
+import { findOldHost, planReplacement, readOldNetwork, removeOldHost } from './old-host';
 import { createReplacementsStore, isOpen, type ReplacementRecord } from './store';
 
 const HEALTH_INTERVAL_MS = 10_000;
+const REPORT_TIMEOUT_MS = 5_000;
 const MAX_REQUEST_IDS = 16;
 
 /** Creates the service, and starts the loop of its health check. */
@@ -92,7 +96,7 @@ const describe = async (
   record: ReplacementRecord,
   signal: AbortSignal,
 ): Promise<HostReplacement> => {
-  const { name, phase, replica, isNode, jobId = null } = record;
+  const { name, phase, replica, isNode, network, jobId = null } = record;
   const ignoreMissing = (error: unknown) => (isAppError(error, 'NOT_FOUND') ? null : Promise.reject(error));
   const job = jobId === null ? null : await deps.queue.jobs.show(jobId, signal).catch(ignoreMissing);
   const getState = async (): Promise<HostReplacement['state']> => {
@@ -100,11 +104,17 @@ const describe = async (
     if (phase !== 'invited') return phase;
     return (await hasJoined(deps, record, signal)) ? 'joined' : 'waiting';
   };
+  const state = await getState();
+  // The stored report can still be that of the old host.
+  const readNewLinks = () => deps.calls(name).call('observeNetwork', {}, withTimeout(signal, REPORT_TIMEOUT_MS));
+  const canMap = network !== undefined && (state === 'joined' || state === 'canceled');
+  const report = canMap ? await readNewLinks().catch(() => null) : null;
   return {
     name,
     replica,
     isNode,
-    state: await getState(),
+    state,
+    network: network === undefined ? null : planTakeover(network, report?.links ?? []),
     startedBy: record.by,
     startedAt: new Date(record.startedAtMs).toISOString(),
     vms: isNode ? await deps.compute.nodeReplacement.listVms(name, { onlyLost: true }, signal) : [],
@@ -135,6 +145,7 @@ const start = async (
       });
     const requestIds = [...(earlier?.requestIds ?? []), requestId].slice(-MAX_REQUEST_IDS);
     if (earlier !== null && isOpen(earlier)) return { value: { ...earlier, requestIds } };
+    const network = await readOldNetwork(deps, { name, earlier }, signal);
     const detail = `Started by ${actor.name}, who confirmed that the host is off`;
     const event = await events.toPut({ type: 'host.replacement-started', subject: name, detail }, signal);
     // A canceled replacement has already removed the old host.
@@ -144,6 +155,7 @@ const start = async (
       v: 1,
       ...host,
       hadBackups,
+      network,
       requestIds,
       phase: 'removing',
       by: actor.name,
@@ -200,8 +212,16 @@ const finish = async (deps: ReplacementDeps, input: FinishHostReplacementInput, 
       });
     if (fallbackPool !== undefined) await compute.services.pools.get(fallbackPool, signal);
     const { restoreVms } = input;
-    const { startedAtMs } = record;
-    const payload = { name, restoreVms, ...(fallbackPool && { fallbackPool }), startedAtMs, by: mutation.actor.name };
+    const { startedAtMs, network } = record;
+    const networkJobId = await takeOverNetwork(deps, { ...input, network }, mutation);
+    const payload = {
+      name,
+      restoreVms,
+      ...(fallbackPool && { fallbackPool }),
+      networkJobId,
+      startedAtMs,
+      by: mutation.actor.name,
+    };
     // The job waits for other jobs, so it must not use a slot of their queues.
     const job = { ...buildVmJob(REPLACE_JOB, payload), queue: 'backup', uniqueKey: `host-${name}` };
     return (await queue.jobFactory.enqueue(job, toEnqueueOptions(REPLACE_JOB, mutation))).job;

@@ -1,4 +1,5 @@
 /** Stores the latest replacement of each host, by the host's name. */
+import { OldNetworkSchema } from '@quorate/core/hosts/network/takeover';
 import type { Op } from '@quorate/etcd/api';
 import { z } from 'zod';
 import { keysForKind } from '../../../platform/store/keys';
@@ -19,6 +20,8 @@ export const ReplacementRecordSchema = z.object({
   memberId: z.string().nullable(),
   /** True if the old host stored VM backups, which the new host may have on a surviving disk. */
   hadBackups: z.boolean(),
+  /** Copied from the report of the old host, which the new host overwrites. Removed once it is taken over. */
+  network: OldNetworkSchema.optional(),
   /** The latest `host.replace` job. */
   jobId: z.string().optional(),
 });
