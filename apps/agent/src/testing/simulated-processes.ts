@@ -9,6 +9,8 @@ export const SIMULATED_PROCESS = { pid: 1, startTime: 'simulated:1' };
 
 export const processStartTime = async (): Promise<string> => SIMULATED_PROCESS.startTime;
 
+export const readProcessStartTime = (): Promise<string> => processStartTime();
+
 /** A simulated process never exits on its own. */
 export const isProcessAlive = async (): Promise<boolean> => true;
 

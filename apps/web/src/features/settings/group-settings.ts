@@ -24,6 +24,7 @@ const titles: Readonly<Record<string, string>> = {
   'access.oidc': 'Single sign-on (OIDC)',
   kv: 'Key-value store',
   files: 'Files',
+  host: 'Host management',
   node: 'Node',
   'node.network': 'Node networking',
   vms: 'VM quotas',
