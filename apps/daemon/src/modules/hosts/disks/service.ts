@@ -8,6 +8,7 @@ import { toJobMutation } from '../../compute/resources/writer';
 import { findHost } from '../definitions/cluster-hosts';
 import type { DisksDeps } from './deps';
 import { createDiskPool, deleteDiskPool, replaceDisk } from './local-pools';
+import { renderUpdateMetrics } from '../inventory/metrics';
 import { renderDiskMetrics } from './metrics';
 import { extendPool, findMissingMounts, listNfsPools, mountNfs, unmountNfs } from './nfs';
 
@@ -35,7 +36,8 @@ export const startHostDisks = (context: DisksContext, deps: ServiceDeps) => {
         return online.flatMap(({ name }) => records.get(name) ?? []).filter(({ problem }) => problem === null);
       };
       return read().then(
-        (records) => (records.length === 0 ? '' : renderDiskMetrics(records)),
+        async (records) =>
+          records.length === 0 ? '' : (await renderDiskMetrics(records)) + (await renderUpdateMetrics(records)),
         () => '',
       );
     },
