@@ -36,7 +36,7 @@ const STATE_EVENTS = new Set(['STOP', 'RESUME', 'SHUTDOWN', 'GUEST_PANICKED', 'S
 const StatusSchema = z.object({ status: z.string() });
 const NEVER_ABORTED = new AbortController().signal;
 /** A guest that powers off within this time is responding to the shutdown request, even after a cancellation. */
-const SHUTDOWN_RESPONSE_MS = 300_000;
+const SHUTDOWN_RESPONSE_MS = 3_600_000;
 export const STOPPED_FOR_SHUTDOWN = 'the VM was stopped for a cluster shutdown, and starts again afterward';
 
 /** One VM on this node, whether or not it has a QEMU process. */

@@ -254,6 +254,8 @@ export const stop = async (
   { waitMs, isForced, state = vm.status().state }: StopOptions,
   signal: AbortSignal,
 ): Promise<void> => {
+  // A guest that responds to this request only after `waitMs` must not start again because of a canceled shutdown.
+  if (vm.record.shutdown?.isComplete === false) await vm.trySave({ shutdown: undefined });
   const canShutDown = state === 'running' || state === 'paused';
   if (canShutDown && waitMs > 0) await requestShutdown(vm, waitMs, signal);
   if (vm.activeRun !== null && !isForced && state !== 'panicked') {

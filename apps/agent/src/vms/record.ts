@@ -62,7 +62,7 @@ const RecordSchema = z.object({
   needsReport: z.boolean(),
   /**
    * Set from the request to stop the guest for a cluster shutdown until the VM's next start. `requestedAtMs` is in Unix
-   * milliseconds. `isComplete` means that the process has exited in response.
+   * milliseconds. `isComplete` means that the process has exited in response. Until then, a stop also clears the field.
    */
   shutdown: z.object({ requestedAtMs: z.number(), isComplete: z.boolean() }).optional(),
   /** The ID of an instant restore whose copied data the kernel may have discarded. That restore never completes. */

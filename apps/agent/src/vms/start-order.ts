@@ -94,7 +94,7 @@ const findWait = ({ context, record }: ManagedVm, { turns, silentMs, others }: S
   if (turns === null ? run?.boot === context.boot : turns.isShuttingDown)
     return { state: 'stopped', detail: STOPPED_FOR_SHUTDOWN };
   const { powerOnWaitMs = DEFAULT_POWER_ON_WAIT_MS } = context;
-  const maxSilentMs = shutdown === undefined ? Math.min(powerOnWaitMs, MAX_UNPLANNED_WAIT_MS) : powerOnWaitMs;
+  const maxSilentMs = shutdown?.isComplete === true ? powerOnWaitMs : Math.min(powerOnWaitMs, MAX_UNPLANNED_WAIT_MS);
   if (turns === null && spec.startOrder > 0 && silentMs < maxSilentMs)
     return { state: 'starting', detail: 'the VM is waiting for the cluster to have quorum' };
   const booting = createStartBarrier();
@@ -126,7 +126,7 @@ const tryRestart = async (vm: ManagedVm, isLast: boolean, signal: AbortSignal): 
     await showWait(vm, { state: 'starting', detail: RESTART_NEEDS_BACKUP });
     return false;
   }
-  const cause = shutdown === undefined ? 'its node rebooted' : 'the cluster shutdown';
+  const cause = shutdown?.isComplete === true ? 'the cluster shutdown' : 'its node rebooted';
   try {
     await launch(vm, spec, { signal });
     await vm.trySave({ detail: `the VM was restarted after ${cause}`, needsReport: true });

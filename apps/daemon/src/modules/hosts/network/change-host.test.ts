@@ -21,10 +21,13 @@ type Options = {
   /** The trial of an earlier attempt. */
   readonly trial?: NetworkTrial;
   readonly confirmsAtMs?: number;
+  /** Returns true if the cluster is shutting down after these steps. */
+  readonly isShuttingDown?: (steps: readonly string[]) => boolean;
 };
 
 /** Changes n1, whose service reverts the trial after 90 simulated seconds. `steps` lists the effects in order. */
-const runChange = ({ names = ['n1', 'n2', 'n3'], fails = () => false, trial: earlier, confirmsAtMs }: Options) => {
+const runChange = (options: Options) => {
+  const { names = ['n1', 'n2', 'n3'], fails = () => false, trial: earlier, confirmsAtMs } = options;
   const steps: string[] = [];
   let nowMs = 0;
   let trial = earlier ?? null;
@@ -70,14 +73,26 @@ const runChange = ({ names = ['n1', 'n2', 'n3'], fails = () => false, trial: ear
     commit: async () => steps.push('commit point') > 0,
   } as unknown as CommittingRun;
   const protectVms = async () => void steps.push('suspend HA');
+  const requireNoShutdown = async () => {
+    if (options.isShuttingDown?.(steps)) throw new AppError('CLUSTER_SHUTTING_DOWN', { message: 'on battery' });
+  };
   const request = { name: 'n1', change: { config, baseRevision: 'empty' }, timeoutSeconds: 90, protectVms };
-  return { steps, done: changeHost(deps, { ...request, report: () => undefined }, run) };
+  return { steps, done: changeHost(deps, { ...request, requireNoShutdown, report: () => undefined }, run) };
 };
 
 it('suspends HA before the trial, and passes the commit point before the host commits', async () => {
   const { steps, done } = runChange({});
   await done;
   expect(steps).toEqual(['suspend HA', 'applyNetwork', 'commit point', 'commitNetwork']);
+});
+
+it.each<[string, string[]]>([
+  ['before', []],
+  ['during', ['suspend HA']],
+])('starts no trial if a cluster shutdown begins %s the preparation', async (_, expected) => {
+  const { steps, done } = runChange({ isShuttingDown: ({ length }) => length === expected.length });
+  await expect(done).rejects.toMatchObject({ code: 'CLUSTER_SHUTTING_DOWN' });
+  expect(steps).toEqual(expected);
 });
 
 it.each<[string, NonNullable<Options['fails']>]>([

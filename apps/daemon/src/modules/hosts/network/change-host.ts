@@ -17,6 +17,8 @@ type HostChange = {
   readonly timeoutSeconds: number;
   /** Ensures that no VM is fenced if the host loses its connection to the cluster. */
   readonly protectVms: () => Promise<void>;
+  /** Throws `CLUSTER_SHUTTING_DOWN` during a cluster shutdown. */
+  readonly requireNoShutdown: () => Promise<void>;
   readonly report: (message: string) => void;
 };
 /** `excused` has the keys of the checks that already failed before the change. */
@@ -31,7 +33,8 @@ const MAX_QUOTED_PROBLEMS = 3;
 /**
  * Runs or resumes the change. The trial has the ID of the job.
  *
- * @throws AppError `HOST_NETWORK_REVERTED`, `HOST_SERVICE_UNREACHABLE`, and the errors of `planChange`.
+ * @throws AppError `HOST_NETWORK_REVERTED`, `HOST_SERVICE_UNREACHABLE`, `CLUSTER_SHUTTING_DOWN`, and the errors of
+ *   `planChange`.
  */
 export const changeHost = async (deps: ChangeDeps, request: HostChange, run: CommittingRun): Promise<void> => {
   const { name, timeoutSeconds } = request;
@@ -49,6 +52,7 @@ export const changeHost = async (deps: ChangeDeps, request: HostChange, run: Com
   const plan = planChange(deps, request.change, { ...neighborhood, report });
   if (plan === null || plan.changes.length === 0) return run.log(`${name} already has this configuration.`);
   logPlan(plan, run);
+  await request.requireNoShutdown();
   if (plan.affectsManagement) await request.protectVms();
 
   request.report(`testing the connections of ${name}`);
@@ -63,9 +67,11 @@ export const changeHost = async (deps: ChangeDeps, request: HostChange, run: Com
 
   request.report(`applying the change on ${name}`);
   const input = { id, config: plan.config, baseRevision: plan.baseRevision, needsConfirmation, timeoutSeconds };
-  await retryWhileUnreachable(deps, { timeoutSeconds, signal }, () =>
-    deps.calls(name).call('applyNetwork', input, signal),
-  );
+  await retryWhileUnreachable(deps, { timeoutSeconds, signal }, async () => {
+    // The suspension of HA, the checks and the retries can take minutes.
+    await request.requireNoShutdown();
+    return deps.calls(name).call('applyNetwork', input, signal);
+  });
   const witnessNames = neighborhood.witnesses.map((peer) => peer.name);
   await finishTrial(deps, { ...request, witnessNames, excused }, run);
 };

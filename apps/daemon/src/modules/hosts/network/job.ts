@@ -3,7 +3,10 @@ import { type LanInput, TrialSecondsSchema } from '@quorate/core/api/host-networ
 import { networkKind } from '@quorate/core/api/networks';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { HostNetworkConfigSchema } from '@quorate/core/hosts/network/config';
+import { isShuttingDown } from '@quorate/core/hosts/shutdown';
 import { z } from 'zod';
+import type { ServiceContext } from '../../../platform/context';
+import { createShutdownStore } from '../../compute/definitions/shutdown';
 import type { HaSuspension } from '../../compute/ha-suspension/operations';
 import type { ResourceService } from '../../compute/resources/service';
 import { toJobMutation } from '../../compute/resources/writer';
@@ -13,14 +16,15 @@ import type { JobsModule } from '../../jobs/module';
 import type { HostLockStore } from '../definitions/lock';
 import { type ChangeDeps, changeHost, revertHost } from './change-host';
 
-export type JobDeps = ChangeDeps & {
-  readonly lock: HostLockStore;
-  readonly queue: Pick<JobsModule['queue'], 'jobFactory'>;
-  readonly networks: Pick<ResourceService<typeof networkKind>, 'create' | 'get'>;
-  /** Stores the current report of a host. */
-  readonly refresh: (name: string, signal: AbortSignal) => Promise<unknown>;
-  readonly ha: Pick<HaSuspension, 'suspend' | 'waitUntilActive' | 'resume'>;
-};
+export type JobDeps = ChangeDeps &
+  Pick<ServiceContext, 'etcd' | 'generation'> & {
+    readonly lock: HostLockStore;
+    readonly queue: Pick<JobsModule['queue'], 'jobFactory'>;
+    readonly networks: Pick<ResourceService<typeof networkKind>, 'create' | 'get'>;
+    /** Stores the current report of a host. */
+    readonly refresh: (name: string, signal: AbortSignal) => Promise<unknown>;
+    readonly ha: Pick<HaSuspension, 'suspend' | 'waitUntilActive' | 'resume'>;
+  };
 
 export const NETWORK_JOB = 'host.network';
 const JOB_TIMEOUT_MS = 24 * 3_600_000;
@@ -96,6 +100,14 @@ const runJob = async (deps: JobDeps, payload: NetworkPayload, run: CommittingRun
   const { signal } = run;
   const holder = toLockHolder(run.id, payload);
   await deps.lock.acquire(holder, signal);
+  // An emergency shutdown does not wait for the lock, and it needs the network to stop the guests and the hosts.
+  const requireNoShutdown = async () => {
+    if (!isShuttingDown((await createShutdownStore(deps).read(signal)).shutdown)) return;
+    throw new AppError('CLUSTER_SHUTTING_DOWN', {
+      message: 'the network change was stopped, because the cluster is shutting down',
+      hint: 'Repeat the change after the power-on.',
+    });
+  };
   for (const [index, name] of hosts.entries()) {
     const percent = hosts.length > 1 ? Math.floor((100 * index) / hosts.length) : null;
     const report = (message: string) => run.progress({ percent, message });
@@ -108,7 +120,7 @@ const runJob = async (deps: JobDeps, payload: NetworkPayload, run: CommittingRun
         throw isAppError(error, 'TIMEOUT') ? toFinalError(error) : error;
       });
     };
-    await changeHost(deps, { name, change, timeoutSeconds, protectVms, report }, run);
+    await changeHost(deps, { name, change, timeoutSeconds, protectVms, requireNoShutdown, report }, run);
     // The checks of the next host use this host's new addresses and MTU.
     await deps.refresh(name, signal);
   }

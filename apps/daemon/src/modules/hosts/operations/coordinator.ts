@@ -3,7 +3,6 @@ import { isDeepStrictEqual } from 'node:util';
 import { HOST_STEPS, type HostStep, nameHostOperation } from '@quorate/core/api/host-operations';
 import { isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { NewEvent } from '@quorate/core/events/event';
-import { isShuttingDown } from '@quorate/core/hosts/shutdown';
 import { formatDuration } from '@quorate/core/text/duration';
 import { runLoop } from '@quorate/kit/loop';
 import { keys } from '../../../platform/store/keys';
@@ -70,18 +69,28 @@ export const startCoordinator = (deps: OperationsDeps, onRecord: (record: Operat
       isActive = found !== null && describeOperation(found.value).state === 'running';
       const isLeader = observer.feed.get().members.some((member) => member.isSelf && member.isLeader);
       if (found?.value.failure !== null || !isLeader || !deps.gate.isOpen()) return;
-      // An emergency shutdown does not wait for the lock, and a host must not reboot or start apt on battery.
-      if (isActive && isShuttingDown((await createShutdownStore(deps).read(signal)).shutdown)) return;
-      await advance(deps, found, signal);
+      const shutdown = isActive ? (await createShutdownStore(deps).read(signal)).shutdown : null;
+      // An emergency shutdown does not wait for the lock. A host must not reboot or start apt on battery, or while the
+      // other hosts and the VMs are still starting.
+      if (shutdown !== null && shutdown.phase !== 'finished') return;
+      await advance(deps, { found, resumedAtMs: shutdown === null ? 0 : Date.parse(shutdown.phaseSince) }, signal);
     },
   });
 };
 
-/** Runs the current step once, and stores its outcome. The write wakes the loop again. */
-const advance = async (deps: OperationsDeps, found: Stored<OperationRecord>, signal: AbortSignal): Promise<void> => {
+/**
+ * Runs the current step once, and stores its outcome. The write wakes the loop again. `resumedAtMs` is the end of the
+ * last cluster shutdown in Unix milliseconds, or 0.
+ */
+const advance = async (
+  deps: OperationsDeps,
+  { found, resumedAtMs }: { readonly found: Stored<OperationRecord>; readonly resumedAtMs: number },
+  signal: AbortSignal,
+): Promise<void> => {
   const { value: record, modRevision: expected } = found;
-  const { visit } = record;
-  if (visit === null) return;
+  if (record.visit === null) return;
+  // The outage must not count toward the step's timeout or its grace periods.
+  const visit = { ...record.visit, stepAtMs: Math.max(record.visit.stepAtMs, resumedAtMs) };
   const name = getCurrentHost(record);
   const host = (await deps.listHosts(signal)).find((candidate) => candidate.name === name);
   if (host === undefined) await deps.compute.haSuspension.resume({ holder: getHaHolder(record) }, { signal });

@@ -143,7 +143,10 @@ const trackPreviousClaims = (deps: StoreDeps) => {
     if (await suspension.isReviewRunning(clock.now(), signal)) return true;
     if ((await suspension.listUnknownNodes(generation, signal)).length > 0) return true;
     isOpen ||= await claims.isOpen(generation, signal);
-    if (isOpen || clock.monotonic() - gateOpenedAtMs < getLongestMs(deps)) return !isOpen;
+    if (isOpen) return false;
+    // Until the cluster settings are read, a new host knows only the default lease, which can be too short.
+    const { longestMs, isConfirmed } = deps.clusterSettings.getLease();
+    if (!isConfirmed || clock.monotonic() - gateOpenedAtMs < longestMs) return true;
     await claims.open(generation, signal);
     isOpen = true;
     return false;

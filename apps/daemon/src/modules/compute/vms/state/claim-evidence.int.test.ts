@@ -54,6 +54,21 @@ const startRestored = (etcd: EtcdClient = server.client) => {
   return { replica, hold };
 };
 
+it('grants no lease to a new process after a restore until the cluster settings are read', async () => {
+  await server.client.txn({ compares: [], then: [vms().put(buildRecord(host))] });
+  runSignedVm(host, spec);
+  const lease = { grantedSeconds: LEASE_SECONDS, longestSeconds: LEASE_SECONDS, isConfirmed: false };
+  const replica = startReplica(server.client, { nodes: [host], generation: 2, fenceOffset: 10n ** 9n, lease });
+  const hold = () => replica.hold('n2', { id: spec.id, run: 'new', isHeld: false });
+  await expect(hold()).rejects.toThrow('was restored');
+  replica.skipTime(LEASE_SECONDS * 1_000);
+  await expect(hold()).rejects.toThrow('was restored');
+  expect(await claims().isOpen(2, signal)).toBe(false);
+
+  lease.isConfirmed = true;
+  await hold();
+});
+
 describe('after a restore, a node that asks first for the lease of a running HA VM', () => {
   it.each(['lost', 'restored'])('loses the record to a newer signed copy (%s record)', async (record) => {
     if (record === 'restored') await server.client.txn({ compares: [], then: [vms().put(buildRecord(attacker))] });

@@ -1,6 +1,6 @@
 /** Tests the start order across nodes, against real etcd and with fake nodes. */
 import { randomUUID } from 'node:crypto';
-import type { VmSpec } from '@quorate/core/compute/vm';
+import type { VmSpec, VmStatus } from '@quorate/core/compute/vm';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import { createResources } from '../../../../platform/resources/resource-store';
@@ -64,7 +64,7 @@ const start = () => {
     ...replica,
     /** Returns the start order for which a VM of n2 waits. */
     findEarlier: async ({ id }: VmSpec) => (await replica.getStartTurns('n2', [id])).waiting[0]?.startOrder,
-    setState: (node: FakeNode, { id }: VmSpec, fields: { state: 'running'; isBooting: boolean }) => {
+    setState: (node: FakeNode, { id }: VmSpec, fields: { state: VmStatus['state']; isBooting?: boolean }) => {
       Object.assign(node.vms.get(id) ?? {}, fields);
       replica.checkStatuses(node.name);
     },
@@ -99,6 +99,28 @@ it.each([
     replica.skipTime(20_000);
   }
   expect([responses[0], responses[10], responses.at(-1)]).toEqual([10, 10, undefined]);
+});
+
+it.each(['crashed', 'powered-off'] as const)('does not wait for a VM without HA in the state %s', async (state) => {
+  const db = await recordVm(n1, { name: 'db', startOrder: 10 });
+  const web = await recordVm(n2, { name: 'web' });
+  const replica = start();
+  replica.setState(n1, db, { state });
+  await expect.poll(() => replica.findEarlier(web), POLL).toBeUndefined();
+  expect(await readRecord(db)).toMatchObject({ desired: 'running' });
+});
+
+it('shares one time limit among the start orders, and then gives each order the time to start', async () => {
+  await recordVm(n1, { name: 'dns', startOrder: 10 });
+  await recordVm(n1, { name: 'db', startOrder: 20 });
+  const web = await recordVm(n2, { name: 'web' });
+  const replica = start();
+  const responses: (number | undefined)[] = [];
+  for (let elapsedMs = 0; elapsedMs <= 360_000; elapsedMs += 10_000) {
+    responses.push(await replica.findEarlier(web));
+    replica.skipTime(10_000);
+  }
+  expect([...new Set(responses)]).toEqual([10, 20, undefined]);
 });
 
 it('starts HA VMs after a shutdown in order, on their own nodes, and without counting a restart', async () => {

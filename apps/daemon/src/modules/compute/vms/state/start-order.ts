@@ -28,10 +28,10 @@ type PlanOptions = {
 
 /** A wait that no caller has seen for this long is over, and the VM's next wait gets the full time again. */
 const FORGET_AFTER_MS = 30_000;
-/** The time that a start takes before the node begins to count the VM's delay. */
+/** The time that a start may take, until the node begins to count the VM's delay. */
 const LAUNCH_MS = 30_000;
 
-/** When this replica first and last saw each wait, in monotonic milliseconds, by reason and VM ID. */
+/** When this replica first and last saw each wait, in monotonic milliseconds, by kind of wait and VM ID. */
 const getWaits = memoizeByObject((_: VmsDeps) => new Map<string, { firstMs: number; lastMs: number }>());
 
 /** Returns the latest cluster shutdown, or null. Throws the errors of an etcd read. */
@@ -69,16 +69,22 @@ export const planStartOrder = (deps: VmsDeps, { shutdown, nodes, isFailover = fa
   const nowMs = deps.clock.monotonic();
   const waits = getWaits(deps);
   for (const [key, { lastMs }] of waits) if (nowMs - lastMs > FORGET_AFTER_MS) waits.delete(key);
+  const measureMs = (key: string): number => {
+    const { firstMs = nowMs } = waits.get(key) ?? {};
+    waits.set(key, { firstMs, lastMs: nowMs });
+    return nowMs - firstMs;
+  };
+  const powerOnWaitMs = deps.config.node.power_on_wait;
   const barrier = createStartBarrier();
   let pendingCount = 0;
   for (const { spec, reason } of candidates) {
-    // The time of a VM runs only once it is that VM's turn.
+    // This time also runs before the VM's turn and while its node is absent, so that the waits do not add up.
+    const isOverdue = reason !== 'booting' && measureMs(`pending ${spec.id}`) >= powerOnWaitMs;
     if (reason !== 'absent' && barrier.findEarlier(spec) === null) {
-      const key = `${reason} ${spec.id}`;
-      const { firstMs = nowMs } = waits.get(key) ?? {};
-      waits.set(key, { firstMs, lastMs: nowMs });
-      const limitMs = reason === 'booting' ? getMaxBootWaitMs(spec) + LAUNCH_MS : deps.config.node.power_on_wait;
-      if (nowMs - firstMs >= limitMs) continue;
+      const turnMs = measureMs(`${reason} ${spec.id}`);
+      if (reason === 'booting' && turnMs >= getMaxBootWaitMs(spec) + LAUNCH_MS) continue;
+      // An overdue VM still gets the time to start. Otherwise, all VMs behind a failing VM would start together.
+      if (isOverdue && turnMs >= Math.min(LAUNCH_MS, powerOnWaitMs)) continue;
     }
     barrier.add(spec);
     pendingCount += 1;
@@ -112,6 +118,10 @@ const shouldRun = ({ value }: VmResource): boolean =>
   !value.isStranded &&
   getOpenChange(value)?.state !== 'retrying';
 
+/** Only failover or a request starts a VM that has crashed or powered itself off. */
+const willBeStarted = ({ value }: VmResource): boolean =>
+  value.spec.ha || value.task?.isDone === false || getOpenChange(value)?.power?.state === 'running';
+
 const findBooting = ({ store }: VmsDeps, { name, value }: VmResource): Reason | null => {
   if (getMaxBootWaitMs(value.spec) === 0) return null;
   const { report } = store.cache.status(name);
@@ -141,6 +151,8 @@ const findWaitReason = (
   // The stored report can be from before a power failure.
   if (!connectedNodes.has(node) || !deps.statuses.isSynchronized(node)) return 'stopped';
   const { report } = deps.store.cache.status(vm.name);
+  const hasExited = report?.node === node && (report.state === 'crashed' || report.state === 'powered-off');
+  if (hasExited && !willBeStarted(vm)) return null;
   const hasStarted = report?.node === node && hasProcess(report.state) && report.state !== 'starting';
   // An instant restore can wait for its backup without a limit.
   if (!hasStarted) return spec.restore === undefined ? 'stopped' : null;
