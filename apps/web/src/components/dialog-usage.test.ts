@@ -14,6 +14,7 @@ const BARE_DIALOGS = {
   'features/access/temporary-password-dialog.tsx': 'Shows a secret once.',
   'features/alerts/alert-dialogs.tsx': 'Shows a secret once.',
   'features/backups/policy-dialog.tsx': 'Shows that the policy is loading or cannot be loaded.',
+  'features/hosts/replace-dialog.tsx': 'Shows a secret once.',
   'features/join-tokens/add-replica-dialog.tsx': 'Shows a secret once.',
   'features/nodes/drain-node-dialog.tsx': 'Shows the VMs that remain after a drain.',
   'features/nodes/node-dialogs.tsx': 'Shows a secret once.',
