@@ -35,6 +35,14 @@ const simulateProcesses = {
     })),
 };
 
+const APP_ERROR = '@quorate/core/errors/app-error';
+
+/** The files of core import `AppError` by a relative path, which `external` does not match. */
+const shareAppError = {
+  name: 'share-app-error',
+  setup: (bundler) => bundler.onResolve({ filter: /^\..*\/app-error$/ }, () => ({ path: APP_ERROR, external: true })),
+};
+
 if (entryFiles.length > 0) {
   await build({
     ...options,
@@ -58,6 +66,7 @@ if (entryFiles.length > 0) {
     // Playwright would parse the large source map in every worker.
     sourcemap: false,
     // The replica must recognize an `AppError` that a test's service throws, so both use the same class.
-    external: ['@quorate/core/errors/app-error'],
+    external: [APP_ERROR],
+    plugins: [shareAppError],
   });
 }
