@@ -5,7 +5,8 @@
 import { mkdirSync, rmSync } from 'node:fs';
 import { HostNetworkReportSchema } from '@quorate/core/hosts/network/report';
 import { expect, it } from 'vitest';
-import { repoRoot, testDir } from '../harness/paths';
+import { childEnv, repoRoot, testDir } from '../harness/paths';
+import { expectSuccess, runCommand } from '../harness/run-command';
 import { INSTALL, type SystemdHost } from '../harness/systemd-hosts';
 import { waitFor } from '../harness/wait-for';
 import { INSTALLATION, startHosts, step, usePackages } from './test-hosts';
@@ -180,6 +181,9 @@ it('a single host keeps only a confirmed change, also after a crash or a power c
   await step('the power fails', async () => {
     await addAddress(400);
     await host.powerCut();
+    // Unlike the kernel of a real host, the namespace of a container keeps its devices.
+    const deleteBridge = ['nsenter', `--net=${host.networkNamespace}`, 'ip', 'link', 'delete', 'br0'];
+    expectSuccess('deleting the bridge', await runCommand(deleteBridge, { env: childEnv() }));
     await host.boot();
     return expectRevert('boot', bridged);
   });

@@ -64,7 +64,7 @@ const DIALOGS: readonly DialogSpec[] = [
   { name: 'host-update', path: '/hosts', button: 'Update all hosts…', expectedText: 'Accept the downtime of 1 VM' },
   { name: 'ha-suspend', path: '/hosts', button: 'Suspend HA…', expectedText: 'Losing quorum stops no VM' },
   { name: 'alert-channel', path: '/alerts', button: 'Edit pager…', expectedText: 'Quiet hours' },
-  { name: 'cluster-settings', path: '/settings', button: 'Edit Virtual IP', expectedText: 'virtual_ip.address' },
+  { name: 'cluster-settings', path: '/settings', button: 'Edit Virtual IP', expectedText: 'Edit Virtual IP' },
   { name: 'key', path: '/keys', button: 'Edit app/settings…', expectedText: 'Do not store secrets here' },
   { name: 'file-upload', path: '/files', button: 'Upload file', expectedText: 'Do not upload secrets' },
   { name: 'project-budgets', path: '/projects', menu: ['default', 'Budgets…'], expectedText: 'Requests per minute' },

@@ -457,7 +457,7 @@ test.describe('the VM and node pages', () => {
 
     test('cordons and uncordons a node', async ({ page }) => {
       await showPage(page, '/hosts');
-      const row = page.getByRole('row', { name: /quorate-0/ });
+      const row = page.getByRole('table', { name: 'Hosts' }).getByRole('row', { name: /quorate-0/ });
       await selectAction(page, 'quorate-0', 'Cordon');
       await expect(row).toContainText('cordoned');
       await selectAction(page, 'quorate-0', 'Uncordon');
@@ -497,7 +497,9 @@ test.describe('the VM and node pages', () => {
       await showPage(page, '/hosts');
       await selectAction(page, 'quorate-1', 'Drain…');
       await vmsPage.press('Drain node');
-      await expect(page.getByRole('row', { name: /quorate-1/ })).toContainText('maintenance');
+      await expect(page.getByRole('table', { name: 'Hosts' }).getByRole('row', { name: /quorate-1/ })).toContainText(
+        'maintenance',
+      );
       await vmsPage.press('Add node');
       await expectText(page, 'Root on the node can delete the VM backups in those pools');
       await vmsPage.press('Create join command');

@@ -40,8 +40,15 @@ const OTHER_DRILLS: Readonly<Record<string, Readonly<Record<string, string>>>> =
   },
 };
 
+const NEEDS_HOST_SERVICE = 'The hosts of UI drills have no host service. A page test submits it to a fake replica.';
+
 /** The forms that no drill submits, with the reason. */
 const EXCEPTIONS = {
+  'certificates/AcmeSettingsDialog': 'It needs certbot and a CA. A page test submits it to a fake replica.',
+  'hosts/CreatePoolDialog': NEEDS_HOST_SERVICE,
+  'hosts/InterfaceDialog': NEEDS_HOST_SERVICE,
+  'hosts/MountNfsDialog': NEEDS_HOST_SERVICE,
+  'hosts/ReplaceDiskDialog': NEEDS_HOST_SERVICE,
   'metrics/PeriodForm': 'It only sets the time range in the URL.',
 };
 

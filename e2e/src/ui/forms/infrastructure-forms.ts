@@ -174,6 +174,22 @@ export const INFRASTRUCTURE_FORMS: readonly FormCase[] = [
     procedure: 'vms.adoptUnmanaged',
   },
   {
+    form: 'settings/SettingsDialog',
+    path: '/settings',
+    open: byButton('Edit Leases and heartbeats'),
+    fields: { 'node.lease': '1m' },
+    submit: 'Save',
+    procedure: 'settings.update',
+  },
+  {
+    form: 'nodes/SuspendDialog',
+    path: '/hosts',
+    open: byButton('Suspend HA…'),
+    fields: { Reason: 'New switch' },
+    submit: 'Suspend HA',
+    procedure: 'ha.suspend',
+  },
+  {
     form: 'replicas/DrainDialog',
     path: '/replicas',
     open: byMenu(NODE, 'Drain…'),

@@ -7,7 +7,7 @@ import { mapTakeover, planTakeover } from '@quorate/core/hosts/network/takeover'
 import type { ApiServices } from '../../platform/rpc/services';
 
 const AT = '2026-01-02T03:04:05.000Z';
-const JOB_ID = '01HZZZZZZZZZZZZZZZZZZZZZZZ';
+const JOB_ID = '23du3l00550mybyz1qec8e70500';
 const ROLES = { replica: 'voter', isNode: true } as const;
 const VMS: ReplacedVm[] = [
   { name: 'db', recovery: 'backup', backedUpAt: AT },
