@@ -76,7 +76,7 @@ const describeVm = async (): Promise<string> => {
 describe.skipIf(installedQemu === null)('host operations', { timeout: 120_000 }, () => {
   beforeAll(async () => {
     hosts = { r0: await startHost('r0'), n1: await startHost('n1') };
-    replica = await createLocalReplica('127.0.166.1', 'r0');
+    replica = await createLocalReplica('127.0.166.11', 'r0');
     await serve();
     const dir = await mkdtemp(join(tmpdir(), 'quorate-node-'));
     closer.push('node directory', () => rm(dir, { recursive: true, force: true, maxRetries: 3 }));

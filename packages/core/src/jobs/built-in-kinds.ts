@@ -69,9 +69,8 @@ export const BUILT_IN_KINDS = {
   'backup.verify': CLUSTER_BACKUP,
   'backup.fetch': CLUSTER_BACKUP,
   'host.replace': {
-    ...CLUSTER_BACKUP,
+    ...MAINTENANCE,
     role: 'admin',
-    scope: 'cluster',
     isLong: true,
     command: 'quorate host replacement finish',
     isDestructive: true,
