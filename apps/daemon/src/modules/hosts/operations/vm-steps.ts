@@ -28,6 +28,14 @@ const TEMPORARY_CODES = [
 const listVms = async ({ resources }: OperationsDeps, signal: AbortSignal): Promise<readonly VmResource[]> =>
   (await createVmsStore(resources).read(signal)).all();
 
+/** After a VM's record names its new node, the migration still needs the source, which the record no longer names. */
+const isMigrationFinishing = async (deps: OperationsDeps, signal: AbortSignal): Promise<boolean> => {
+  const moved = (await listVms(deps, signal)).filter(
+    ({ value: { task, node } }) => task?.kind === 'vm.migrate' && !task.isDone && (task.targetNode ?? node) === node,
+  );
+  return (await Promise.all(moved.map(({ value }) => deps.compute.forHosts.isVmBusy(value, signal)))).includes(true);
+};
+
 /** Each VM is recorded before it is moved or stopped, so that it returns even if the leader fails in between. */
 export const drain: Step = async (deps, { record, visit, host, signal }) => {
   if (host.node === null) return { kind: 'continue', step: 'prepare' };
@@ -51,7 +59,10 @@ export const drain: Step = async (deps, { record, visit, host, signal }) => {
   }
 
   const isMarked = host.node.state === 'maintenance';
-  if (isMarked && planned.length === 0) return { kind: 'continue', step: 'prepare' };
+  if (isMarked && planned.length === 0)
+    return host.isOnline && (await isMigrationFinishing(deps, signal))
+      ? { kind: 'wait', detail: 'waiting for a migration to finish' }
+      : { kind: 'continue', step: 'prepare' };
   if (isMarked && idle.length < planned.length) return { kind: 'wait', detail };
   if (planned.length > 0 && !deps.compute.forHosts.links.connectedNodes().includes(host.name))
     return deps.clock.now() - visit.stepAtMs < RECONNECT_MS
