@@ -6,9 +6,9 @@ import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../../platform/context';
 import { toJobMutation } from '../../compute/resources/writer';
 import { findHost } from '../definitions/cluster-hosts';
+import { renderUpdateMetrics } from '../inventory/metrics';
 import type { DisksDeps } from './deps';
 import { createDiskPool, deleteDiskPool, replaceDisk } from './local-pools';
-import { renderUpdateMetrics } from '../inventory/metrics';
 import { renderDiskMetrics } from './metrics';
 import { extendPool, findMissingMounts, listNfsPools, mountNfs, unmountNfs } from './nfs';
 
