@@ -89,7 +89,7 @@ describe.runIf(hasQemu())('a cluster shutdown', { timeout: 600_000 }, () => {
     return statuses.sort((a, b) => Date.parse(a.since ?? '') - Date.parse(b.since ?? ''));
   };
   const isRunning = (name: string): boolean => isAlive(pids.get(name) ?? 0);
-  const ignorePowerButton = (name: string) => typeOnConsole(pids.get(name) ?? 0, 'I', '');
+  const ignorePowerButton = (name: string) => typeOnConsole(pids.get(name) ?? 0, 'I', 'ignoring');
   const listFailures = async () =>
     (await Promise.all(VM_NAMES.map(api().events))).flat().filter(({ type }) => /restarted|failed/.test(type));
   /** Starts a shutdown that stays in its first phase, with only `web` stopped. */
