@@ -25,7 +25,7 @@ test('a host is replaced after a confirmation, and a VM without a backup stays l
   await dialog.getByLabel('New NIC for eno1').selectOption('eth1');
   await saveScreenshot(page, 'host-replacement-finish');
   await dialog.getByRole('button', { name: 'Finish replacement' }).click();
-  await expect(panel.getByRole('status').first()).toHaveText('Finished.');
+  await expect(panel.getByRole('status').first()).toHaveText('Finished');
   await expect(panel.getByRole('row')).toHaveText([/Outcome/, /scratch/]);
   await saveScreenshot(page, 'host-replacement-finished');
 });
