@@ -23,7 +23,7 @@ const formatPlannedHost = (host: PlannedHost, { kind }: HostOperationPlan, displ
     ...(losesQuorum
       ? ['  The cluster has no quorum while this host is down. The API is unavailable until it is back.']
       : []),
-    ...(vms.length === 0 ? ['  No VMs run on this host.'] : []),
+    ...(vms.length === 0 && blockers.length === 0 ? ['  No VMs run on this host.'] : []),
   ];
   return toLines(lines) + (vms.length === 0 ? '' : formatMigrationPlan(vms, display).replaceAll(/^(?=.)/gm, '  '));
 };
