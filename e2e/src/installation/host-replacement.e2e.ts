@@ -23,6 +23,8 @@ it('a blank host takes over the name, the vote and the network of a dead host', 
   const quorate = (command: string) => first.runOrThrow(`quorate ${command}`, WAIT);
 
   await step('create a cluster, and configure the network of one host', async () => {
+    // systemd-networkd manages no interface yet, so this unit would delay every start by its timeout.
+    for (const host of hosts) await host.runOrThrow('systemctl mask --now systemd-networkd-wait-online');
     await Promise.all([first, second, old].map((host) => host.runOrThrow(INSTALL, WAIT)));
     await first.runOrThrow('systemctl start quorated', WAIT);
     for (const host of [second, old]) {
