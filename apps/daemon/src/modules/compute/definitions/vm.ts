@@ -211,7 +211,7 @@ export type VmResource = Resource<VmRecord>;
 export const getAllocatedNodes = ({ node, task }: VmRecord): readonly string[] =>
   task?.targetNode === undefined || task.targetNode === node ? [node] : [node, task.targetNode];
 
-/** Throws `VM_STATE` if the VM's node has a new host, which has the old name but not the VM. */
+/** Throws `VM_STATE` if the VM's host was replaced. The new host has the same node name, but not the VM. */
 export const requireHostNotReplaced = ({ lost, node, spec }: VmRecord): void => {
   if (!lost?.isHostReplaced) return;
   throw new AppError('VM_STATE', {

@@ -151,7 +151,7 @@ const trackPreviousClaims = (deps: StoreDeps) => {
     isOpen = true;
     return false;
   };
-  /** The guard is asked first, because it passes as soon as the recovered replica has blocked new claims. */
+  /** `mayGrantClaims` is called first, because it returns true once the recovered replica has blocked new claims. */
   const havePreviousClaimsExpired = async (signal: AbortSignal): Promise<boolean> =>
     (await deps.mayGrantClaims(signal)) && !(await isReclaimPeriod(signal));
   const requirePreviousClaimsExpired = async (name: string, signal: AbortSignal): Promise<void> => {
