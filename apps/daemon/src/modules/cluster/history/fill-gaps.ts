@@ -14,18 +14,26 @@ export type HistoryPeer = {
   readonly readDigest: () => Promise<HistoryDigest>;
   readonly readRows: (input: HistoryRowsInput) => Promise<HistoryRows>;
 };
-type FillDeps = { readonly store: Pick<StoreThread, 'call'>; readonly clock: Pick<Clock, 'now'> };
+type FillDeps = {
+  readonly store: Pick<StoreThread, 'call'>;
+  readonly clock: Pick<Clock, 'now'>;
+  /** A replica that has just started also copies the latest minutes, because its own host no longer has them. */
+  readonly isStarting: boolean;
+};
 
 /** All replicas are still collecting the latest minutes from the hosts. */
 const COLLECTING_MINUTES = 2;
 
 /** Fills the gaps. A peer that fails is skipped. Throws if this replica's store fails. */
-export const fillGaps = async ({ store, clock }: FillDeps, peers: readonly HistoryPeer[], signal: AbortSignal) => {
+export const fillGaps = async (deps: FillDeps, peers: readonly HistoryPeer[], signal: AbortSignal) => {
+  const { store, clock, isStarting } = deps;
+  const skippedMinutes = isStarting ? 0 : COLLECTING_MINUTES;
   const digests = await Promise.all(peers.map((peer) => peer.readDigest().catch(() => null)));
   // Minutes are copied first, because each new minute is also added to the longer steps.
   for (const { stepMinutes } of TIERS) {
     // A longer step is replaced as a whole, so it is copied only when no host can still deliver one of its minutes.
-    const settledMinute = clock.now() / MINUTE_MS - COLLECTING_MINUTES - (stepMinutes === 1 ? 0 : RECENT_MINUTES);
+    const settledMinute =
+      clock.now() / MINUTE_MS - (stepMinutes === 1 ? skippedMinutes : COLLECTING_MINUTES + RECENT_MINUTES);
     for (const [index, peer] of peers.entries()) {
       const steps = digests[index]?.steps.filter(
         ([tier, start]) => tier === stepMinutes && start + tier <= settledMinute,

@@ -145,7 +145,7 @@ export const startHistoryService = (context: HistoryContext, loadProgram: Thread
   let fills = 0;
   const fill = (): Promise<void> => {
     fills += 1;
-    return fillGaps({ store, clock }, listPeers(context), signal);
+    return fillGaps({ store, clock, isStarting: fills <= STARTING_FILLS }, listPeers(context), signal);
   };
   const everyMs = () => (fills < STARTING_FILLS ? FILL_EVERY_MS.starting : FILL_EVERY_MS.running);
   if (offReason === null) runLoop({ name: 'history-gaps', everyMs, logger, signal, run: fill });

@@ -58,8 +58,8 @@ const asPeer = ({ call }: Store): HistoryPeer => ({
   readDigest: () => call('readDigest', [], signal),
   readRows: (input) => call('readRows', [input], signal),
 });
-const fill = (store: Store, peers: readonly HistoryPeer[]) =>
-  fillGaps({ store, clock: { now: () => nowMs } }, peers, signal);
+const fill = (store: Store, peers: readonly HistoryPeer[], isStarting = false) =>
+  fillGaps({ store, clock: { now: () => nowMs }, isStarting }, peers, signal);
 
 /** Writes every step of every tier for the given VMs. */
 const fillYear = (store: Store, subjects: readonly string[]): void => {
@@ -195,6 +195,15 @@ describe.runIf(hasSqlite())('the history store', () => {
     const readRows = vi.fn();
     await fill(behind, [{ ...asPeer(complete), readRows }]);
     expect(readRows).not.toHaveBeenCalled();
+  });
+
+  it('copies the last minute only to a replica that has just started', async () => {
+    const [complete, restarted] = [openStore(), openStore()];
+    complete.write([toRow(NOW - 1, [4])]);
+    await fill(restarted, [asPeer(complete)]);
+    expect(restarted.read(toQuery(1)).average).toEqual([null]);
+    await fill(restarted, [asPeer(complete)], true);
+    expect(restarted.read(toQuery(1)).average).toEqual([4]);
   });
 
   it('runs in a thread, keeps its data over a restart, and reports a failing disk as an error', async () => {
