@@ -105,6 +105,20 @@ describe('validation', () => {
     expect(() => plan(toConfig(), { ...report, links, config: toConfig(bridge('br0')) })).toThrow('VMs are attached');
   });
 
+  it.each([
+    ['VLAN', exampleLink('other', { type: 'vlan', vlan: { parent: 'bond0', vlanId: 20 } })],
+    ['port', exampleLink('other', { master: 'bond0' })],
+  ])("rejects the deletion of a bond that has the administrator's %s, which a revert cannot restore", (_, other) => {
+    const bond = { type: 'bond', name: 'bond0', ports: ['eno2'] } satisfies Entry;
+    const link = exampleLink('bond0', { type: 'bond', bond: { mode: 'active-backup', hashPolicy: 'layer2' } });
+    const host = { ...report, links: [...report.links, link], config: toConfig(nic('eno2'), bond) };
+    const shared = { ...host, links: [...host.links, other] };
+    for (const config of [toConfig(nic('eno2')), toConfig(nic('eno2'), { ...bond, mode: '802.3ad' })]) {
+      expect(plan(config, host).changes).not.toEqual([]);
+      expect(() => plan(config, shared)).toThrow('other depends on bond0');
+    }
+  });
+
   it('rejects every change of a read-only host, and new DNS servers without a resolver', () => {
     const readOnly = { network: null, dns: 'no resolver', ntp: null };
     expect(() => plan(toConfig(), { ...report, readOnly: { ...readOnly, network: 'ifupdown' } })).toThrow('ifupdown');
@@ -114,17 +128,6 @@ describe('validation', () => {
 });
 
 describe('planNetworkChange', () => {
-  it.each<[string, Entry, boolean]>([
-    ['a separate subnet', nic('eno2', { addresses: ['10.20.0.11/24'] }), false],
-    ['a bridge on a spare NIC', { type: 'bridge', name: 'br1', ports: ['eno2'] }, false],
-    ["the cluster's subnet on another NIC", nic('eno2', { addresses: ['10.0.0.50/25'] }), true],
-    ['a route to a peer', nic('eno2', { routes: [{ to: '10.0.0.12/32' }] }), true],
-    ['DHCP, which can add any route', nic('eno2', { dhcp: true }), true],
-    ['a VLAN on the management NIC', { type: 'vlan', name: 'v9', parent: 'eno1', vlanId: 9 }, true],
-  ])('decides whether %s affects the management link', (_, entry, expected) => {
-    expect(plan(put(entry)).affectsManagement).toBe(expected);
-  });
-
   it('previews only the settings that differ from the current state', () => {
     const { changes, warnings } = plan(put({ ...getInterfaceSettings(report, 'eno1'), mtu: 9000 }));
     expect(changes).toEqual([

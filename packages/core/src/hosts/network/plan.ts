@@ -1,4 +1,4 @@
-/** Plans a network change of one host: its preview, its risk for the cluster, and the probes that must pass. */
+/** Plans a network change of one host: its preview, and the probes that must pass. */
 import { z } from 'zod';
 import { cidrContains, LINK_LOCAL_CIDR } from '../../compute/ip-ranges';
 import {
@@ -43,8 +43,6 @@ export const NetworkPlanSchema = z.object({
   ),
   /** The files in /etc/systemd/network that change. `text` is null for a file that is deleted. */
   files: z.array(z.object({ name: z.string(), text: z.string().nullable() })),
-  /** True if the change can interrupt the host's connection to the cluster. */
-  affectsManagement: z.boolean(),
   /** True if no other host can verify the change, so that an administrator must confirm it. */
   needsConfirmation: z.boolean(),
   warnings: z.array(z.string()),
@@ -78,7 +76,6 @@ export const planNetworkChange = (config: HostNetworkConfig, input: PlanInput): 
     baseRevision: report.revision,
     changes: touched.map((name) => describeChange(name, config, report)),
     files,
-    affectsManagement: affectsManagement(touched, config, input),
     needsConfirmation: input.peers.length === 0,
     warnings: config.interfaces
       .filter(({ name }) => touched.includes(name))
@@ -144,32 +141,6 @@ const findAddressConflicts = (config: HostNetworkConfig, { report, peers, virtua
       const owner = peers.find((peer) => peer.address === address || listAddresses(peer.links).includes(address));
       return owner === undefined ? [] : [`${address} is an address of ${owner.name}`];
     });
-};
-
-const affectsManagement = (touched: readonly string[], config: HostNetworkConfig, input: PlanInput): boolean => {
-  const { links } = input.report;
-  const addresses = [input.self, ...input.peers].flatMap(({ address }) => address ?? []);
-  const attractsTraffic = (entry: IpSettings) =>
-    [...entry.addresses, ...entry.routes.map(({ to }) => to)].some(
-      (cidr) => cidr.endsWith('/0') || addresses.some((address) => cidrContains(cidr, address)),
-    );
-  const carriesTraffic = (link: HostLink): boolean =>
-    attractsTraffic(link) ||
-    links.some((upper) => (upper.name === link.master || upper.vlan?.parent === link.name) && carriesTraffic(upper));
-  // A new port of the management bridge or bond can also interrupt it.
-  const willCarryTraffic = (entry: HostInterface): boolean =>
-    entry.dhcp ||
-    entry.ipv6Auto ||
-    attractsTraffic(entry) ||
-    config.interfaces.some((upper) => 'ports' in upper && upper.ports.includes(entry.name) && willCarryTraffic(upper));
-  // Without a known address on one of the host's interfaces, any interface may carry the cluster's traffic.
-  const isKnown = links.some((link) => link.addresses.some((cidr) => withoutPrefixLength(cidr) === input.self.address));
-  return touched.some(
-    (name) =>
-      !isKnown ||
-      links.some((link) => link.name === name && carriesTraffic(link)) ||
-      config.interfaces.some((entry) => entry.name === name && willCarryTraffic(entry)),
-  );
 };
 
 const describeChange = (

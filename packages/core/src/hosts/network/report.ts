@@ -119,12 +119,13 @@ export const networkCalls = {
     NetworkTrialSchema,
     60_000,
   ),
-  /** Waits until the trial is applied, and lists the differences between its configuration and the kernel. */
+  /** Waits until the trial is applied, and lists the problems that the host can detect without its peers. */
   verifyNetwork: hostCall(
     trialInput,
     z.object({
       trial: NetworkTrialSchema,
-      config: HostNetworkConfigSchema,
+      /** The current state of all interfaces. Empty if the trial has finished. */
+      links: z.array(HostLinkSchema).max(MAX_LINKS),
       problems: z.array(z.string().max(512)).max(MAX_PROBLEMS),
     }),
   ),

@@ -49,14 +49,10 @@ export const describeLinkRole = ({ vlan, bond, bridge, master }: HostLink): stri
 
 /** Lists, as sentences, what happens when the plans are applied. */
 export const describeSafety = (
-  plans: readonly Readonly<Record<'affectsManagement' | 'needsConfirmation', boolean>>[],
+  plans: readonly { readonly needsConfirmation: boolean }[],
   timeoutSeconds: number,
 ): string[] => [
-  ...(plans.some(({ affectsManagement }) => affectsManagement)
-    ? [
-        'The change can interrupt the connection to the cluster. HA is suspended during the change, so no VM is stopped.',
-      ]
-    : []),
+  'HA is suspended during the change, so no VM is stopped if the host loses its connection to the cluster or to storage.',
   plans.some(({ needsConfirmation }) => needsConfirmation)
     ? `No other host can verify the change. The host reverts it unless you confirm it within ${timeoutSeconds} seconds.`
     : `A host reverts its change unless it and the other hosts reach each other within ${timeoutSeconds} seconds.`,

@@ -45,6 +45,7 @@ export const requireValidNetwork = (config: HostNetworkConfig, host: HostNetwork
             ...checkServers(entry, host),
           ]),
           ...checkRemovals(config, host),
+          ...checkUnmanagedDependents(config, host),
         ];
   rejectProblems(problems);
 };
@@ -196,3 +197,21 @@ const checkRemovals = (config: HostNetworkConfig, host: HostNetworkReport): stri
       `VMs are attached to ${name}: migrate or stop them before you delete the bridge`,
     ),
   );
+
+/** The kernel deletes the VLANs of a deleted device and detaches its ports. A revert restores only the managed ones. */
+const checkUnmanagedDependents = (config: HostNetworkConfig, host: HostNetworkReport): string[] => {
+  const deleted = host.links.filter((link) => {
+    if (link.type === 'ethernet' || findInterface(host.config, link.name) === undefined) return false;
+    const entry = findInterface(config, link.name);
+    return entry === undefined || needsRecreation(entry, link);
+  });
+  const unmanaged = host.links.filter(({ name }) => findInterface(host.config, name) === undefined);
+  return deleted.flatMap(({ name }) =>
+    unmanaged
+      .filter(({ master, vlan }) => master === name || vlan?.parent === name)
+      .map(
+        (other) =>
+          `${other.name} depends on ${name}, which this change deletes: let Quorate manage ${other.name} first`,
+      ),
+  );
+};

@@ -6,12 +6,19 @@ import { chmod, mkdir, readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type HostNetworkConfig, HostNetworkConfigSchema } from '@quorate/core/hosts/network/config';
 import { NETWORK_FILE_PREFIX } from '@quorate/core/hosts/network/render';
-import { HostLinkSchema, type NetworkTrial, NetworkTrialSchema } from '@quorate/core/hosts/network/report';
+import {
+  HostLinkSchema,
+  NetworkProbeSchema,
+  type NetworkTrial,
+  NetworkTrialSchema,
+} from '@quorate/core/hosts/network/report';
 import { readFileIfExists, removeFile, syncDirectory, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { z } from 'zod';
 
 /** systemd-networkd ignores this file. */
 const CONFIG_FILE = `${NETWORK_FILE_PREFIX}.json`;
+/** Other names with the prefix belong to the administrator, such as the drop-in directory `NAME.network.d`. */
+const OWN_FILE = new RegExp(`^${NETWORK_FILE_PREFIX}(\\.json|-.+\\.(network|netdev))$`);
 const StoredConfigSchema = z.object({ v: z.literal(1), config: HostNetworkConfigSchema });
 
 const PendingTrialSchema = z.object({
@@ -20,6 +27,8 @@ const PendingTrialSchema = z.object({
   config: HostNetworkConfigSchema,
   /** The state before the trial. */
   previous: z.object({ config: HostNetworkConfigSchema, links: z.array(HostLinkSchema) }),
+  /** The storage servers that the host used and reached before the trial. */
+  storageProbes: z.array(NetworkProbeSchema),
 });
 export type PendingTrial = z.infer<typeof PendingTrialSchema>;
 const FinishedTrialSchema = PendingTrialSchema.pick({ v: true, trial: true });
@@ -77,7 +86,7 @@ export const createNetworkFiles = (dir: string) => {
 };
 
 const readFiles = async (dir: string): Promise<Files> => {
-  const names = (await readdir(dir)).filter((name) => name.startsWith(NETWORK_FILE_PREFIX));
+  const names = (await readdir(dir)).filter((name) => OWN_FILE.test(name));
   const entries = names.map(async (name) => [name, await readFile(join(dir, name), 'utf8')] as const);
   return Object.fromEntries(await Promise.all(entries));
 };

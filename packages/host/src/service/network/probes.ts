@@ -1,7 +1,7 @@
 /** Tests whether this host reaches another one. Each probe uses new connections and the current routes. */
 import { isIpv6 } from '@quorate/core/compute/ip-ranges';
 import type { NetworkProbe } from '@quorate/core/hosts/network/report';
-import { formatAddress } from '@quorate/core/text/address';
+import { canonicalAddress, formatAddress } from '@quorate/core/text/address';
 import { exec } from '@quorate/kit/exec';
 import { z } from 'zod';
 import { probeTcp } from '../../tcp';
@@ -11,9 +11,28 @@ const TIMEOUT_SECONDS = 3;
 /** The sizes of the IP and ICMP headers. */
 const HEADER_BYTES = { ipv4: 28, ipv6: 48 };
 
+/** NFS, iSCSI, and the two protocols of Ceph's monitors. */
+const STORAGE_PORTS = [2049, 3260, 3300, 6789];
+const MAX_STORAGE_SERVERS = 16;
+
 const RouteSchema = z.tuple([z.object({ dev: z.string() })]);
 const LinkSchema = z.tuple([z.object({ mtu: z.number() })]);
 const NeighborsSchema = z.array(z.object({ lladdr: z.string().optional() }));
+
+/** Lists a probe for each server to which this host has a TCP connection on one of the ports. */
+export const listStorageProbes = async (ports: readonly number[] = STORAGE_PORTS): Promise<NetworkProbe[]> => {
+  const filter = ports.map((port) => `dport = :${port}`).join(' or ');
+  const output = await runTool('ss', '--no-header', '--numeric', '--tcp', 'state', 'established', `( ${filter} )`);
+  const servers = new Set(output.split('\n').map((line) => line.trim().split(/\s+/)[3] ?? ''));
+  return [...servers]
+    .flatMap((server) => {
+      // An address with a zone does not match, because the change may give its interface another name.
+      const [, host = '', port] = /^([^%]+):(\d+)$/.exec(server) ?? [];
+      const address = canonicalAddress(host);
+      return address === null ? [] : [{ kind: 'tcp', address, port: Number(port) } as const];
+    })
+    .slice(0, MAX_STORAGE_SERVERS);
+};
 
 /** Returns null if the probe succeeds, and otherwise the reason for display. */
 export const runProbe = async (probe: NetworkProbe, signal: AbortSignal): Promise<string | null> => {

@@ -1,17 +1,22 @@
 /** The effects of a network trial on the kernel and on systemd. */
 import { getNetworkFileName } from '@quorate/core/hosts/network/render';
-import type { HostLink, HostNetworkReport } from '@quorate/core/hosts/network/report';
+import type { HostLink, HostNetworkReport, NetworkProbe } from '@quorate/core/hosts/network/report';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import { HOST_UNIT } from '../../systemd';
 import { planKernelChanges, type Transition } from './kernel-plan';
 import { listNetworkdLinks, observeLinks } from './links';
+import { listStorageProbes, runProbe } from './probes';
 import { findReadOnlyReasons } from './read-only';
 import { runIpBatch, runTool } from './tools';
 
 export type NetworkSystem = {
   readonly observeLinks: () => Promise<HostLink[]>;
   readonly findReadOnlyReasons: () => Promise<HostNetworkReport['readOnly']>;
+  /** Returns true if any device has this name or alternative name, including the devices that `observeLinks` omits. */
+  readonly hasDevice: (name: string) => Promise<boolean>;
+  readonly listStorageProbes: () => Promise<NetworkProbe[]>;
+  readonly runProbe: typeof runProbe;
   /** Ensures that the trial is reverted at the next boot, and after `seconds` even if this process hangs or stops. */
   readonly arm: (seconds: number) => Promise<void>;
   readonly disarm: () => Promise<void>;
@@ -54,6 +59,13 @@ export const createNetworkSystem = ({ clock, logger }: { clock: Clock; logger: L
   return {
     observeLinks,
     findReadOnlyReasons,
+    hasDevice: (name) =>
+      runTool('ip', 'link', 'show', 'dev', name).then(
+        () => true,
+        () => false,
+      ),
+    listStorageProbes,
+    runProbe,
     arm: async (seconds) => {
       // The boot unit must be active before the trial exists, or else systemd could start it during the trial.
       await runTool('systemctl', 'enable', '--now', BOOT_UNIT);

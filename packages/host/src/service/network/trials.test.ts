@@ -1,6 +1,8 @@
 // Tests trials with real files and a simulated kernel. e2e/src/installation/host-network.e2e.ts tests the real one.
 
-import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { once } from 'node:events';
+import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { type AddressInfo, connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { HostNetworkConfigSchema } from '@quorate/core/hosts/network/config';
@@ -11,6 +13,7 @@ import { silentLogger } from '@quorate/kit/logger';
 import { expect, it, onTestFinished } from 'vitest';
 import { createNetworkFiles } from './files';
 import { planKernelChanges } from './kernel-plan';
+import { listStorageProbes } from './probes';
 import type { NetworkSystem } from './system';
 import { startTrials } from './trials';
 
@@ -25,9 +28,12 @@ const clock: Clock = { ...systemClock, sleep: (ms, signal) => systemClock.sleep(
 const startHost = async () => {
   const dir = await mkdtemp(join(tmpdir(), 'quorate-network-'));
   await writeFile(join(dir, '20-wired.network'), 'of the administrator');
-  const kernel = { failures: 0, isArmed: false };
+  const kernel = { failures: 0, isArmed: false, links, reachable: ['10.20.0.5'] };
   const system: NetworkSystem = {
-    observeLinks: async () => links,
+    observeLinks: async () => kernel.links,
+    hasDevice: async (name) => name === 'wg0',
+    listStorageProbes: async () => ['10.20.0.5', '10.20.0.6'].map((address) => ({ kind: 'tcp', address, port: 2049 })),
+    runProbe: async ({ address }) => (kernel.reachable.includes(address) ? null : `cannot connect to ${address}`),
     findReadOnlyReasons: async () => readOnly,
     arm: async () => void Object.assign(kernel, { isArmed: true }),
     disarm: async () => void Object.assign(kernel, { isArmed: false }),
@@ -47,7 +53,7 @@ const startHost = async () => {
     return rm(dir, { recursive: true });
   });
   const readFiles = async () => {
-    const names = (await readdir(dir)).filter((name) => name !== 'quorate-trial');
+    const names = (await readdir(dir)).filter((name) => name !== 'quorate-trial' && !name.endsWith('.d'));
     return Promise.all(names.map(async (name) => [name, await readFile(join(dir, name), 'utf8')]));
   };
   const trials = start();
@@ -96,6 +102,41 @@ it('rejects a confirmation while the kernel does not have the new configuration'
   await expect(trials.confirm('second')).rejects.toThrow('not taken effect');
 });
 
+it('does not verify a trial that loses a storage server, unless the server was already unreachable', async () => {
+  const { trials, apply, kernel } = await startHost();
+  await apply('second', toConfig({ type: 'ethernet', name: 'eno2', addresses: ['10.21.0.11/24'] }));
+  kernel.links = [exampleLink('eno2', { addresses: ['10.21.0.11/24'], networkFile: '/x/05-quorate-eno2.network' })];
+  kernel.reachable = [];
+  expect((await trials.verify('second')).problems).toEqual([expect.stringContaining('cannot connect to 10.20.0.5')]);
+  await expect(trials.confirm('second')).rejects.toMatchObject({ code: 'CONFLICT' });
+  kernel.reachable = ['10.20.0.5'];
+  expect((await trials.verify('second')).problems).toEqual([]);
+});
+
+it.runIf(process.platform === 'linux')('finds each server to which the host is connected once', async () => {
+  const server = createServer().listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const { port } = server.address() as AddressInfo;
+  onTestFinished(() => void server.close());
+  expect(await listStorageProbes([1, port])).toEqual([]);
+  const clients = [connect(port, '127.0.0.1'), connect(port, '127.0.0.1')];
+  for (const client of clients) onTestFinished(() => void client.destroy());
+  await Promise.all(clients.map((client) => once(client, 'connect')));
+  expect(await listStorageProbes([1, port])).toEqual([{ kind: 'tcp', address: '127.0.0.1', port }]);
+});
+
+it('rejects the start of a trial that arrives after its cancellation', async () => {
+  const { trials, apply, kernel } = await startHost();
+  await expect(trials.revert('second')).rejects.toMatchObject({ code: 'NOT_FOUND' });
+  await expect(apply('second', SECOND)).rejects.toThrow('canceled before it started');
+  expect(kernel.isArmed).toBe(false);
+});
+
+it('rejects a new interface with the name of a device that the report omits', async () => {
+  const { apply } = await startHost();
+  await expect(apply('second', toConfig({ type: 'bridge', name: 'wg0' }))).rejects.toThrow('wg0 is the name of a');
+});
+
 it('reverts a trial that cannot be applied, and repeats a revert that fails', async () => {
   const { trials, apply, readFiles, committed, kernel } = await startHost();
   kernel.failures = 3;
@@ -120,6 +161,8 @@ it('restores the files with the script of the boot unit, which leaves a committe
   const boot = async () => expect(await exec('sh', ['-ec', script ?? 'false'])).toMatchObject({ code: 0 });
   await boot();
   expect(await readFiles()).toEqual(committed);
+  // The administrator's drop-in directory has the prefix of Quorate's files.
+  await mkdir(join(dir, '05-quorate-eno2.network.d'));
   await apply('second', SECOND);
   await trials.verify('second');
   await boot();

@@ -5,13 +5,15 @@ import { findDrift } from '@quorate/core/hosts/network/drift';
 import { listChangedInterfaces } from '@quorate/core/hosts/network/plan';
 import { renderNetworkFiles } from '@quorate/core/hosts/network/render';
 import {
+  type HostLink,
   type HostNetworkReport,
   isTrialOpen,
   MAX_PROBLEMS,
+  type NetworkProbe,
   type NetworkTrial,
   type networkCalls,
 } from '@quorate/core/hosts/network/report';
-import { requireValidNetwork } from '@quorate/core/hosts/network/validate';
+import { rejectProblems, requireValidNetwork } from '@quorate/core/hosts/network/validate';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import { createMutex } from '@quorate/kit/mutex';
@@ -45,6 +47,8 @@ export const startTrials = (deps: Deps) => {
   let appliedId: string | null = null;
   /** The trial whose configuration the kernel was seen to have. */
   let effectiveId: string | null = null;
+  /** The last trial that was requested to be reverted. The request that starts it can arrive later. */
+  let canceledId: string | null = null;
 
   const revert = (pending: PendingTrial, cause: RevertCause) => {
     appliedId = null;
@@ -100,6 +104,8 @@ export const startTrials = (deps: Deps) => {
       exclusive(async () => {
         const report = await observeNetwork(deps);
         if (report.trial?.id === input.id) return report.trial;
+        if (input.id === canceledId)
+          throw new AppError('HOST_NETWORK_REVERTED', { message: 'the network change was canceled before it started' });
         const pending = await beginTrial(deps, input, report);
         void runTrial(pending, input.timeoutSeconds);
         return pending.trial;
@@ -107,10 +113,12 @@ export const startTrials = (deps: Deps) => {
     verify: (id: string) =>
       exclusive(async () => {
         const pending = await files.readPending();
-        if (pending?.trial.id !== id) return { trial: await getFinished(id), config: { interfaces: [] }, problems: [] };
-        const problems = appliedId === id ? await findProblems(deps, pending) : ['the change could not be applied'];
+        if (pending?.trial.id !== id) return { trial: await getFinished(id), links: [], problems: [] };
+        const links = await system.observeLinks();
+        const problems =
+          appliedId === id ? await findProblems(deps, pending, links) : ['the change could not be applied'];
         if (problems.length === 0) effectiveId = id;
-        return { trial: pending.trial, config: pending.config, problems: problems.slice(0, MAX_PROBLEMS) };
+        return { trial: pending.trial, links, problems: problems.slice(0, MAX_PROBLEMS) };
       }),
     confirm: (id: string) => {
       // A confirmation shows that the host is reachable only if it has arrived over the new configuration.
@@ -135,18 +143,36 @@ export const startTrials = (deps: Deps) => {
         logger.info({ id }, 'committed the network change');
         return trial;
       }),
-    revert: (id: string) => withTrial(id, (pending) => revert(pending, 'requested')),
+    revert: (id: string) => {
+      canceledId = id;
+      return withTrial(id, (pending) => revert(pending, 'requested'));
+    },
   };
 };
 
 /** An unchanged interface counts only if this change has broken it. */
-const findProblems = async ({ system }: Deps, { config, previous }: PendingTrial): Promise<string[]> => {
-  const links = await system.observeLinks();
+const findProblems = async (deps: Deps, pending: PendingTrial, links: readonly HostLink[]): Promise<string[]> => {
+  const { config, previous, storageProbes } = pending;
   const changed = listChangedInterfaces(previous, config);
-  return config.interfaces.flatMap((entry) => {
+  const drift = config.interfaces.flatMap((entry) => {
     const known = changed.includes(entry.name) ? [] : findDrift(config, entry, previous.links);
     return findDrift(config, entry, links).filter((problem) => !known.includes(problem));
   });
+  if (drift.length > 0) return drift;
+  const failures = await runProbes(deps, storageProbes);
+  return failures.flatMap((failure) => (failure === null ? [] : `the host uses a storage server, but ${failure}`));
+};
+
+const runProbes = ({ system, signal }: Deps, probes: readonly NetworkProbe[]) =>
+  Promise.all(probes.map((probe) => system.runProbe(probe, signal)));
+
+/** systemd-networkd would apply the file to a device that the report omits, and a revert could not restore it. */
+const requireFreeNames = async ({ system }: Deps, { config }: ApplyInput, report: HostNetworkReport) => {
+  const known = [...report.links, ...report.config.interfaces].map(({ name }) => name);
+  const added = config.interfaces.map(({ name }) => name).filter((name) => !known.includes(name));
+  const isTaken = await Promise.all(added.map(system.hasDevice));
+  const taken = added.filter((_, index) => isTaken[index]);
+  rejectProblems(taken.map((name) => `${name} is the name of a device that Quorate cannot manage`));
 };
 
 const observeNetwork = async ({ files, system }: Deps): Promise<HostNetworkReport> => {
@@ -172,6 +198,9 @@ const beginTrial = async (deps: Deps, input: ApplyInput, report: HostNetworkRepo
       hint: 'Review the current configuration, and repeat your change.',
     });
   requireValidNetwork(config, report);
+  await requireFreeNames(deps, input, report);
+  const candidates = await deps.system.listStorageProbes();
+  const failures = await runProbes(deps, candidates);
   const expiresAt = new Date(deps.clock.now() + 1_000 * timeoutSeconds).toISOString();
   const previous = { config: report.config, links: report.links };
   const pending: PendingTrial = {
@@ -179,6 +208,7 @@ const beginTrial = async (deps: Deps, input: ApplyInput, report: HostNetworkRepo
     trial: { id, phase: 'pending', needsConfirmation, expiresAt },
     config,
     previous,
+    storageProbes: candidates.filter((_, index) => failures[index] === null),
   };
   await deps.system.arm(timeoutSeconds + BACKSTOP_SECONDS);
   await deps.files.begin(pending);

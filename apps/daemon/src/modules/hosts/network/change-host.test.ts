@@ -9,8 +9,9 @@ import { expect, it } from 'vitest';
 import type { CommittingRun } from '../../jobs/job-kind';
 import { type ChangeDeps, changeHost } from './change-host';
 
+/** The change affects only a storage network. The cluster's address and the gateway are on an unmanaged NIC. */
 const config = HostNetworkConfigSchema.parse({
-  interfaces: [{ type: 'ethernet', name: 'eno1', addresses: ['10.0.0.11/24'] }],
+  interfaces: [{ type: 'ethernet', name: 'eno2', addresses: ['10.20.0.11/24'] }],
 });
 const PENDING = { id: 'job1', phase: 'pending', needsConfirmation: false, expiresAt: '2026-01-01T00:00:00Z' } as const;
 
@@ -21,6 +22,8 @@ type Options = {
   /** The trial of an earlier attempt. */
   readonly trial?: NetworkTrial;
   readonly confirmsAtMs?: number;
+  /** When the host services start. */
+  readonly startsAtMs?: number;
   /** Returns true if the cluster is shutting down after these steps. */
   readonly isShuttingDown?: (steps: readonly string[]) => boolean;
 };
@@ -37,8 +40,10 @@ const runChange = (options: Options) => {
     return trial;
   };
   const call = async (host: string, name: string, input: { probes: NetworkProbe[]; needsConfirmation: boolean }) => {
-    if (name === 'observeNetwork') return { ...exampleHostReport(host).network, trial: getTrial() };
-    if (name === 'verifyNetwork') return { trial: getTrial(), config, problems: [] };
+    if (nowMs < (options.startsAtMs ?? 0)) throw new AppError('HOST_NOT_MANAGED', { message: 'not running' });
+    const { network } = exampleHostReport(host);
+    if (name === 'observeNetwork') return { ...network, trial: getTrial() };
+    if (name === 'verifyNetwork') return { trial: getTrial(), links: network.links, problems: [] };
     if (name === 'probeNetwork')
       return {
         failures: input.probes.map((probe) => (fails(host, probe, trial !== null) ? `lost ${probe.address}` : null)),
@@ -97,6 +102,7 @@ it.each<[string, string[]]>([
 
 it.each<[string, NonNullable<Options['fails']>]>([
   ['one peer cannot connect to the host', (from, { kind }) => from === 'n3' && kind === 'tcp'],
+  ['the gateway of an unmanaged NIC is lost', (_, { kind }) => kind === 'gateway'],
   [
     'full-sized packets to one peer are lost',
     (from, { kind, address }) => from === 'n1' && kind === 'ping' && address === '10.0.0.12',
@@ -116,6 +122,11 @@ it('ignores a path that failed before the change, except in an attempt that does
   const resumed = runChange({ fails, trial: PENDING });
   await expect(resumed.done).rejects.toMatchObject({ code: 'HOST_NETWORK_REVERTED' });
   expect(resumed.steps).toEqual([]);
+});
+
+it('resumes a trial after waiting for a host service that is still starting', async () => {
+  const trial = { ...PENDING, phase: 'reverted', revertCause: 'boot' } as const;
+  await expect(runChange({ trial, startsAtMs: 5_000 }).done).rejects.toThrow('because the host restarted');
 });
 
 it.each<[string, Options]>([

@@ -15,7 +15,7 @@ type HostChange = {
   readonly name: string;
   readonly change: NetworkChange;
   readonly timeoutSeconds: number;
-  /** Ensures that no VM is fenced if the host loses its connection to the cluster. */
+  /** Ensures that no VM is powered off if the host loses its connection to the cluster or to a storage pool. */
   readonly protectVms: () => Promise<void>;
   /** Throws `CLUSTER_SHUTTING_DOWN` during a cluster shutdown. */
   readonly requireNoShutdown: () => Promise<void>;
@@ -53,7 +53,7 @@ export const changeHost = async (deps: ChangeDeps, request: HostChange, run: Com
   if (plan === null || plan.changes.length === 0) return run.log(`${name} already has this configuration.`);
   logPlan(plan, run);
   await request.requireNoShutdown();
-  if (plan.affectsManagement) await request.protectVms();
+  await request.protectVms();
 
   request.report(`testing the connections of ${name}`);
   const checks = listChecks(neighborhood, report.links);
@@ -105,7 +105,9 @@ const retryWhileUnreachable = async <T>(
     try {
       return await call();
     } catch (error) {
-      if (!isAppError(error, 'HOST_SERVICE_UNREACHABLE') || clock.monotonic() > deadline) throw error;
+      // The host service has no socket while it restarts, or before it has started after a boot.
+      const isAway = isAppError(error, 'HOST_SERVICE_UNREACHABLE') || isAppError(error, 'HOST_NOT_MANAGED');
+      if (!isAway || clock.monotonic() > deadline) throw error;
     }
     await clock.sleep(POLL_MS, limit.signal);
   }
@@ -157,10 +159,10 @@ const verifyOnce = async (
 ): Promise<{ trial: NetworkTrial | null; readonly problems: readonly string[] }> => {
   const signal = withTimeout(jobSignal, ROUND_TIMEOUT_MS);
   try {
-    const { trial, config, problems } = await deps.calls(name).call('verifyNetwork', { id }, signal);
+    const { trial, links, problems } = await deps.calls(name).call('verifyNetwork', { id }, signal);
     if (!isTrialOpen(trial) || problems.length > 0) return { trial, problems };
     const neighborhood = await raceAbort(readNeighborhood(deps, { name, witnessNames }, signal), signal);
-    const checks = listChecks(neighborhood, config.interfaces).filter(({ key }) => !excused.has(key));
+    const checks = listChecks(neighborhood, links).filter(({ key }) => !excused.has(key));
     const failures = (await runChecks(deps.calls, checks, signal)).map(({ message }) => message);
     const isUnconfirmed = trial.needsConfirmation && trial.phase !== 'confirmed';
     const confirmation = `an administrator must confirm it with "quorate host network confirm ${name}"`;
