@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { type CommandRunner, notifyUnit, restartUnit, unitState } from './systemd';
+import { type CommandRunner, findNetworkWait, notifyUnit, restartUnit, unitState } from './systemd';
 
 const fakeRunner = (result: Partial<Awaited<ReturnType<CommandRunner>>> | Error) => {
   const calls: Parameters<CommandRunner>[] = [];
@@ -24,6 +24,20 @@ describe('unitState', () => {
   it('returns absent without systemd', async () => {
     expect(await unitState(fakeRunner({ code: 1, stderr: 'System has not been booted with systemd' }))).toBe('absent');
     expect(await unitState(fakeRunner(new Error('no systemctl')))).toBe('absent');
+  });
+});
+
+describe('findNetworkWait', () => {
+  const daemon = '98  quorated.service                     start running\n';
+
+  it('names the unit that waits for the network', async () => {
+    const stdout = `${daemon}104 systemd-networkd-wait-online.service start running\n`;
+    expect(await findNetworkWait(fakeRunner({ stdout }))).toBe('systemd-networkd-wait-online.service');
+  });
+
+  it('returns null for other jobs, and without systemd', async () => {
+    expect(await findNetworkWait(fakeRunner({ stdout: daemon }))).toBeNull();
+    expect(await findNetworkWait(fakeRunner(new Error('no systemctl')))).toBeNull();
   });
 });
 

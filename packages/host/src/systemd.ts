@@ -51,6 +51,16 @@ export const unitState = async (options: Options & { readonly unit?: string } = 
 };
 
 /**
+ * Returns the name of the unit, such as systemd-networkd-wait-online.service, that is waiting for the network to come
+ * online. Returns null if there is none, or if systemctl fails.
+ */
+export const findNetworkWait = async ({ run = exec }: Pick<Options, 'run'> = {}): Promise<string | null> => {
+  const args = ['list-jobs', '--plain', '--no-legend', '--full'];
+  const result = await run('systemctl', args, { timeoutMs: 5_000 }).catch(() => null);
+  return /(\S+-wait-online\S*) +start +running/.exec(result?.stdout ?? '')?.[1] ?? null;
+};
+
+/**
  * Starts a unit without waiting for it.
  *
  * @throws AppError `UNSUPPORTED` with the message of systemctl.

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { JOINED_STEPS } from '@quorate/core/cluster/startup-steps';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
-import { DAEMON_UNIT, restartUnit, stopUnit, unitState } from '@quorate/host/systemd';
+import { DAEMON_UNIT, findNetworkWait, restartUnit, stopUnit, unitState } from '@quorate/host/systemd';
 import { writeFileAtomic } from '@quorate/kit/atomic-file';
 import { systemClock } from '@quorate/kit/clock';
 import { isProcessAlive } from '@quorate/kit/process-info';
@@ -25,6 +25,8 @@ type Progress = { readonly role: 'voter' | 'standby' | null; readonly lastStep: 
 const POLL_MS = 300;
 /** After this long without an answer from the daemon, check whether its process still exists. */
 const SILENCE_MS = 15_000;
+/** If the service has not started after this long, check whether it waits for the network. */
+const SLOW_START_MS = 5_000;
 
 /** The error that is recorded for an unfinished join that the cluster started on this host (an adoption). */
 const SUPERSEDED_ERROR = {
@@ -102,13 +104,28 @@ const findDaemon = async (plan: JoinPlan): Promise<Daemon | null> => {
 const launch = async (daemon: Daemon, { paths }: JoinPlan, print: Print): Promise<void> => {
   if (daemon === 'process') return restartLocalDaemon(paths.adminSocket);
   print(`${daemon === 'stopped-service' ? 'starting' : 'restarting'} ${DAEMON_UNIT}`);
+  const timer = setTimeout(async () => {
+    const unit = await findNetworkWait();
+    if (unit === null) return;
+    print(`${DAEMON_UNIT} is waiting for ${unit}, because the network is not online; check it with "networkctl list"`);
+  }, SLOW_START_MS);
   try {
     await restartUnit();
   } catch (error) {
     // The daemon's own error explains more than systemctl's.
     await throwLastError(paths.dataDir);
     // On a slow host, systemctl can time out while the service is still starting.
-    if ((await unitState()) !== 'active') throw error;
+    if ((await unitState()) === 'active') return;
+    // The service starts after the NFS mounts, and they wait for the network without the service's time limit.
+    const unit = await findNetworkWait();
+    if (unit === null) throw error;
+    throw new AppError('JOIN_TIMEOUT', {
+      message: `${DAEMON_UNIT} has not started, because ${unit} is still waiting for the network`,
+      hint: 'Find the interface that is not configured with "networkctl list". Connect it, or set RequiredForOnline=no in its file.',
+      cause: error,
+    });
+  } finally {
+    clearTimeout(timer);
   }
 };
 

@@ -63,6 +63,23 @@ describe('editing', () => {
   });
 });
 
+describe('the interfaces for which a boot waits', () => {
+  const gateway = nic('eno1', { addresses: ['10.0.0.11/24'], routes: [{ to: '0.0.0.0/0', via: '10.0.0.1' }] });
+  const dhcp = nic('eno2', { dhcp: true });
+  const ipv6 = nic('eno3', { addresses: ['fd00::11/64'] });
+
+  it.each<[string, Entry[], string[]]>([
+    ['the one with the gateway', [gateway, dhcp, ipv6], ['eno1']],
+    ['the one with DHCP, without a gateway', [nic('eno1'), dhcp, ipv6], ['eno2']],
+    ['the one with an address, without DHCP', [nic('eno1'), ipv6], ['eno3']],
+    ["none, if the administrator's file has the gateway", [dhcp, ipv6], []],
+  ])('are %s', (_, interfaces, expected) => {
+    const files = renderNetworkFiles(toConfig(...interfaces), report.links);
+    const required = interfaces.filter(({ name }) => files[`05-quorate-${name}.network`]?.includes('ForOnline=yes'));
+    expect(required.map(({ name }) => name)).toEqual(expected);
+  });
+});
+
 describe('validation', () => {
   const bridge = (name: string, ...ports: string[]): Entry => ({ type: 'bridge', name, ports });
   const vlan = (parent: string, fields: object = {}): Entry => ({

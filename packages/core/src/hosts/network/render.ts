@@ -8,6 +8,7 @@ import {
   type HostInterface,
   type HostNetworkConfig,
   type HostRoute,
+  isDefaultRoute,
 } from './config';
 import type { HostLink } from './report';
 
@@ -22,7 +23,7 @@ export const renderNetworkFiles = (config: HostNetworkConfig, links: readonly Ho
   Object.fromEntries(
     config.interfaces.flatMap((entry) => {
       const mac = getMacAddress(config, entry, links);
-      const network = [getNetworkFileName(entry.name), HEADER + renderNetwork(config, entry, mac)];
+      const network = [getNetworkFileName(entry.name), HEADER + renderNetwork(config, entry, links)];
       if (entry.type === 'ethernet') return [network];
       return [[`${NETWORK_FILE_PREFIX}-${entry.name}.netdev`, HEADER + renderNetdev(config, entry, mac)], network];
     }),
@@ -70,7 +71,20 @@ const renderNetdev = (config: HostNetworkConfig, entry: HostInterface, mac: stri
   );
 };
 
-const renderNetwork = (config: HostNetworkConfig, entry: HostInterface, mac: string | undefined): string => {
+/**
+ * systemd-networkd-wait-online delays a boot by two minutes if a required interface has no carrier and waits for DHCP
+ * or IPv6, and also if no interface is required. Only the most likely uplinks are therefore required: those with a
+ * gateway, or else those with DHCP, or else those with an address.
+ */
+const isRequiredForOnline = (config: HostNetworkConfig, entry: HostInterface, links: readonly HostLink[]): boolean => {
+  const hasGateway = ({ routes }: Pick<HostInterface, 'routes'>) => routes.some(isDefaultRoute);
+  const isForeign = ({ name, networkFile }: HostLink) =>
+    findInterface(config, name) === undefined && networkFile?.endsWith(getNetworkFileName(name)) === false;
+  if (config.interfaces.some(hasGateway) || links.filter(isForeign).some(hasGateway)) return hasGateway(entry);
+  return config.interfaces.some(({ dhcp }) => dhcp) ? entry.dhcp : entry.addresses.length > 0;
+};
+
+const renderNetwork = (config: HostNetworkConfig, entry: HostInterface, links: readonly HostLink[]): string => {
   const master = findMaster(config, entry.name);
   const vlans = config.interfaces.flatMap((other) =>
     other.type === 'vlan' && other.parent === entry.name ? [other] : [],
@@ -82,8 +96,8 @@ const renderNetwork = (config: HostNetworkConfig, entry: HostInterface, mac: str
     section('Link', [
       // systemd-networkd keeps the previous MTU if the setting is absent.
       ['MTUBytes', getEffectiveMtu(config, entry)],
-      ['MACAddress', 'ports' in entry ? mac : undefined],
-      ['RequiredForOnline', isStatic || entry.dhcp],
+      ['MACAddress', 'ports' in entry ? getMacAddress(config, entry, links) : undefined],
+      ['RequiredForOnline', isRequiredForOnline(config, entry, links)],
     ]),
     section('Network', [
       [master?.type === 'bond' ? 'Bond' : 'Bridge', master?.name],
