@@ -18,7 +18,11 @@ const run = async (command: string, answer?: string) => {
     erased.push(...input.disks);
     return fake.createPool(input, mutation);
   };
-  const services = fakeServices({ hostDisks: { ...fake, createPool } });
+  const wipe: typeof fake.wipe = (input, mutation) => {
+    erased.push(input);
+    return fake.wipe(input, mutation);
+  };
+  const services = fakeServices({ hostDisks: { ...fake, createPool, wipe } });
   const local = { restart: () => undefined, state: () => ({}) as never };
   const socket = await createAdminSocket({ services: () => services, local, logger: silentLogger });
   onTestFinished(() => socket.close({ graceMs: 100 }).then(() => rm(directory, { recursive: true })));
@@ -46,7 +50,20 @@ describe('quorate host disk', () => {
     expect(erased).toEqual([{ id: 'SERIAL-C', fingerprint: '0'.repeat(32) }]);
   });
 
+  it('wipes old storage only after the user has also named its kind', async () => {
+    expect((await run('list n1')).out).toContain('"quorate host disk wipe n1 --disk SERIAL-E --disk SERIAL-F"');
+    const rejected = await run('wipe n1 --disk SERIAL-E', 'SERIAL-E');
+    expect(rejected.questions[1]).toContain('Type "zfs" to destroy a ZFS pool');
+    expect(rejected.erased).toEqual([]);
+    const disks = [{ id: 'SERIAL-E', fingerprint: 'e'.repeat(32) }];
+    const named = await run('wipe n1 --disk SERIAL-E --destroy zfs', 'SERIAL-E');
+    expect(named.erased).toEqual([{ name: 'n1', disks, destroy: ['zfs'] }]);
+    const scripted = await run(`wipe n1 --disk SERIAL-E@${'e'.repeat(32)} --yes`);
+    expect(scripted.erased).toEqual([{ name: 'n1', disks, destroy: [] }]);
+  });
+
   it.each([
+    ['--disk SERIAL-E', 'SERIAL-E', 'DISK_IN_USE'],
     ['--disk SERIAL-C --yes', undefined, 'CONFIRMATION_REQUIRED'],
     ['--disk SERIAL-C --disk SERIAL-D', 'SERIAL-C', 'CONFIRMATION_REQUIRED'],
     ['--disk SERIAL-A', 'SERIAL-A', 'DISK_IN_USE'],

@@ -71,6 +71,22 @@ describe('the disks of a real host', { timeout: 3 * STEP_TIMEOUT_MS }, () => {
     expect(await host.run('e2label /dev/vde1')).toBe('changed');
   });
 
+  it('wipes an old RAID array only as a whole, when it is idle and has no backups', async () => {
+    const snapshot = `/media/snapshots/${'a'.repeat(64)}`;
+    await host.run('mdadm --create /dev/md9 --run --assume-clean -e 1.2 -l 1 -n 2 /dev/vdb /dev/vdc');
+    await host.run(`mke2fs -q /dev/md9 16M; mount /dev/md9 /media; mkdir /media/snapshots; touch ${snapshot}`);
+    const wipe = async (...ids: string[]) => `host disk wipe h1 ${await select(...ids)}`;
+    expect(await readError(`${await wipe('disk1', 'disk2')} --destroy raid`)).toContain('is mounted at /media');
+    await host.run('umount /media; udevadm settle');
+    const wipeBoth = await wipe('disk1', 'disk2');
+    expect(await readError(wipeBoth)).toContain('--destroy raid');
+    expect(await readError(`${await wipe('disk1')} --destroy raid`)).toContain('shares its storage with disk2');
+    expect(await readError(`${wipeBoth} --destroy raid`)).toContain('DISK_HAS_BACKUPS');
+    await host.run(`mount /dev/md9 /media; rm ${snapshot}; umount /media; udevadm settle`);
+    await cli(`${wipeBoth} --destroy raid`);
+    expect(await host.run('cat /proc/mdstat; wipefs /dev/vdb /dev/vdc')).not.toMatch(/md9|raid_member/);
+  });
+
   it('creates pools that the running agent and its VMs can use', async () => {
     await cli(`host disk create-pool h1 one ${await select('disk4')}`);
     await cli(`host disk create-pool h1 safe ${await select('disk1', 'disk2')}`);

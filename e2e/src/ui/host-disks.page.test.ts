@@ -36,6 +36,21 @@ test.describe('the disks of a host', () => {
     await expect(dialog).toBeHidden();
   });
 
+  test('with old storage are wiped together, after its loss is acknowledged', async ({ page }) => {
+    await resetAndGoTo(page, TAB);
+    await page.getByRole('button', { name: 'Wipe SERIAL-E' }).click();
+    const dialog = page.getByRole('dialog');
+    const button = dialog.getByRole('button', { name: 'Wipe' });
+    await dialog.getByLabel(/Type the ID/).fill('SERIAL-E SERIAL-F');
+    await expect(button).toBeDisabled();
+    await dialog.getByRole('checkbox', { name: /Destroy a ZFS pool/ }).check();
+    await expectAccessibleAndResponsive(page, 'host-disks-wipe');
+    const sent = page.waitForRequest(/hostDisks\.wipe/);
+    await button.click();
+    expect((await sent).postData()).toContain(`{"id":"SERIAL-F","fingerprint":"${'f'.repeat(32)}"}],"destroy":["zfs"]`);
+    await expect(dialog).toBeHidden();
+  });
+
   test('can replace the missing disk of a mirror', async ({ page }) => {
     await resetAndGoTo(page, TAB);
     await selectAction(page, 'safe', 'Replace a disk…');

@@ -8,10 +8,18 @@ import {
   type NfsOutput,
   NfsOutputSchema,
   UnmountNfsInputSchema,
+  WipeDisksInputSchema,
+  WipeDisksOutputSchema,
 } from '@quorate/core/api/host-disks';
 import { NamedHostSchema } from '@quorate/core/api/hosts';
 import { AppError } from '@quorate/core/errors/app-error';
-import { type Disk, describeMount } from '@quorate/core/hosts/disks';
+import {
+  collectOldStorage,
+  type Disk,
+  describeMount,
+  describeOldStorage,
+  type OldStorageKind,
+} from '@quorate/core/hosts/disks';
 import { formatBytes } from '@quorate/core/text/format';
 import type { Session } from '../session';
 import { formatTable, sanitizeLine } from '../view/table';
@@ -29,6 +37,19 @@ const DISK_HELP = 'ID of a disk to erase; with --yes, ID@FINGERPRINT from "quora
 const toLines = (lines: readonly string[]): string => lines.map((line) => `${sanitizeLine(line)}\n`).join('');
 const formatContents = ({ contents }: Disk): string => contents.join(', ') || 'no known content';
 
+const formatUse = ({ use, fingerprint }: Disk): string =>
+  `${use?.message ?? 'available'}${fingerprint === null ? '' : `, fingerprint ${fingerprint}`}`;
+
+/** Returns one line for each set of disks that must be wiped together. */
+const formatWipeAdvice = (name: string, disks: readonly Disk[]): string[] => {
+  const lines = disks.flatMap(({ id, oldStorage }) => {
+    if (oldStorage === undefined) return [];
+    const options = [id, ...oldStorage.otherDisks].sort().map((member) => `--disk ${member}`);
+    return [`To erase old storage, run "quorate host disk wipe ${name} ${options.join(' ')}".`];
+  });
+  return [...new Set(lines)];
+};
+
 const formatDisks = ({ name, disks, mounts, missingPackages }: ListHostDisksOutput, { terminal }: Session): string => {
   const diskTable = formatTable<Disk>(
     [
@@ -36,7 +57,7 @@ const formatDisks = ({ name, disks, mounts, missingPackages }: ListHostDisksOutp
       { title: 'DEVICE', cell: ({ path }) => path },
       { title: 'SIZE', cell: ({ sizeBytes }) => formatBytes(sizeBytes) },
       { title: 'SMART', cell: ({ smart }) => smart.status },
-      { title: 'USE', cell: ({ use, fingerprint }) => use?.message ?? `available, fingerprint ${fingerprint}` },
+      { title: 'USE', cell: formatUse },
       { title: 'MODEL', cell: ({ model }) => model ?? '-', extra: 1 },
       { title: 'CONTENT', cell: ({ contents }) => contents.join(', ') || '-', extra: 2 },
     ],
@@ -55,6 +76,7 @@ const formatDisks = ({ name, disks, mounts, missingPackages }: ListHostDisksOutp
   );
   const notes = toLines([
     ...disks.flatMap(({ id, smart }) => (smart.reasons.length > 0 ? [`Disk ${id}: ${smart.reasons.join(', ')}.`] : [])),
+    ...formatWipeAdvice(name, disks),
     ...(missingPackages.length > 0 ? [`These packages are missing on ${name}: ${missingPackages.join(', ')}.`] : []),
   ]);
   const sections = [
@@ -76,9 +98,9 @@ const listCommand = defineListCommand({
   format: formatDisks,
 });
 
-const connect = async (session: Session, { name, pool }: { readonly name: string; readonly pool: string }) => {
+const connect = async (session: Session, { name, pool }: { readonly name: string; readonly pool?: string }) => {
   validateInput(NamedHostSchema, { name }, 'host disk');
-  validateInput(UnmountNfsInputSchema, { pool }, 'host disk');
+  if (pool !== undefined) validateInput(UnmountNfsInputSchema, { pool }, 'host disk');
   const client = await session.connect();
   const list = () => client.request(ListHostDisksOutputSchema, (api, call) => api.hostDisks.list.query({ name }, call));
   return { client, list };
@@ -90,7 +112,7 @@ const connect = async (session: Session, { name, pool }: { readonly name: string
  */
 const selectDisks = async (
   session: Session,
-  { values, yes }: Confirmable & { readonly values: readonly string[] },
+  { values, yes, isWipe }: Confirmable & { readonly values: readonly string[]; readonly isWipe?: boolean },
   list: () => Promise<ListHostDisksOutput>,
 ) => {
   const named = values.map((value) => {
@@ -114,7 +136,7 @@ const selectDisks = async (
         message: `host ${name} has no disk with the ID ${id}`,
         hint: `Run "quorate host disk list ${name}" to list the disks.`,
       });
-    if (disk.fingerprint === null)
+    if (disk.fingerprint === null || (disk.use !== null && !isWipe))
       throw new AppError('DISK_IN_USE', { message: `disk ${id} (${disk.path}) ${disk.use?.message}` });
     const facts = [disk.path, disk.model, formatBytes(disk.sizeBytes), `SMART ${disk.smart.status}`].filter(Boolean);
     session.terminal.err(toLines([`Disk ${id} of ${name} (${facts.join(', ')}) has: ${formatContents(disk)}.`]));
@@ -127,6 +149,51 @@ const selectDisks = async (
     selections.push({ id, fingerprint: fingerprint ?? disk.fingerprint });
   }
   return selections;
+};
+
+const wipeCommand: CommandFactory = (run) =>
+  defineCommand('wipe', 'Erase disks with old LVM, RAID, ZFS, Ceph or LUKS storage, so that a pool can use them.', [
+    'quorate host disk wipe n1 --disk S4EWNX0R1 --disk S4EWNX0R2',
+  ])
+    .argument(...HOST_ARGUMENT)
+    .requiredOption('--disk <id>', `${DISK_HELP} (repeatable)`, (value, all: string[] = []) => [...all, value])
+    .option('--destroy <kinds>', 'confirm the loss of this storage, separated by commas: ceph, luks, lvm, raid, zfs')
+    .option(...YES_OPTION)
+    .action(
+      run(async (session, options: Confirmable & { disk: string[]; destroy?: string }, [name = '']) => {
+        const { client, list } = await connect(session, { name });
+        const disks = await selectDisks(session, { values: options.disk, yes: options.yes, isWipe: true }, list);
+        let destroy = options.destroy?.split(',') ?? [];
+        if (!options.yes && options.destroy === undefined)
+          destroy = await confirmOldStorage(
+            session,
+            (await list()).disks.filter(({ id }) => disks.some((disk) => disk.id === id)),
+          );
+        const input = validateInput(
+          WipeDisksInputSchema,
+          { name, disks, destroy: destroy as OldStorageKind[] },
+          'host disk wipe',
+        );
+        const result = await client.request(WipeDisksOutputSchema, (api, call) =>
+          api.hostDisks.wipe.mutate(input, call),
+        );
+        printResult(session, result, () => toLines([`Wiped ${result.disks.join(', ')} on ${name}.`]));
+      }),
+    );
+
+/** Lets the user type the kinds of old storage on the disks, and returns them. */
+const confirmOldStorage = async (session: Session, disks: readonly Disk[]): Promise<string[]> => {
+  const kinds = collectOldStorage(disks);
+  if (kinds.length === 0) return kinds;
+  session.terminal.err('\nQuorate cannot search storage that is encrypted or not running for backups.\n');
+  await confirm(session, {
+    expected: kinds.join(','),
+    operation: 'wiping the disks',
+    action: `destroy ${describeOldStorage(kinds)}`,
+    pastParticiple: 'erased',
+    flag: '--destroy',
+  });
+  return kinds;
 };
 
 const createPoolCommand: CommandFactory = (run) =>
@@ -249,6 +316,7 @@ const unmountNfsCommand: CommandFactory = (run) =>
 
 export const hostDiskCommand = defineCommandGroup('disk', 'Manage the disks, mirrors and NFS mounts of hosts.', [
   listCommand,
+  wipeCommand,
   createPoolCommand,
   replaceCommand,
   deletePoolCommand,

@@ -49,6 +49,7 @@ const EXCEPTIONS = {
   'hosts/InterfaceDialog': NEEDS_HOST_SERVICE,
   'hosts/MountNfsDialog': NEEDS_HOST_SERVICE,
   'hosts/ReplaceDiskDialog': NEEDS_HOST_SERVICE,
+  'hosts/WipeDisksDialog': NEEDS_HOST_SERVICE,
   'metrics/PeriodForm': 'It only sets the time range in the URL.',
 };
 

@@ -8,6 +8,7 @@ import {
   HostDisksSchema,
   HostMountSchema,
   NfsSourceSchema,
+  WipeRequestSchema,
 } from '../hosts/disks';
 
 export const ListHostDisksOutputSchema = HostDisksSchema.extend({
@@ -41,6 +42,10 @@ export const DeleteDiskPoolInputSchema = HostPoolSchema.extend({
   eraseFiles: z.boolean().default(false).describe('Also erase files that belong to no VM. Backups are never erased.'),
 });
 export type DeleteDiskPoolInput = z.infer<typeof DeleteDiskPoolInputSchema>;
+
+export const WipeDisksInputSchema = HostPoolSchema.pick({ name: true }).extend(WipeRequestSchema.shape);
+export type WipeDisksInput = z.infer<typeof WipeDisksInputSchema>;
+export const WipeDisksOutputSchema = z.object({ name: z.string(), disks: z.array(z.string()) });
 
 export const DiskPoolOutputSchema = z.object({ name: z.string(), pool: z.string(), path: z.string() });
 export type DiskPoolOutput = z.infer<typeof DiskPoolOutputSchema>;

@@ -6,7 +6,8 @@ const conflict = { http: 409, trpc: 'CONFLICT', exit: 65 } as const;
 export const diskErrors = {
   DISK_IN_USE: {
     ...conflict,
-    remedy: 'Choose a disk that "quorate host disk list" shows as available. Quorate never erases a disk in use.',
+    remedy:
+      'Choose a disk that "quorate host disk list" shows as available. If it shows old storage, run "quorate host disk wipe" first.',
   },
   DISK_CHANGED: {
     ...conflict,

@@ -34,6 +34,37 @@ export const DiskSelectionsSchema = z
   .max(2)
   .refine(([first, second]) => first?.id !== second?.id, 'a mirror requires two different disks');
 
+const OLD_STORAGE_NAMES = {
+  ceph: 'a Ceph OSD',
+  luks: 'an encrypted volume',
+  lvm: 'an LVM volume group',
+  raid: 'a RAID array',
+  zfs: 'a ZFS pool',
+} as const;
+const OldStorageKindSchema = z.enum(['ceph', 'luks', 'lvm', 'raid', 'zfs']);
+export type OldStorageKind = z.infer<typeof OldStorageKindSchema>;
+
+/** Names kinds of storage for people, such as "an LVM volume group and a RAID array". */
+export const describeOldStorage = (kinds: readonly OldStorageKind[]): string =>
+  kinds.map((kind) => OLD_STORAGE_NAMES[kind]).join(' and ');
+
+/** Returns the kinds of old storage on these disks, sorted and without duplicates. */
+export const collectOldStorage = (disks: readonly Disk[]): OldStorageKind[] =>
+  [...new Set(disks.flatMap(({ oldStorage }) => oldStorage?.kinds ?? []))].sort();
+
+export const WipeRequestSchema = z.strictObject({
+  disks: z
+    .array(DiskSelectionSchema)
+    .min(1)
+    .max(MAX_DISKS)
+    .refine((disks) => new Set(disks.map(({ id }) => id)).size === disks.length, 'must list each disk only once')
+    .describe('The disks to wipe. They must include all connected disks of each volume group, array and ZFS pool.'),
+  destroy: z
+    .array(OldStorageKindSchema)
+    .max(OldStorageKindSchema.options.length)
+    .describe('Confirms the loss of these kinds of storage. It must include the `oldStorage.kinds` of each disk.'),
+});
+
 /** The pattern also keeps the value from changing the meaning of a unit file or a command line. */
 export const NfsSourceSchema = z
   .string()
@@ -57,7 +88,7 @@ const SmartSchema = z.object({
 export type Smart = z.infer<typeof SmartSchema>;
 
 const DiskUseSchema = z.object({
-  kind: z.enum(['system', 'pool', 'mounted', 'swap', 'member', 'open', 'unusable']),
+  kind: z.enum(['system', 'pool', 'mounted', 'swap', 'member', 'old', 'open', 'unusable']),
   /** A clause that follows the disk's name, such as "is mounted at /srv". */
   message: HostTextSchema,
 });
@@ -72,9 +103,13 @@ export const DiskSchema = z.object({
   isRotational: z.boolean(),
   /** The partition table, file systems and other signatures, such as `gpt` or `ext4 "data"`. */
   contents: z.array(HostTextSchema).max(16),
-  /** Why the disk cannot be erased, or null if it is available. */
+  /** Why the disk cannot be used for a pool, or null if it is available. */
   use: DiskUseSchema.nullable(),
-  /** A digest of the disk's identity and content. Null unless the disk is available. */
+  /** Set if `use.kind` is `old`. `otherDisks` has the IDs of the disks that must be wiped together with this one. */
+  oldStorage: z
+    .object({ kinds: z.array(OldStorageKindSchema).max(8), otherDisks: z.array(DiskIdSchema).max(MAX_DISKS) })
+    .optional(),
+  /** A digest of the disk's identity and content. Null unless the disk is available or has old storage. */
   fingerprint: z.string().max(32).nullable(),
   smart: SmartSchema,
 });
@@ -152,6 +187,8 @@ export const diskCalls = {
     DoneSchema,
     TIMEOUT_MS,
   ),
+  /** Stops the idle volume groups and arrays on the disks, and removes all signatures. Blank disks are skipped. */
+  wipeDisks: hostCall(WipeRequestSchema, DoneSchema, TIMEOUT_MS),
   /** Unmounts the file system with this UUID, and erases its disks. With `dryRun`, only the checks run. */
   deleteDiskPool: hostCall(
     PoolInputSchema.extend({ uuid: z.uuid(), eraseFiles: z.boolean(), dryRun: z.boolean() }),

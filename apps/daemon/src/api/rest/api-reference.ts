@@ -177,6 +177,7 @@ const HEX_ID = '8e9e05c52164694d';
 const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
   'cluster.simulate': '{"down":["quorate-1"],"links":["quorate-0-quorate-2"]}',
   'hostDisks.createPool': `{"pool":"fast","disks":[${DISK_SELECTION}]}`,
+  'hostDisks.wipe': `{"disks":[${DISK_SELECTION}],"destroy":["lvm"]}`,
   'hostDisks.replace': `{"disk":${DISK_SELECTION}}`,
   'hostDisks.mountNfs': '{"pool":"nas","source":"nas:/srv/vms"}',
   'vms.simulateFailure': '{"nodes":["n1"]}',

@@ -1,4 +1,4 @@
-/** A fake service for a host with a system disk, a degraded mirror, an NFS mount and two available disks. */
+/** A fake service for a host with a system disk, a degraded mirror, an NFS mount, two available disks and an old ZFS pool. */
 import { type Disk, getMountPoint } from '@quorate/core/hosts/disks';
 import type { ApiServices } from '../../platform/rpc/services';
 
@@ -18,6 +18,14 @@ const createDisk = (letter: string, fields: Partial<Disk>): Disk => ({
   ...fields,
 });
 
+const createZfsDisk = (letter: string, otherDisk: string): Disk =>
+  createDisk(letter, {
+    contents: ['gpt partition table', 'zfs_member "rpool"'],
+    use: { kind: 'old', message: 'has a ZFS pool that this host does not use' },
+    oldStorage: { kinds: ['zfs'], otherDisks: [otherDisk] },
+    fingerprint: letter.repeat(32),
+  });
+
 const toOutput = async ({ name, pool }: { name: string; pool: string }) => ({ name, pool, path: getMountPoint(pool) });
 
 export const fakeHostDisks = (): ApiServices['hostDisks'] => ({
@@ -31,6 +39,8 @@ export const fakeHostDisks = (): ApiServices['hostDisks'] => ({
       }),
       createDisk('c', { contents: ['gpt partition table', 'ntfs "photos"'] }),
       createDisk('d', {}),
+      createZfsDisk('e', 'SERIAL-F'),
+      createZfsDisk('f', 'SERIAL-E'),
     ],
     mounts: [
       {
@@ -41,6 +51,7 @@ export const fakeHostDisks = (): ApiServices['hostDisks'] => ({
     ],
     missingPackages: [],
   }),
+  wipe: async ({ name, disks }) => ({ name, disks: disks.map(({ id }) => id) }),
   createPool: toOutput,
   replace: toOutput,
   deletePool: toOutput,

@@ -10,15 +10,17 @@ import {
   type NfsOutput,
   type ReplaceDiskInput,
   ReplaceDiskInputSchema,
+  type WipeDisksInput,
+  WipeDisksInputSchema,
 } from '@quorate/core/api/host-disks';
-import type { Disk, HostMount } from '@quorate/core/hosts/disks';
+import { collectOldStorage, type Disk, describeOldStorage, type HostMount } from '@quorate/core/hosts/disks';
 import { formatBytes } from '@quorate/core/text/format';
 import { useQueryClient } from '@tanstack/react-query';
-import { HardDrive, Network, Replace, Trash2, Unplug } from 'lucide-react';
+import { Eraser, HardDrive, Network, Replace, Trash2, Unplug } from 'lucide-react';
 import { useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { DocumentLink } from '../../components/document-link';
-import { FormCheckboxList, FormSelect, FormText } from '../../components/form/fields';
+import { FormCheckbox, FormCheckboxList, FormSelect, FormText } from '../../components/form/fields';
 import { FormDialog, NameField } from '../../components/form/form-dialog';
 import { useApiForm } from '../../components/form/use-api-form';
 import { useApi, useTRPC } from '../../lib/api-context';
@@ -29,7 +31,10 @@ import { Notice } from '../../ui/notice';
 
 type HostDisks = { readonly name: string; readonly available: readonly Disk[] };
 type MountRequest = HostDisks & { readonly mount: HostMount };
+/** `disks` has the disks that share their old storage, which can only be wiped together. */
+type WipeRequest = { readonly name: string; readonly disks: readonly Disk[] };
 export type DiskDialogRequest =
+  | (WipeRequest & { readonly action: 'wipe' })
   | { readonly action: 'mount' }
   | (HostDisks & { readonly action: 'create' })
   | (MountRequest & { readonly action: 'replace' | 'delete' | 'unmount' });
@@ -40,6 +45,7 @@ type NfsProps = Closable & { readonly onNfsResult: (result: NfsResult) => void }
 export const DiskDialog = ({ request, ...props }: NfsProps & { readonly request: DiskDialogRequest }) => {
   if (request.action === 'mount') return <MountNfsDialog {...props} />;
   if (request.action === 'create') return <CreatePoolDialog {...request} {...props} />;
+  if (request.action === 'wipe') return <WipeDisksDialog {...request} {...props} />;
   const Dialog = { replace: ReplaceDiskDialog, delete: DeletePoolDialog, unmount: UnmountNfsDialog }[request.action];
   return <Dialog {...request} {...props} />;
 };
@@ -89,6 +95,41 @@ const EraseWarning = ({ disks }: { readonly disks: readonly Disk[] }) =>
   );
 
 const CONFIRMATION_FIELD = { name: 'typed', mono: true, autoComplete: 'off', spellCheck: false } as const;
+
+const WipeDisksDialog = ({ name, disks, onClose }: WipeRequest & Closable) => {
+  const api = useApi();
+  const destroy = collectOldStorage(disks);
+  const { form, control, values } = useApiForm({
+    schema: WipeDisksInputSchema,
+    defaultValues: { isAcknowledged: false, typed: '' },
+    toInput: (): WipeDisksInput => ({ name, disks: disks.map(toSelection), destroy }),
+  });
+  const wipe = useDiskMutation((input: WipeDisksInput, key) => api.hostDisks.wipe.mutate(input, key), onClose);
+  return (
+    <FormDialog
+      form={form}
+      title={`Wipe ${disks.length === 1 ? 'a disk' : `${disks.length} disks`} of ${name}`}
+      description="Disks that share their storage are wiped together, and are then available for pools. Quorate cannot search storage that is encrypted or not running for backups."
+      verb="Wipe"
+      icon={Eraser}
+      rule="admin"
+      isDanger
+      disabledReason={
+        values.isAcknowledged ? findConfirmationProblem(disks, values.typed) : 'Confirm that the data is not needed.'
+      }
+      mutation={wipe}
+      errorTitle="Failed to wipe the disks"
+      onSubmit={(input) => wipe.mutate(input)}
+      onClose={onClose}
+    >
+      <EraseWarning disks={disks} />
+      <FormCheckbox control={control} name="isAcknowledged">
+        Destroy {describeOldStorage(destroy)}. I no longer need the data.
+      </FormCheckbox>
+      <FormText control={control} {...CONFIRMATION_FIELD} label="Type the ID of each disk to confirm" />
+    </FormDialog>
+  );
+};
 
 const CreatePoolDialog = ({ name, available, onClose }: HostDisks & Closable) => {
   const api = useApi();

@@ -4,7 +4,7 @@ import type { ListHostDisksOutput } from '@quorate/core/api/host-disks';
 import { type Disk, describeMount, getMountPoint, type Smart } from '@quorate/core/hosts/disks';
 import { formatBytes } from '@quorate/core/text/format';
 import { useQuery } from '@tanstack/react-query';
-import { Network, Plus, Replace, Trash2, Unplug } from 'lucide-react';
+import { Eraser, Network, Plus, Replace, Trash2, Unplug } from 'lucide-react';
 import { useState } from 'react';
 import { ClusterLink } from '../../components/compute-components';
 import { ReadFailure } from '../../components/failure-notice';
@@ -153,6 +153,22 @@ const CurrentDisks = ({ name }: { readonly name: string }) => {
     const unmount = { label: 'Unmount on all nodes…', icon: Unplug, disabledReason, onSelect: open('unmount') };
     return { disk: [erase], mirror: [replace, erase], nfs: [unmount] }[mount.kind];
   };
+  const renderWipeButton = ({ id, oldStorage }: Disk) => {
+    if (oldStorage === undefined) return null;
+    const disks = data.disks.filter((disk) => disk.id === id || oldStorage.otherDisks.includes(disk.id));
+    const blocked = disks.find((disk) => disk.fingerprint === null);
+    return (
+      <Button
+        size="small"
+        icon={Eraser}
+        aria-label={`Wipe ${id}`}
+        disabledReason={disabledReason ?? (blocked ? `Disk ${blocked.id} ${blocked.use?.message}.` : null)}
+        onClick={() => setRequest({ action: 'wipe', name, disks })}
+      >
+        Wipe
+      </Button>
+    );
+  };
   const buttons = (
     <>
       <Button
@@ -187,7 +203,14 @@ const CurrentDisks = ({ name }: { readonly name: string }) => {
         {data.disks.length === 0 ? (
           <p className="p-4 text-soft">The host reports no disks.</p>
         ) : (
-          <DataTable label="Physical disks" rows={data.disks} getRowId={({ id }) => id} columns={DISK_COLUMNS} isWide />
+          <DataTable
+            label="Physical disks"
+            rows={data.disks}
+            getRowId={({ id }) => id}
+            columns={DISK_COLUMNS}
+            {...(data.disks.some(({ oldStorage }) => oldStorage) && { actions: renderWipeButton })}
+            isWide
+          />
         )}
       </Panel>
       <Panel title="Mounted storage" actions={buttons} flush>

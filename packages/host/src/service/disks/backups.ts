@@ -21,8 +21,8 @@ const READ_ONLY_OPTIONS: Readonly<Record<string, string>> = {
 };
 const MOUNT_FAILED = 32;
 /** Runs in its own mount namespace, so that no other process sees the mount, and a crash cannot leave it behind. */
-const SEARCH_SCRIPT = `mount -o "$1" "$2" /mnt || exit ${MOUNT_FAILED}
-shift 2; (cd /mnt && find . "$@"); status=$?; umount /mnt; exit $status`;
+const SEARCH_SCRIPT = `mount -t "$1" -o "$2" "$3" /mnt || exit ${MOUNT_FAILED}
+shift 3; (cd /mnt && find . "$@"); status=$?; umount /mnt; exit $status`;
 
 /** Throws `DISK_HAS_BACKUPS` if a mounted file system contains a backup. */
 export const requireNoBackupsIn = async (directory: string): Promise<void> =>
@@ -36,7 +36,7 @@ export const requireNoBackupsIn = async (directory: string): Promise<void> =>
 export const requireNoBackupsOn = async (signatures: readonly Signature[]): Promise<void> => {
   for (const { device, type } of signatures.filter(({ usage }) => usage === 'filesystem')) {
     const options = READ_ONLY_OPTIONS[type];
-    const script = ['sh', '-c', SEARCH_SCRIPT, 'sh', `ro,nodev,nosuid,noexec,${options ?? 'ro'}`, device];
+    const script = ['sh', '-c', SEARCH_SCRIPT, 'sh', type, `ro,nodev,nosuid,noexec,${options ?? 'ro'}`, device];
     const { code, stdout, stderr } = await exec('unshare', ['--mount', ...script, ...FIND_ARGS], {
       env: PROGRAM_ENV,
       timeoutMs: 120_000,

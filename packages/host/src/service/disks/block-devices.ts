@@ -1,5 +1,11 @@
 /** Lists the host's disks with `lsblk`, and decides from that list whether a disk is in use. */
-import { type DiskUse, MAX_DISKS, MIN_DISK_BYTES } from '@quorate/core/hosts/disks';
+import {
+  type DiskUse,
+  describeOldStorage,
+  MAX_DISKS,
+  MIN_DISK_BYTES,
+  type OldStorageKind,
+} from '@quorate/core/hosts/disks';
 import { formatBytes } from '@quorate/core/text/format';
 import { z } from 'zod';
 import { run } from './programs';
@@ -19,6 +25,8 @@ const DeviceSchema = z.object({
   model: OptionalText,
   serial: OptionalText,
   wwn: OptionalText,
+  /** The transport, such as `sata` or `iscsi`. */
+  tran: OptionalText,
   pttype: OptionalText,
   fstype: OptionalText,
   label: OptionalText,
@@ -33,19 +41,20 @@ export type Device = z.infer<typeof DeviceSchema>;
 /** `isAmbiguous` means that another device has the same identity, as the paths to a multipath disk do. */
 export type BlockDisk = Device & { readonly id: string; readonly isAmbiguous: boolean };
 
-const COLUMNS = 'NAME,KNAME,TYPE,SIZE,RO,ROTA,MODEL,SERIAL,WWN,PTTYPE,FSTYPE,LABEL,UUID,MOUNTPOINTS';
+const COLUMNS = 'NAME,KNAME,TYPE,SIZE,RO,ROTA,MODEL,SERIAL,WWN,TRAN,PTTYPE,FSTYPE,LABEL,UUID,MOUNTPOINTS';
 /** `lsblk` gives the type `disk` to these devices, which are memory or belong to other storage. */
 const VIRTUAL_DISK = /^\/dev\/(zram|ram|zd|rbd|nbd|drbd|fd|bcache|mmcblk\d+boot)\d/;
 const SYSTEM_MOUNT = /^\/(boot(\/.*)?|efi|usr|var)?$/;
 /** The signatures of storage whose data is spread over several disks or cannot be inspected, by `blkid`'s names. */
-const MEMBER_SIGNATURES: readonly (readonly [RegExp, string])[] = [
-  [/_raid_member$/, 'a RAID array'],
-  [/^LVM\d_member$/, 'an LVM volume group'],
-  [/^zfs_member$/, 'a ZFS pool'],
-  [/^ceph_bluestore$/, 'a Ceph OSD'],
-  [/^crypto_LUKS$/, 'an encrypted volume'],
-  [/^(bcache|bcachefs|drbd|mpath_member|stratis|VMFS_volume_member|gfs2|ocfs2)$/, 'other storage'],
+const MEMBER_SIGNATURES: readonly (readonly [RegExp, OldStorageKind])[] = [
+  [/_raid_member$/, 'raid'],
+  [/^LVM\d_member$/, 'lvm'],
+  [/^zfs_member$/, 'zfs'],
+  [/^ceph_bluestore$/, 'ceph'],
+  [/^crypto_LUKS$/, 'luks'],
 ];
+/** Such storage is never wiped, because Quorate cannot determine whether other disks or other hosts still need it. */
+const OTHER_MEMBER_SIGNATURE = /^(bcache|bcachefs|drbd|mpath_member|stratis|VMFS_volume_member|gfs2|ocfs2)$/;
 
 /** Lists the physical disks, or exactly the given devices. Throws the errors of `run`. */
 export const listBlockDisks = async (paths: readonly string[] = []): Promise<BlockDisk[]> => {
@@ -83,17 +92,25 @@ export const describeContents = (disk: Device): string[] => {
   return [...(disk.pttype === null ? [] : [`${disk.pttype} partition table`]), ...signatures].slice(0, 16);
 };
 
-/** Returns the use that one of these signature types shows, even if the array or the volume group is not running. */
-export const findMemberUse = (types: readonly string[]): DiskUse | null => {
+/** Returns the kinds of storage that these signature types show, sorted and without duplicates. */
+export const listOldStorageKinds = (types: readonly string[]): OldStorageKind[] =>
+  MEMBER_SIGNATURES.flatMap(([pattern, kind]) => (types.some((type) => pattern.test(type)) ? [kind] : [])).sort();
+
+/**
+ * Returns the use that one of these signature types shows, even if the array or the volume group is not running.
+ * The kinds in `ignored` do not count.
+ */
+export const findMemberUse = (types: readonly string[], ignored: readonly OldStorageKind[] = []): DiskUse | null => {
   for (const type of types) {
-    const owner = MEMBER_SIGNATURES.find(([pattern]) => pattern.test(type))?.[1];
-    if (owner !== undefined) return { kind: 'member', message: `belongs to ${owner} (${type})` };
+    const kinds = listOldStorageKinds([type]).filter((kind) => !ignored.includes(kind));
+    const owner = OTHER_MEMBER_SIGNATURE.test(type) ? 'other storage' : describeOldStorage(kinds);
+    if (owner !== '') return { kind: 'member', message: `belongs to ${owner} (${type})` };
   }
   return null;
 };
 
 /** Returns the use of a disk that `lsblk` shows. `inspect.ts` finds the other uses. */
-export const findListedUse = (disk: BlockDisk): DiskUse | null => {
+export const findListedUse = (disk: BlockDisk, isIgnoredHolder?: (holder: Device) => boolean): DiskUse | null => {
   const devices = flatten(disk);
   const mountPoints = devices.flatMap(({ mountpoints }) => mountpoints.filter((path) => path !== null));
   if (mountPoints.some((path) => SYSTEM_MOUNT.test(path)))
@@ -101,7 +118,7 @@ export const findListedUse = (disk: BlockDisk): DiskUse | null => {
   if (mountPoints.includes('[SWAP]')) return { kind: 'swap', message: 'is used as swap space' };
   if (mountPoints[0] !== undefined)
     return { kind: 'mounted', message: `is mounted at ${mountPoints[0].slice(0, 200)}` };
-  const holder = devices.slice(1).find(({ type }) => type !== 'part');
+  const holder = devices.slice(1).find((device) => device.type !== 'part' && !isIgnoredHolder?.(device));
   if (holder !== undefined) return { kind: 'member', message: `is part of ${holder.kname} (${holder.type})` };
   if (disk.isAmbiguous) return { kind: 'unusable', message: 'has the same serial number as another disk' };
   if (disk.ro) return { kind: 'unusable', message: 'is read-only' };

@@ -3,14 +3,16 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { NfsSourceSchema } from '@quorate/core/hosts/disks';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { type Device, findListedUse, findMemberUse, identifyDisks } from './block-devices';
+import { type BlockDisk, type Device, findListedUse, findMemberUse, identifyDisks } from './block-devices';
+import { listConfiguredDevices } from './inspect';
 import { listArrays } from './mirrors';
 import { renderUnit } from './mounts';
+import { findRelatedDisks, findStorageUse, planDeactivation, type StorageFacts } from './old-storage';
 import { parseSmart } from './smart';
 
 const device = (fields: Partial<Device> = {}): Device => ({
   ...{ kname: '/dev/sda', type: 'disk', size: 2 ** 40, ro: false, rota: false, mountpoints: [null] },
-  ...{ model: null, serial: null, wwn: null, pttype: null, fstype: null, label: null, uuid: null },
+  ...{ model: null, serial: null, wwn: null, tran: null, pttype: null, fstype: null, label: null, uuid: null },
   ...fields,
 });
 
@@ -23,7 +25,7 @@ describe('the identity of a disk', () => {
       device({ kname: '/dev/vda' }),
     ]);
     expect(disks.map(({ id }) => id)).toEqual(['A', 'w1', 'w2', 'vda']);
-    expect(disks.map(findListedUse)).toEqual([null, null, null, null]);
+    expect(disks.map((disk) => findListedUse(disk))).toEqual([null, null, null, null]);
   });
 
   it('makes two paths to one disk unusable', () => {
@@ -52,6 +54,66 @@ describe('the use of a disk', () => {
     'follows from the signature %s alone',
     (type) => expect(findMemberUse(['gpt', type])?.kind).toBe('member'),
   );
+});
+
+describe('old storage', () => {
+  /** Volume group `vg` is on an array of sda and sdb, and on sdc, which has no volume. sdd is unrelated. */
+  const createFacts = (volume: Partial<Device> = {}, facts: Partial<StorageFacts> = {}): StorageFacts => {
+    const volumes = [device({ kname: '/dev/dm-0', type: 'lvm', ...volume })];
+    const array = device({ kname: '/dev/md0', type: 'raid1', fstype: 'LVM2_member', children: volumes });
+    const member = { fstype: 'linux_raid_member', uuid: 'array', children: [array] };
+    const disks = identifyDisks([
+      device(member),
+      device({ kname: '/dev/sdb', ...member }),
+      device({ kname: '/dev/sdc', fstype: 'LVM2_member' }),
+      device({ kname: '/dev/sdd', fstype: 'zfs_member', uuid: '258' }),
+    ]);
+    const volumeGroups = new Map(Object.entries({ '/dev/md0': 'vg', '/dev/sdc': 'vg' }));
+    const none = { owned: [], otherUses: new Map(), holderMembers: new Map(), missingEntry: undefined };
+    return { disks, volumeGroups, zfsCache: Buffer.alloc(0), ...none, ...facts };
+  };
+  const listUses = (facts: StorageFacts) => facts.disks.map((disk) => findStorageUse(disk, facts)?.message);
+
+  it('is wiped with all of its disks, after its holders are stopped from the top down', () => {
+    const facts = createFacts();
+    expect(listUses(facts)).toEqual([undefined, undefined, undefined, undefined]);
+    const related = findRelatedDisks(facts.disks[2] as BlockDisk, facts);
+    expect(related.map(({ id }) => id)).toEqual(['sdc', 'sda', 'sdb']);
+    expect(planDeactivation(related, facts).map((command) => command.join(' '))).toEqual([
+      'vgchange --activate n --select vg_uuid=vg',
+      'mdadm --stop /dev/md0',
+    ]);
+  });
+
+  it.each<[string, Partial<Device>, Partial<StorageFacts>]>([
+    ['holds the operating system', { mountpoints: ['/'] }, {}],
+    ['is used as swap space', { mountpoints: ['[SWAP]'] }, {}],
+    ['is part of /dev/dm-1 (crypt)', { children: [device({ kname: '/dev/dm-1', type: 'crypt' })] }, {}],
+    ['is opened by', {}, { otherUses: new Map([['/dev/dm-0', { kind: 'open', message: 'is opened by qemu' }]]) }],
+    ['belongs to storage pool safe', {}, { owned: [{ pool: 'safe', uuid: 'array', isMirrorRunning: true }] }],
+    ['/dev/loop0, which is not a physical disk', {}, { holderMembers: new Map([['/dev/md0', ['/dev/loop0']]]) }],
+    ['may contain UUID=1', {}, { missingEntry: { file: '/etc/fstab', source: 'UUID=1' } }],
+  ])('is kept on all of its disks for the reason "%s"', (reason, volume, facts) => {
+    expect(listUses(createFacts(volume, facts)).slice(0, 3)).toEqual(Array(3).fill(expect.stringContaining(reason)));
+  });
+
+  it('is kept if the host imports its ZFS pool, or other hosts can reach it', () => {
+    const zfsCache = Buffer.from('ff0000000000000102ff', 'hex');
+    expect(listUses(createFacts({}, { zfsCache }))[3]).toContain('this host imports');
+    const disks = identifyDisks([device({ fstype: 'LVM2_member', tran: 'iscsi' })]);
+    expect(listUses(createFacts({}, { disks }))[0]).toContain('other hosts may use');
+  });
+
+  it('is looked up in fstab and crypttab', async () => {
+    const dir = mkdtempSync(join(tmpdir(), 'quorate-etc-'));
+    onTestFinished(() => rmSync(dir, { recursive: true }));
+    writeFileSync(join(dir, 'fstab'), '# /dev/a /a\n/dev/old/data /srv xfs\n/dev/sr0 /cd auto\nnas:/b /b nfs\n');
+    writeFileSync(join(dir, 'crypttab'), '#x /dev/b\n secret\t/dev/./null none\n');
+    expect((await listConfiguredDevices(dir)).map(({ source, path }) => [source, path])).toEqual([
+      ['/dev/old/data', null],
+      ['/dev/./null', '/dev/null'],
+    ]);
+  });
 });
 
 describe('the SMART status', () => {

@@ -4,12 +4,14 @@ import { once } from 'node:events';
 import { closeSync, constants, existsSync, mkdirSync, mkdtempSync, openSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import type { DiskSelection } from '@quorate/core/hosts/disks';
+import type { DiskSelection, OldStorageKind } from '@quorate/core/hosts/disks';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { listBlockDisks } from './block-devices';
 import { withErasedDisks } from './erase';
 import { claimDisk, readSignatures } from './inspect';
+import { inspectOldStorage, readStorageFacts } from './old-storage';
 import { PROGRAM_ENV } from './programs';
+import { wipeDisks } from './wipe';
 
 const run = (file: string, ...args: string[]) =>
   execFileSync(file, args, { encoding: 'utf8', env: PROGRAM_ENV }).trim();
@@ -31,7 +33,7 @@ const createDisk = (...files: string[]): string => {
 };
 const select = async (device: string): Promise<DiskSelection> => {
   const [disk] = await listBlockDisks([device]);
-  const result = disk && (await claimDisk(disk, [], new Map()));
+  const result = disk && (await claimDisk(disk, [], { otherUses: new Map() }));
   if (result === undefined || 'kind' in result) throw new Error(`${device} ${result?.message}`);
   await result.claim.close();
   return { id: result.disk.id, fingerprint: result.fingerprint };
@@ -82,6 +84,32 @@ describe.skipIf(process.getuid?.() !== 0 || !existsSync('/dev/loop-control'))('e
       expect(await readTypes(device)).toEqual(['ext4']);
     },
   );
+
+  it('wipes old storage only if it is idle, unchanged and named in the request', async () => {
+    const device = createDisk();
+    run('wipefs', '--all', device);
+    writeFileSync(device, 'bluestore block device\n', { flag: 'r+', flush: true });
+    const host = { listDisks: () => listBlockDisks(devices), owned: [] };
+    const facts = await readStorageFacts(await host.listDisks(), []);
+    const [old] = await Promise.all(facts.disks.map((disk) => inspectOldStorage(disk, facts)));
+    if (old === undefined || 'kind' in old) throw new Error(old?.message);
+    const selection = { id: old.disk.id, fingerprint: old.fingerprint };
+    const wipe = (destroy: OldStorageKind[], fingerprint = old.fingerprint) =>
+      wipeDisks(host, { disks: [{ ...selection, fingerprint }], destroy });
+
+    await expect(erase([selection])).rejects.toMatchObject({ code: 'DISK_IN_USE' });
+    await expect(wipe(['lvm'])).rejects.toMatchObject({ code: 'CONFIRMATION_REQUIRED' });
+    await expect(wipe(['ceph'], '0'.repeat(32))).rejects.toMatchObject({ code: 'DISK_CHANGED' });
+    const descriptor = openSync(device, constants.O_EXCL);
+    await expect(wipe(['ceph']).finally(() => closeSync(descriptor))).rejects.toMatchObject({ code: 'DISK_IN_USE' });
+    expect(await readTypes(device)).toEqual(['ceph_bluestore']);
+
+    await wipe(['ceph']);
+    expect(await readTypes(device)).toEqual([]);
+    await wipe(['ceph']);
+    run('mke2fs', '-q', '-t', 'ext4', device, '16M');
+    await expect(wipe(['ceph'])).rejects.toMatchObject({ code: 'DISK_CHANGED' });
+  });
 
   it('fails if the disk has come into use since it was listed', async () => {
     const device = createDisk();

@@ -1,7 +1,7 @@
 /** The only code that erases a disk on which the host service has no file system. */
 import { open } from 'node:fs/promises';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { DiskSelection } from '@quorate/core/hosts/disks';
+import type { DiskSelection, DiskUse, OldStorageKind } from '@quorate/core/hosts/disks';
 import { requireNoBackupsOn } from './backups';
 import { type BlockDisk, getDevicePaths } from './block-devices';
 import { type ClaimedDisk, claimDisk, findOtherUses, type OwnedStorage } from './inspect';
@@ -11,6 +11,8 @@ type EraseRequest<T> = {
   readonly selections: readonly DiskSelection[];
   readonly listDisks: () => Promise<readonly BlockDisk[]>;
   readonly owned: OwnedStorage;
+  /** The kinds of storage that the user has agreed to destroy. Only `wipe.ts` sets this, after its own checks. */
+  readonly destroy?: readonly OldStorageKind[];
   /** Runs after all checks have passed. If it throws, no disk is erased. */
   readonly beforeErase: (disks: readonly BlockDisk[]) => Promise<void>;
   /** Receives the blank disks. Their paths cannot refer to other disks until it returns. */
@@ -53,7 +55,7 @@ const dropPartitions = async (path: string, attempts = 5): Promise<unknown> => {
 };
 
 const withClaims = async <T>(
-  { selections, listDisks, owned }: Pick<EraseRequest<T>, 'selections' | 'listDisks' | 'owned'>,
+  { selections, listDisks, owned, destroy = [] }: Omit<EraseRequest<T>, 'beforeErase' | 'use'>,
   use: (claimed: readonly ClaimedDisk[]) => Promise<T>,
 ): Promise<T> => {
   const claimed: ClaimedDisk[] = [];
@@ -61,18 +63,9 @@ const withClaims = async <T>(
     const disks = await listDisks();
     const otherUses = await findOtherUses();
     for (const { id, fingerprint } of selections) {
-      const disk = disks.find((candidate) => candidate.id === id);
-      if (disk === undefined)
-        throw new AppError('NOT_FOUND', {
-          message: `the host has no disk with the ID ${id}`,
-          hint: 'Run "quorate host disk list" to list the disks.',
-        });
-      const result = await claimDisk(disk, owned, otherUses);
-      if ('kind' in result)
-        throw new AppError('DISK_IN_USE', {
-          message: `disk ${id} (${disk.kname}) ${result.message}`,
-          data: { use: result.kind },
-        });
+      const disk = findDisk(disks, id);
+      const result = await claimDisk(disk, owned, { otherUses, destroy });
+      if ('kind' in result) throw inUseError(disk, result);
       claimed.push(result);
       if (result.fingerprint !== fingerprint) throw changedError(id);
     }
@@ -86,5 +79,18 @@ const withClaims = async <T>(
   }
 };
 
-const changedError = (id: string): AppError =>
+/** Throws `NOT_FOUND` if no disk has the ID. */
+export const findDisk = (disks: readonly BlockDisk[], id: string): BlockDisk => {
+  const disk = disks.find((candidate) => candidate.id === id);
+  if (disk !== undefined) return disk;
+  throw new AppError('NOT_FOUND', {
+    message: `the host has no disk with the ID ${id}`,
+    hint: 'Run "quorate host disk list" to list the disks.',
+  });
+};
+
+export const inUseError = ({ id, kname }: BlockDisk, { kind, message }: DiskUse): AppError =>
+  new AppError('DISK_IN_USE', { message: `disk ${id} (${kname}) ${message}`, data: { use: kind } });
+
+export const changedError = (id: string): AppError =>
   new AppError('DISK_CHANGED', { message: `disk ${id} has changed since it was listed, so it was not erased` });

@@ -1,12 +1,11 @@
 /** Decides whether a disk may be erased, and computes its fingerprint. The list and the erase use the same checks. */
 import { createHash } from 'node:crypto';
 import { constants } from 'node:fs';
-import { type FileHandle, open, readdir, readFile, readlink } from 'node:fs/promises';
-import type { DiskUse } from '@quorate/core/hosts/disks';
-import { exec } from '@quorate/kit/exec';
+import { type FileHandle, open, readdir, readFile, readlink, realpath } from 'node:fs/promises';
+import type { DiskUse, OldStorageKind } from '@quorate/core/hosts/disks';
 import { z } from 'zod';
 import { type BlockDisk, findListedUse, findMemberUse, getDevicePaths } from './block-devices';
-import { PROGRAM_ENV, run } from './programs';
+import { run } from './programs';
 
 const SignatureSchema = z.object({
   device: z.string(),
@@ -37,11 +36,19 @@ const READ_TIMEOUT_MS = 15_000;
 /** These programs open every disk for a moment. */
 const PROBING_PROGRAM = /^(\(udev-worker\)|systemd-udevd|smartd|smartctl|lsblk|blkid)$/;
 
-/** Claims a disk, or returns its use. A disk that cannot be read is `unusable`. The caller must close the claim. */
+const DEVICE_TAG = /^(PART)?(UUID|LABEL)=/;
+/** The paths of block devices, except for drives with removable media. */
+const DEVICE_PATH = /^\/dev\/(?!cdrom|dvd|sr\d|fd\d|shm)/;
+
+/**
+ * Claims a disk, or returns its use. A disk that cannot be read is `unusable`. The caller must close the claim.
+ *
+ * @param destroy - The kinds of storage whose signatures do not count as a use.
+ */
 export const claimDisk = async (
   disk: BlockDisk,
   owned: OwnedStorage,
-  otherUses: ReadonlyMap<string, DiskUse>,
+  { otherUses, destroy = [] }: { otherUses: ReadonlyMap<string, DiskUse>; destroy?: readonly OldStorageKind[] },
 ): Promise<ClaimedDisk | DiskUse> => {
   const listedUse = findListedUse(disk);
   if (listedUse !== null) return listedUse;
@@ -51,16 +58,21 @@ export const claimDisk = async (
     claim = await open(disk.kname, constants.O_RDONLY | constants.O_EXCL);
     const signatures = await readSignatures(getDevicePaths(disk));
     const [otherUse = null] = getDevicePaths(disk).flatMap((path) => otherUses.get(path) ?? []);
-    const use = (await findSignatureUse(disk, signatures, owned)) ?? otherUse;
+    const use = (await findSignatureUse(disk, signatures, { owned, destroy })) ?? otherUse;
     if (use === null) return { disk, claim, signatures, fingerprint: await readFingerprint(disk, signatures) };
     await claim.close();
     return use;
   } catch (error) {
     await claim?.close();
-    const { code, message } = error as NodeJS.ErrnoException;
-    if (code === 'EBUSY') return { kind: 'open', message: 'is opened exclusively by the kernel or a program' };
-    return { kind: 'unusable', message: `cannot be read (${message.slice(0, 200)})` };
+    return toUnreadableUse(error);
   }
+};
+
+/** Converts the error of opening or reading a device. */
+export const toUnreadableUse = (error: unknown): DiskUse => {
+  const { code, message } = error as NodeJS.ErrnoException;
+  if (code === 'EBUSY') return { kind: 'open', message: 'is opened exclusively by the kernel or a program' };
+  return { kind: 'unusable', message: `cannot be read (${message.slice(0, 200)})` };
 };
 
 /** Reads the signatures from the devices, because `lsblk` reports udev's cached values. */
@@ -72,9 +84,17 @@ export const readSignatures = async (paths: readonly string[]): Promise<Signatur
   return signatures.map((signature) => ({ ...signature, device: `/dev/${signature.device}` }));
 };
 
-const findSignatureUse = async (disk: BlockDisk, signatures: readonly Signature[], owned: OwnedStorage) => {
+const findSignatureUse = async (
+  disk: BlockDisk,
+  signatures: readonly Signature[],
+  { owned, destroy }: { owned: OwnedStorage; destroy: readonly OldStorageKind[] },
+) => {
   const owner = owned.find(({ uuid }) => signatures.some((signature) => signature.uuid === uuid));
-  if (owner === undefined) return findMemberUse(signatures.map(({ type }) => type));
+  if (owner === undefined)
+    return findMemberUse(
+      signatures.map(({ type }) => type),
+      destroy,
+    );
   if (owner.isMirrorRunning && (await isOutdatedCopy(disk.kname))) return null;
   return { kind: 'pool', message: `belongs to storage pool ${owner.pool}` } as const;
 };
@@ -101,24 +121,42 @@ export const findOtherUses = async (): Promise<ReadonlyMap<string, DiskUse>> => 
     const backingFile = await readFile(`/sys/block/${name}/loop/backing_file`, 'utf8').catch(() => '');
     uses.set(backingFile.trim(), { kind: 'member', message: `is part of /dev/${name} (loop)` });
   }
-  // The exit status is ignored, because findmnt fails if the file has no entries.
-  const args = ['--fstab', '--evaluate', '--noheadings', '--output', 'SOURCE'];
-  for (const source of (await exec('findmnt', args, { env: PROGRAM_ENV })).stdout.split('\n'))
-    uses.set(source.trim(), { kind: 'system', message: 'is listed in /etc/fstab' });
+  for (const { file, path } of await listConfiguredDevices())
+    if (path !== null) uses.set(path, { kind: 'system', message: `is listed in ${file}` });
   return uses;
 };
 
+/** Lists the block devices in fstab and crypttab. `path` is the kernel's path, or null if the device does not exist. */
+export const listConfiguredDevices = async (directory = '/etc') => {
+  const entries: { file: string; source: string; path: string | null }[] = [];
+  for (const [name, column] of Object.entries({ fstab: 0, crypttab: 1 })) {
+    const file = `${directory}/${name}`;
+    const lines = (await readFile(file, 'utf8').catch(() => '')).split('\n').filter((line) => !/^\s*#/.test(line));
+    for (const line of lines) {
+      const source = (line.trim().split(/\s+/)[column] ?? '').replaceAll('\\040', ' ');
+      if (DEVICE_TAG.test(source) || DEVICE_PATH.test(source))
+        entries.push({ file, source, path: await resolveDevice(source).catch(() => null) });
+    }
+  }
+  return entries;
+};
+
+const resolveDevice = async (source: string): Promise<string> =>
+  realpath(DEVICE_TAG.test(source) ? (await run('findfs', [source], { timeoutMs: READ_TIMEOUT_MS })).trim() : source);
+
 /**
  * Hashes the disk's identity, its signatures, the start of the disk and of each partition, and the end of the disk.
- * These areas have the partition tables and the superblocks.
+ * These areas have the partition tables and the superblocks. The UUID of a RAID member replaces its areas, because the
+ * kernel rewrites its superblock, at the start or the end, while the array runs and when it stops.
  */
-const readFingerprint = async (disk: BlockDisk, signatures: readonly Signature[]): Promise<string> => {
+export const readFingerprint = async (disk: BlockDisk, signatures: readonly Signature[]): Promise<string> => {
   const { id, serial, wwn, model, size } = disk;
   const hash = createHash('sha256');
   hash.update(JSON.stringify([id, serial, wwn, model, size, signatures.map(({ type, uuid }) => [type, uuid])]));
+  const raidPaths = signatures.flatMap(({ device, type }) => (type.endsWith('_raid_member') ? [device] : []));
   const samples = [
-    ...getDevicePaths(disk).map((path) => ({ path, offset: 0 })),
-    { path: disk.kname, offset: (size ?? SAMPLE_BYTES) - SAMPLE_BYTES },
+    ...getDevicePaths(disk).flatMap((path) => (raidPaths.includes(path) ? [] : [{ path, offset: 0 }])),
+    ...(raidPaths.length > 0 ? [] : [{ path: disk.kname, offset: (size ?? SAMPLE_BYTES) - SAMPLE_BYTES }]),
   ];
   // A child process does the reads, because a failing disk can block them for minutes.
   for (const { path, offset } of samples)

@@ -25,12 +25,13 @@ export const exists = (path: string): Promise<boolean> =>
     () => false,
   );
 
+export const hasProgram = async (program: string): Promise<boolean> =>
+  (await Promise.all(DIRECTORIES.map((directory) => exists(`${directory}/${program}`)))).includes(true);
+
 export const listMissingPackages = async (): Promise<string[]> => {
   const missing: string[] = [];
-  for (const [name, program] of Object.entries(PROGRAM_BY_PACKAGE)) {
-    const found = await Promise.all(DIRECTORIES.map((directory) => exists(`${directory}/${program}`)));
-    if (!found.includes(true)) missing.push(name);
-  }
+  for (const [name, program] of Object.entries(PROGRAM_BY_PACKAGE))
+    if (!(await hasProgram(program))) missing.push(name);
   return missing;
 };
 

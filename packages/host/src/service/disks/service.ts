@@ -7,6 +7,7 @@ import {
   type DisksReport,
   DisksReportSchema,
   type DiskUse,
+  describeOldStorage,
   type diskCalls,
   getMountPoint,
   type HostDisks,
@@ -15,7 +16,7 @@ import {
 import { createMutex, shareNextRun } from '@quorate/kit/mutex';
 import type { HostContext, HostHandlers } from '../context';
 import { type BlockDisk, describeContents, listBlockDisks } from './block-devices';
-import { claimDisk, findOtherUses, type OwnedStorage } from './inspect';
+import { claimDisk, findOtherUses, type OwnedStorage, toUnreadableUse } from './inspect';
 import { createLocalPool, deleteLocalPool, listOwnedStorage, replaceMirrorDisk } from './local-pools';
 import { listArrays } from './mirrors';
 import {
@@ -28,13 +29,16 @@ import {
   startMount,
   stopMount,
 } from './mounts';
+import { inspectOldStorage, readStorageFacts, type StorageFacts } from './old-storage';
 import { listMissingPackages, requirePackages } from './programs';
 import { createSmartReader } from './smart';
+import { wipeDisks } from './wipe';
 
 type KnownUses = {
   readonly mounts: readonly HostMount[];
   readonly owned: OwnedStorage;
   readonly otherUses: ReadonlyMap<string, DiskUse>;
+  readonly readFacts: () => Promise<StorageFacts>;
 };
 
 /** The age of the SMART data that a user sees. Reports accept older data. */
@@ -52,6 +56,9 @@ export const createDisks = ({ stateDir, signal }: Pick<HostContext, 'stateDir' |
     const owned = await listOwnedStorage(store);
     await Promise.all(blockDisks.map((disk) => readSmart(disk, LIST_SMART_AGE_MS)));
     const otherUses = await findOtherUses();
+    // Most hosts have no old storage, and do not need these facts.
+    let facts: Promise<StorageFacts> | undefined;
+    const readFacts = () => (facts ??= readStorageFacts(blockDisks, owned));
     const disks: Disk[] = [];
     for (const disk of blockDisks)
       disks.push({
@@ -59,7 +66,7 @@ export const createDisks = ({ stateDir, signal }: Pick<HostContext, 'stateDir' |
         sizeBytes: disk.size ?? 0,
         isRotational: disk.rota,
         contents: describeContents(disk),
-        ...(await describeUse(disk, { mounts, owned, otherUses })),
+        ...(await describeUse(disk, { mounts, owned, otherUses, readFacts })),
         smart: await readSmart(disk),
       });
     return { disks, mounts, missingPackages: await listMissingPackages() };
@@ -73,10 +80,13 @@ export const createDisks = ({ stateDir, signal }: Pick<HostContext, 'stateDir' |
     // The schema removes the values that change often.
     return DisksReportSchema.parse({ problem: null, disks, mounts: await describeMounts(store, blockDisks) });
   };
+  const wipe = async (input: DiskCallInput<'wipeDisks'>) =>
+    wipeDisks({ listDisks: listBlockDisks, owned: await listOwnedStorage(store) }, input);
   const handlers: HostHandlers<keyof typeof diskCalls> = {
     listDisks: shareNextRun(() => exclusively(list, signal)),
     createDiskPool: (input) => exclusively(() => createLocalPool(store, input), signal).then(() => ({})),
     replaceMirrorDisk: (input) => exclusively(() => replaceMirrorDisk(store, input), signal).then(() => ({})),
+    wipeDisks: (input) => exclusively(() => wipe(input), signal).then(() => ({})),
     deleteDiskPool: (input) => exclusively(() => deleteLocalPool(store, input), signal),
     mountNfs: (input) => exclusively(() => mountNfs(store, input), signal),
     unmountNfs: ({ pool }) => exclusively(() => unmountNfs(store, pool), signal),
@@ -93,15 +103,23 @@ const toIdentity = ({ id, kname, model }: BlockDisk) => ({ id, path: kname, mode
 
 const describeUse = async (
   disk: BlockDisk,
-  { mounts, owned, otherUses }: KnownUses,
-): Promise<Pick<Disk, 'use' | 'fingerprint'>> => {
+  { mounts, owned, otherUses, readFacts }: KnownUses,
+): Promise<Pick<Disk, 'use' | 'fingerprint' | 'oldStorage'>> => {
   const pool = mounts.find(({ disks }) => disks.includes(disk.id))?.pool;
   if (pool !== undefined)
     return { use: { kind: 'pool', message: `belongs to storage pool ${pool}` }, fingerprint: null };
-  const result = await claimDisk(disk, owned, otherUses);
-  if ('kind' in result) return { use: result, fingerprint: null };
-  await result.claim.close();
-  return { use: null, fingerprint: result.fingerprint };
+  const result = await claimDisk(disk, owned, { otherUses });
+  if (!('kind' in result)) {
+    await result.claim.close();
+    return { use: null, fingerprint: result.fingerprint };
+  }
+  if (result.kind !== 'member') return { use: result, fingerprint: null };
+  const old = await readFacts().then((facts) => inspectOldStorage(disk, facts), toUnreadableUse);
+  if ('kind' in old) return { use: old, fingerprint: null };
+  const { kinds, otherDisks, fingerprint } = old;
+  if (kinds.length === 0) return { use: result, fingerprint: null };
+  const use = { kind: 'old', message: `has ${describeOldStorage(kinds)} that this host does not use` } as const;
+  return { use, fingerprint, oldStorage: { kinds, otherDisks } };
 };
 
 const describeMounts = async (store: MountStore, disks: readonly BlockDisk[]): Promise<HostMount[]> => {

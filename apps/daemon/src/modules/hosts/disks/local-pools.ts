@@ -2,7 +2,12 @@
  * Creates and deletes the pools on a host's own disks. These are direct calls and not jobs, so etcd holds nothing that
  * could erase a disk after a cluster restore.
  */
-import type { CreateDiskPoolInput, DeleteDiskPoolInput, ReplaceDiskInput } from '@quorate/core/api/host-disks';
+import type {
+  CreateDiskPoolInput,
+  DeleteDiskPoolInput,
+  ReplaceDiskInput,
+  WipeDisksInput,
+} from '@quorate/core/api/host-disks';
 import { poolKind } from '@quorate/core/api/pools';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { getMountPoint } from '@quorate/core/hosts/disks';
@@ -71,6 +76,15 @@ export const replaceDisk = async (deps: Deps, input: ReplaceDiskInput, { audit, 
   });
   await refreshHosts(deps, [name], signal);
   return { name, pool, path: getMountPoint(pool) };
+};
+
+/** Wipes disks that have old storage, so that a pool can use them. Throws `NOT_FOUND`, and the errors of the host. */
+export const wipeDisks = async (deps: Deps, input: WipeDisksInput, { audit, signal }: AuditedMutationContext) => {
+  const { name, ...request } = input;
+  audit.change({ target: name, before: request, after: null });
+  findHost(await deps.listHosts(signal), name);
+  await deps.calls(name).call('wipeDisks', request, signal);
+  return { name, disks: request.disks.map(({ id }) => id) };
 };
 
 /**

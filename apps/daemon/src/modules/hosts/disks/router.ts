@@ -9,6 +9,8 @@ import {
   NfsOutputSchema,
   ReplaceDiskInputSchema,
   UnmountNfsInputSchema,
+  WipeDisksInputSchema,
+  WipeDisksOutputSchema,
 } from '@quorate/core/api/host-disks';
 import { NamedHostSchema } from '@quorate/core/api/hosts';
 import { t } from '../../../platform/rpc/init';
@@ -32,6 +34,18 @@ export const hostDisksRouter = t.router({
     .input(NamedHostSchema)
     .output(ListHostDisksOutputSchema)
     .query(({ ctx, input, signal }) => ctx.services.hostDisks.list(input.name, signal ?? ctx.closing)),
+
+  wipe: adminProcedure
+    .meta({
+      rest: {
+        ...rest,
+        path: '/v1/hosts/{name}/disks/wipe',
+        summary: 'Wipe disks that have old LVM, RAID, ZFS, Ceph or LUKS storage',
+      },
+    })
+    .input(WipeDisksInputSchema)
+    .output(WipeDisksOutputSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.hostDisks.wipe(input, toMutationContext(ctx, signal))),
 
   createPool: adminProcedure
     .meta({ rest: { ...rest, path: POOLS, summary: 'Erase one or two disks, and create a storage pool on them' } })

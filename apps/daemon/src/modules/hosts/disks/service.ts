@@ -8,7 +8,7 @@ import { toJobMutation } from '../../compute/resources/writer';
 import { findHost } from '../definitions/cluster-hosts';
 import { renderUpdateMetrics } from '../inventory/metrics';
 import type { DisksDeps } from './deps';
-import { createDiskPool, deleteDiskPool, replaceDisk } from './local-pools';
+import { createDiskPool, deleteDiskPool, replaceDisk, wipeDisks } from './local-pools';
 import { renderDiskMetrics } from './metrics';
 import { extendPool, findMissingMounts, listNfsPools, mountNfs, unmountNfs } from './nfs';
 
@@ -54,6 +54,7 @@ export const startHostDisks = (context: DisksContext, deps: ServiceDeps) => {
       },
       createPool: createDiskPool.bind(null, localDeps),
       replace: replaceDisk.bind(null, localDeps),
+      wipe: wipeDisks.bind(null, localDeps),
       deletePool: deleteDiskPool.bind(null, localDeps),
       mountNfs: mountNfs.bind(null, deps),
       unmountNfs: unmountNfs.bind(null, deps),
