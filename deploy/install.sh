@@ -80,9 +80,15 @@ if [ -n "$as_node" ]; then
 fi
 
 systemctl enable --quiet quorated quorate-install
-[ $# -gt 0 ] || { echo 'Quorate is installed. Run "systemctl start quorated" to create a cluster, or "quorated join --invite …" to join an existing cluster.'; exit 0; }
+if [ $# -eq 0 ]; then
+  quorated install-recommended || true
+  echo 'Quorate is installed. Run "systemctl start quorated" to create a cluster, or "quorated join --invite …" to join an existing cluster.'
+  exit 0
+fi
 status=0
 quorated join --name "$(hostname)" "$@" || status=$?
 # A host that has not joined must not create a cluster of its own at the next boot.
 if ! grep -q '^cluster_join:' /etc/quorate/quorate.yaml && [ ! -e /var/lib/quorate/identity.json ]; then systemctl disable --quiet quorated; fi
+# apt runs after the join, so that a slow package mirror cannot let the invitation expire.
+[ $status -ne 0 ] || quorated install-recommended || true
 exit $status

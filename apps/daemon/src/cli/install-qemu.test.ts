@@ -2,7 +2,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { ensureFeaturePackages, ensureQemu } from './install-qemu';
+import { ensureFeaturePackages, ensureQemu, RECOMMENDED_PACKAGES } from './install-qemu';
 
 let bin: string;
 beforeEach(() => {
@@ -26,6 +26,21 @@ describe('ensureFeaturePackages', () => {
     await ensureFeaturePackages(host);
     expect(messages.join().match(/swtpm|zstd|restic/g)).toEqual(['swtpm', 'zstd', 'restic']);
     expect(messages.at(-1)).toContain('require xz-utils');
+  });
+});
+
+describe('RECOMMENDED_PACKAGES', () => {
+  it('equals the recommendations of the Debian package', () => {
+    const control = readFileSync(new URL('../../../../deploy/debian/quorate.control', import.meta.url), 'utf8');
+    expect(control).toContain(`\nRecommends: ${RECOMMENDED_PACKAGES.map(({ name }) => name).join(', ')}\n`);
+  });
+
+  it('installs certbot, and none of the packages of a node', async () => {
+    addApt('');
+    await ensureFeaturePackages({ env: { PATH: bin }, isRoot: true, write: () => undefined }, RECOMMENDED_PACKAGES);
+    const calls = readFileSync(join(bin, 'calls'), 'utf8');
+    expect(calls).toContain('install --no-install-recommends certbot ');
+    expect(calls).not.toContain('restic');
   });
 });
 

@@ -1,14 +1,36 @@
-/** Installs QEMU and the other packages of a node with apt for `quorated node enable`. */
+/** Installs packages with apt for `quorated node enable` and `quorated install-recommended`. */
+import { existsSync } from 'node:fs';
+import { DNS_PROVIDERS } from '@quorate/core/api/acme';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { exec } from '@quorate/kit/exec';
 import { listUefiFirmware } from '@quorate/qemu/firmware/descriptors';
 import { findExecutable, probeQemu } from '@quorate/qemu/probe';
 
-/** The packages that only some features need. systemd needs D-Bus to run image imports in a sandbox. */
-const FEATURE_PACKAGES = [
+/** A package counts as installed if one of its `programs` is on the PATH, or if `isInstalled` returns true. */
+type FeaturePackage = {
+  readonly name: string;
+  /** A plural noun phrase. */
+  readonly feature: string;
+  readonly programs?: readonly string[];
+  readonly isInstalled?: () => boolean;
+};
+
+const SMART_PACKAGE = { name: 'smartmontools', feature: 'alerts about failing disks', programs: ['smartctl'] };
+/** The packages that `deploy/debian/quorate.control` recommends. */
+export const RECOMMENDED_PACKAGES: readonly FeaturePackage[] = [
+  { name: 'certbot', feature: 'ACME certificates', programs: ['certbot'] },
+  ...DNS_PROVIDERS.map((provider) => ({
+    name: `python3-certbot-dns-${provider}`,
+    feature: `DNS-01 challenges with ${provider}`,
+    isInstalled: () => existsSync(`/usr/lib/python3/dist-packages/certbot_dns_${provider}`),
+  })),
+  SMART_PACKAGE,
+];
+/** The packages that only some features of a node need. systemd needs D-Bus to run image imports in a sandbox. */
+const NODE_PACKAGES: readonly FeaturePackage[] = [
   { name: 'xfsprogs', feature: 'pools on local disks', programs: ['mkfs.xfs'] },
   { name: 'mdadm', feature: 'mirrors', programs: ['mdadm'] },
-  { name: 'smartmontools', feature: 'alerts about failing disks', programs: ['smartctl'] },
+  SMART_PACKAGE,
   { name: 'nfs-common', feature: 'NFS mounts', programs: ['mount.nfs'] },
   { name: 'ovmf', feature: 'UEFI guests', isInstalled: () => listUefiFirmware().length > 0 },
   { name: 'swtpm', feature: 'VMs with a TPM', programs: ['swtpm'] },
@@ -29,6 +51,8 @@ export type QemuHost = {
   /** The environment for apt. Its `PATH` is where QEMU and apt are looked up. */
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly isRoot: boolean;
+  /** Additional arguments for every run of apt-get. */
+  readonly aptArgs?: readonly string[];
   /** Receives progress messages and the output of apt. */
   readonly write: (text: string) => void;
 };
@@ -62,9 +86,9 @@ export const ensureQemu = async (host: QemuHost): Promise<string> => {
   });
 };
 
-/** Installs the missing packages that only some features need. VMs also run without them, so a failure is a warning. */
-export const ensureFeaturePackages = async (host: QemuHost): Promise<void> => {
-  const packages = await listMissingPackages(host);
+/** Installs the missing packages that only some features need. A failure is only a warning. */
+export const ensureFeaturePackages = async (host: QemuHost, desired = NODE_PACKAGES): Promise<void> => {
+  const packages = await listMissingPackages(host, desired);
   if (host.isRoot && packages.length > 0) {
     await runApt(host, ['update']).catch(() => undefined);
     // apt installs nothing if one of several packages is unavailable.
@@ -73,13 +97,13 @@ export const ensureFeaturePackages = async (host: QemuHost): Promise<void> => {
       await runApt(host, ['install', '--no-install-recommends', name, '--yes', '--no-remove']).catch(() => undefined);
     }
   }
-  for (const { name, feature } of await listMissingPackages(host))
+  for (const { name, feature } of await listMissingPackages(host, desired))
     host.write(`warning: ${feature} require ${name}. Install it, for example with "sudo apt-get install ${name}".\n`);
 };
 
-const listMissingPackages = async ({ env }: QemuHost) => {
+const listMissingPackages = async ({ env }: QemuHost, desired: readonly FeaturePackage[]) => {
   const packages = [];
-  for (const { programs = [], isInstalled, ...entry } of FEATURE_PACKAGES) {
+  for (const { programs = [], isInstalled, ...entry } of desired) {
     const paths = await Promise.all(programs.map((program) => findExecutable(program, env['PATH'] ?? '')));
     if (!isInstalled?.() && paths.every((path) => path === null)) packages.push(entry);
   }
@@ -107,7 +131,8 @@ export const runApt = async (host: QemuHost, args: readonly string[]) => {
     onOutput: (_stream: string, chunk: Buffer) => host.write(chunk.toString()),
   };
   try {
-    return await exec('apt-get', [...args, '--quiet', '-o', `DPkg::Lock::Timeout=${LOCK_WAIT_SECONDS}`], options);
+    const common = ['--quiet', '-o', `DPkg::Lock::Timeout=${LOCK_WAIT_SECONDS}`, ...(host.aptArgs ?? [])];
+    return await exec('apt-get', [...args, ...common], options);
   } catch (error) {
     if (!isAppError(error, 'UNSUPPORTED')) throw error;
     throw missing(

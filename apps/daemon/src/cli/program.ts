@@ -76,6 +76,7 @@ Examples:
   program.addCommand(recoverCommand());
   program.addCommand(recoveryKitCommand());
   program.addCommand(installCommand());
+  program.addCommand(installRecommendedCommand());
   program.addCommand(uninstallCommand());
   program
     .command('version')
@@ -125,6 +126,23 @@ const nodeCommand = (): Command =>
       )
       .action((options: ConfigOptions) => runCommand(async () => (await import('./node-enable')).enableNode(options))),
   );
+
+const installRecommendedCommand = (): Command =>
+  new Command('install-recommended')
+    .description(
+      'Install the packages that the Debian package recommends: certbot with its DNS plugins, and smartmontools. install.sh runs this command on a replica.',
+    )
+    .addHelpText('after', '\nExample:\n  sudo quorated install-recommended')
+    .action(() =>
+      runCommand(async () => {
+        const { ensureFeaturePackages, RECOMMENDED_PACKAGES } = await import('./install-qemu');
+        const write = (text: string) => process.stdout.write(text);
+        // Without a package mirror, apt's retries would delay the installation by almost a minute.
+        const aptArgs = ['-o', 'Acquire::Retries=0'];
+        const host = { env: readEnvironment(), isRoot: process.getuid?.() === 0, aptArgs, write };
+        await ensureFeaturePackages(host, RECOMMENDED_PACKAGES);
+      }),
+    );
 
 const backupCommand = (): Command =>
   new Command('backup')
