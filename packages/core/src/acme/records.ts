@@ -38,6 +38,8 @@ export const AcmeStateRecordSchema = z.object({
   failure: z
     .object({ message: z.string(), atMs: z.number(), replica: z.string(), attempts: z.int(), retryAtMs: z.number() })
     .nullable(),
+  /** The number of consecutive orders that have started without storing a result. Absent means 0. */
+  unfinishedOrders: z.int().optional(),
   /** The last manual renewal. It is kept after the order, so that a retry of the request orders nothing. */
   renewal: z.object({ id: z.string(), isPending: z.boolean() }).nullable(),
 });

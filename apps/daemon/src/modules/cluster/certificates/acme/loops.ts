@@ -65,6 +65,7 @@ export const createAcmeLoops = (
     publishHealth();
   };
 
+  const orderDeps = { ...context, logger, store, acme, backoff: { untilMs: Number.NEGATIVE_INFINITY } };
   let lastCheck: { readonly edit: string | undefined; readonly atMs: number } | null = null;
   const order = async (): Promise<void> => {
     if (stored === null) return;
@@ -77,8 +78,8 @@ export const createAcmeLoops = (
     }
     // A replica without the client or the cluster key leaves the order to the others.
     if (problems.has('client') || context.clusterKey() === null || !gate.isOpen()) return;
-    if (stored.isOrdering || !isOrderDue(stored, clock.now())) return;
-    await gate.during(signal, (pass) => orderIfDue({ ...context, logger, store, acme }, pass));
+    if (stored.isOrdering || !isOrderDue(orderDeps, stored)) return;
+    await gate.during(signal, (pass) => orderIfDue(orderDeps, pass));
   };
 
   return {

@@ -22,21 +22,36 @@ import { ACME_CONTEXTS, type AcmeStore, type StoredAcme } from './store';
 export type OrderContext = Pick<ServiceContext, 'clock' | 'clusterKey' | 'etcd' | 'gate' | 'logger' | 'self'> & {
   readonly events: Pick<ServiceContext['events'], 'record'>;
 };
-type OrderDeps = OrderContext & { readonly store: AcmeStore; readonly acme: AcmeClient };
+type OrderDeps = OrderContext & {
+  readonly store: AcmeStore;
+  readonly acme: AcmeClient;
+  /** When this replica's own last failure allows another order, on the monotonic clock. `orderIfDue` updates it. */
+  readonly backoff: { untilMs: number };
+};
 
 const LOCK_TTL_SECONDS = 30;
 /** The interval for renewing the lock, and for noticing that the settings have changed. */
 const KEEP_INTERVAL_MS = 1_000;
 /** An order stops when its lock could not be renewed for this long, which is before another replica can acquire it. */
 const KEEP_TIMEOUT_MS = 20_000;
+/** An interrupted order may have been issued, and Let's Encrypt issues five equal certificates per week. */
+const MAX_UNFINISHED_ORDERS = 3;
+const MAX_SAVE_ATTEMPTS = 30;
 
-/** Returns true if ACME is configured and the time of the next order has come. */
-export const isOrderDue = ({ config, state }: StoredAcme, nowMs: number): boolean =>
-  config !== null && planNextOrderMs(config.settings, state, nowMs) <= nowMs;
+/** Returns true if ACME is configured and the time of this replica's next order has come. */
+export const isOrderDue = (
+  { clock, backoff }: Pick<OrderDeps, 'backoff' | 'clock'>,
+  { config, state }: StoredAcme,
+): boolean => {
+  // Replicas whose clocks disagree would otherwise retry each other's failures without any delay.
+  if (state.failure !== null && state.failure.retryAtMs !== 0 && clock.monotonic() < backoff.untilMs) return false;
+  const nowMs = clock.now();
+  return config !== null && planNextOrderMs(config.settings, state, nowMs) <= nowMs;
+};
 
 /**
  * Orders a certificate if one is due and no other replica holds the lock. A failed order is stored and not thrown.
- * An order that is interrupted by new settings, a lost lock or a shutdown leaves no record.
+ * An order that is interrupted by a lost lock or a shutdown is only counted.
  *
  * @throws The errors of etcd.
  */
@@ -48,7 +63,7 @@ export const orderIfDue = async (deps: OrderDeps, pass: ExternalPass): Promise<v
   try {
     // Another replica may have finished the order after this replica last read the records.
     const stored = await deps.store.read(pass);
-    if (stored.config === null || !isOrderDue(stored, deps.clock.now())) return;
+    if (stored.config === null || !isOrderDue(deps, stored)) return;
     const { config, state } = stored;
     const signal = AbortSignal.any([pass, stopped.signal]);
     void waitUntilObsolete(deps, { lock, edit: config.edit }, signal).then(() =>
@@ -89,12 +104,19 @@ const runOrder = async (
 ): Promise<void> => {
   const { acme, clock, logger, store } = deps;
   const { directoryUrl, domains } = config.settings;
-  const save = (update: (current: AcmeStateRecord) => Partial<AcmeStateRecord>): Promise<boolean> =>
-    store.change(
-      (stored) =>
-        stored.config?.edit === config.edit ? { state: { ...stored.state, ...update(stored.state) } } : null,
-      pass,
-    );
+  // A leader election must not discard a result, because CAs limit the number of orders.
+  const save = async (update: (current: AcmeStateRecord) => Partial<AcmeStateRecord>): Promise<boolean> => {
+    const decide = (stored: StoredAcme) =>
+      stored.config?.edit === config.edit ? { state: { ...stored.state, ...update(stored.state) } } : null;
+    for (let attempt = 1; ; attempt += 1) {
+      try {
+        return await store.change(decide, pass);
+      } catch (error) {
+        if (attempt === MAX_SAVE_ATTEMPTS) throw error;
+        await clock.sleep(KEEP_INTERVAL_MS, pass);
+      }
+    }
+  };
   const encrypt = (text: string, context: string): string => requireCipher(deps).encrypt(text, context);
   const obtain = async (account: AcmeStateRecord['account']): Promise<KeyAndCert> => {
     const cipher = requireCipher(deps);
@@ -112,26 +134,33 @@ const runOrder = async (
     return acme.issue(order, created.data, pass);
   };
 
+  const replica = deps.self().name;
+  const fail = async (message: string, unfinishedOrders: number): Promise<void> => {
+    logger.warn({ directoryUrl, domains, reason: message }, 'failed to order an ACME certificate');
+    const attempts = (state.failure?.attempts ?? 0) + 1;
+    const atMs = Math.round(clock.now());
+    const delayMs = getRetryDelayMs(attempts);
+    deps.backoff.untilMs = clock.monotonic() + delayMs;
+    await save(() => ({ unfinishedOrders, failure: { message, atMs, replica, attempts, retryAtMs: atMs + delayMs } }));
+  };
+
+  const { unfinishedOrders = 0 } = state;
+  // Each retry after this failure gets one order.
+  if (unfinishedOrders >= MAX_UNFINISHED_ORDERS)
+    return fail('the last orders were interrupted, for example by restarts or a loss of quorum', unfinishedOrders - 1);
+  if (!(await save(() => ({ unfinishedOrders: unfinishedOrders + 1 })))) return;
   logger.info({ directoryUrl, domains }, 'ordering an ACME certificate');
   const result = await obtain(state.account).catch(toAppError);
   pass.throwIfAborted();
+  if (result instanceof AppError) return fail(result.message, 0);
   const nowMs = Math.round(clock.now());
-  const replica = deps.self().name;
-  if (result instanceof AppError) {
-    const { message } = result;
-    logger.warn({ directoryUrl, domains, reason: message }, 'failed to order an ACME certificate');
-    const attempts = (state.failure?.attempts ?? 0) + 1;
-    await save(() => ({
-      failure: { message, atMs: nowMs, replica, attempts, retryAtMs: nowMs + getRetryDelayMs(attempts) },
-    }));
-    return;
-  }
   const { validFrom, validTo } = new X509Certificate(result.certPem);
   const times = { notBeforeMs: Date.parse(validFrom), notAfterMs: Date.parse(validTo), orderedAtMs: nowMs };
   const ciphertext = encrypt(result.keyPem, ACME_CONTEXTS.key);
   const isSaved = await save(({ renewal }) => ({
     certificate: { certPem: result.certPem, ciphertext, directoryUrl, domains, ...times },
     failure: null,
+    unfinishedOrders: 0,
     renewal: renewal && { ...renewal, isPending: false },
   }));
   if (!isSaved) return;

@@ -62,17 +62,23 @@ const issue: AcmeClient['issue'] = async (order) => {
 };
 
 /** Starts the service of one replica. Its loops tick a hundred times faster than usual. */
-const startReplica = async (client: Partial<AcmeClient> = {}, { isSuspended = false } = {}) => {
+const startReplica = async (
+  client: Partial<AcmeClient> = {},
+  { isSuspended = false, etcd = server.client, clockOffsetMs = 0, onSleep = (_ms: number): unknown => null } = {},
+) => {
   const gate = createExternalGate();
   gate.set(!isSuspended);
   const served = loadServedCertificate({ clusterKey: () => key, pkiDir: await mkdtemp(join(dir, 'pki-')) });
-  const sleep: typeof systemClock.sleep = (ms, signal) => systemClock.sleep(ms / 100, signal);
+  const sleep: typeof systemClock.sleep = (ms, signal) => {
+    onSleep(ms);
+    return systemClock.sleep(ms / 100, signal);
+  };
   const context: AcmeLoopsContext = {
     acmeCertificate: served,
-    clock: { ...systemClock, sleep } as AcmeLoopsContext['clock'],
+    clock: { ...systemClock, sleep, now: () => Date.now() + clockOffsetMs } as AcmeLoopsContext['clock'],
     clusterKey: () => key,
     config: ConfigSchema.parse({}),
-    etcd: server.client,
+    etcd,
     events: { record: () => undefined },
     gate,
     logger: silentLogger,
@@ -152,6 +158,70 @@ it('counts failed orders, and reports them until an order succeeds', async () =>
   isBroken = false;
   await replica.service.renew(mutation());
   await expect.poll(() => replica.served.health()?.failure, POLL).toBeNull();
+});
+
+it('retries a failed order when the same settings are saved again', async () => {
+  let isBroken = true;
+  const failure = new AppError('ACME_ORDER_FAILED', { message: 'no TXT record' });
+  const replica = await startReplica({ issue: (...args) => (isBroken ? Promise.reject(failure) : issue(...args)) });
+  await replica.set('a.example.net');
+  await expect.poll(replica.getPhase, POLL).toBe('failed');
+  isBroken = false;
+  expect((await replica.set('a.example.net')).phase).not.toBe('failed');
+  await expect.poll(replica.getPhase, POLL).toBe('valid');
+  await replica.set('a.example.net');
+  expect([await replica.getPhase(), orders.length]).toEqual(['valid', 1]);
+});
+
+it('backs off after three orders were interrupted', async () => {
+  const replica = await startReplica({
+    issue: async (order, account, pass) => {
+      const pair = await issue(order, account, pass);
+      replica.gate.set(false);
+      replica.gate.set(true);
+      return pair;
+    },
+  });
+  await replica.set('a.example.net');
+  await expect.poll(replica.getPhase, POLL).toBe('failed');
+  expect(orders).toHaveLength(3);
+});
+
+it('keeps an issued certificate while etcd is briefly unavailable', async () => {
+  let failures = 0;
+  const range: typeof server.client.range = (request, options) =>
+    !request.serializable && failures-- > 0
+      ? Promise.reject(new Error('no leader'))
+      : server.client.range(request, options);
+  const replica = await startReplica(
+    {
+      issue: async (...args) => {
+        const pair = await issue(...args);
+        failures = 2;
+        return pair;
+      },
+    },
+    { etcd: { ...server.client, range } },
+  );
+  await replica.set('a.example.net').catch(() => undefined);
+  await expect.poll(() => replica.served.select('a.example.net'), POLL).not.toBeNull();
+  expect(orders).toHaveLength(1);
+});
+
+it('does not retry continuously while the clocks of the replicas disagree', async () => {
+  let attempts = 0;
+  let ticks = 0;
+  const fail = async () => {
+    attempts += 1;
+    throw new AppError('ACME_ORDER_FAILED', { message: 'no TXT record' });
+  };
+  const onSleep = (ms: number) => ms > 1_000 && ticks++;
+  await startReplica({ issue: fail }, { clockOffsetMs: 86_400_000, onSleep });
+  await (await startReplica({ issue: fail })).set('a.example.net');
+  await expect.poll(() => attempts, POLL).toBeGreaterThanOrEqual(2);
+  ticks = 0;
+  await expect.poll(() => ticks, POLL).toBeGreaterThan(20);
+  expect(attempts).toBe(2);
 });
 
 it('keeps an omitted secret only for the same name server', async () => {

@@ -1,6 +1,6 @@
 /** The ACME service, which orders and renews the certificate of the public listener. See DESIGN.md in this directory. */
 
-import { planNextOrderMs } from '@quorate/core/acme/records';
+import { type AcmeStateRecord, planNextOrderMs } from '@quorate/core/acme/records';
 import { ACME_CERTIFICATE_NAME, type AcmeSettings, type AcmeStatus } from '@quorate/core/api/acme';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { AuditedMutationContext } from '../../../../platform/store/txn';
@@ -31,20 +31,22 @@ export const createAcmeService = (context: AcmeLoopsContext, acme: AcmeClient) =
       if (context.config.listeners.public.tls === 'off') throw tlsOffError();
       await acme.requireInstalled(input.dns?.provider, signal);
       if (input.dns === undefined) await loops.requirePort();
+      const id = idempotency.seed('acme').toString('hex', 0, 8);
       await store.change(({ config: before, state }) => {
         const { settings, secrets, isChanged } = resolveSettings(input, before, cipher);
         audit.change({ target: ACME_CERTIFICATE_NAME, before: before?.settings, after: settings });
-        if (!isChanged) return null;
+        // A user who has fixed the cause and repeats the command must not get the earlier error.
+        if (!isChanged) return state.failure === null || before?.edit === id ? null : requestOrder(state, id);
         const config = {
           ...(before ?? { createdBySet: actor.manifestSet }),
           v: 1 as const,
-          edit: idempotency.seed('acme').toString('hex', 0, 8),
+          edit: id,
           settings,
           ciphertext: cipher.encrypt(JSON.stringify(secrets), ACME_CONTEXTS.settings),
           updatedBy: actor.name,
         };
         const account = before !== null && isSameAccount(before.settings, settings) ? state.account : null;
-        return { config, state: { ...state, account, failure: null } };
+        return { config, state: { ...state, account, failure: null, unfinishedOrders: 0 } };
       }, signal);
       return get(signal);
     },
@@ -59,9 +61,7 @@ export const createAcmeService = (context: AcmeLoopsContext, acme: AcmeClient) =
       const id = idempotency.seed('acme').toString('hex', 0, 8);
       await store.change(({ config, state }) => {
         if (config === null) throw notConfiguredError();
-        if (state.renewal?.id === id) return null;
-        const failure = state.failure && { ...state.failure, retryAtMs: 0 };
-        return { state: { ...state, failure, renewal: { id, isPending: true } } };
+        return requestOrder(state, id);
       }, signal);
       audit.change({ target: ACME_CERTIFICATE_NAME });
       return get(signal);
@@ -83,6 +83,13 @@ export const createAcmeService = (context: AcmeLoopsContext, acme: AcmeClient) =
   };
 };
 export type AcmeService = ReturnType<typeof createAcmeService>;
+
+/** Returns the change that makes an order due, or null if the request with this ID has already done so. */
+const requestOrder = (state: AcmeStateRecord, id: string) => {
+  if (state.renewal?.id === id) return null;
+  const failure = state.failure && { ...state.failure, retryAtMs: 0 };
+  return { state: { ...state, failure, unfinishedOrders: 0, renewal: { id, isPending: true } } };
+};
 
 const toStatus = ({ config, state, isOrdering }: StoredAcme, { clock, gate }: AcmeLoopsContext): AcmeStatus => {
   const certificate = describeAcmeCertificate(state.certificate?.certPem ?? null);
