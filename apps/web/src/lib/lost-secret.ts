@@ -10,6 +10,7 @@ const ADVICE: Readonly<Record<string, string>> = {
   'account.newRecoveryCodes': NEW_RECOVERY_CODES,
   'alerts.putChannel':
     'The response could not be shown. If you created a webhook alert channel, edit the channel and set a new signing secret.',
+  'hostReplacements.start': 'The invitation could not be shown. Select New invitation on the Hosts page.',
   'joinTokens.create': 'The join token could not be shown. Revoke the token and create a new one.',
   'recoveryKit.create': 'The recovery kit could not be saved. Create a new recovery kit.',
 };

@@ -134,7 +134,7 @@ const FinishDialog = ({ replacement, onClose }: DialogProps) => {
   );
 };
 
-const CancelDialog = ({ replacement: { name }, onClose }: DialogProps) => (
+const CancelDialog = ({ replacement: { name, state }, onClose }: DialogProps) => (
   <ConfirmDialog
     title={`Cancel the replacement of ${name}?`}
     verb="Cancel replacement"
@@ -147,7 +147,9 @@ const CancelDialog = ({ replacement: { name }, onClose }: DialogProps) => (
     onClose={onClose}
   >
     <p>
-      The invitation is revoked. The old host stays removed, and its node and VMs stay listed until you delete them.
+      {state === 'removing'
+        ? 'The old host is not completely removed, and may be able to return. To lock it out, continue the replacement first.'
+        : 'The invitation is revoked. The old host stays removed, and its node and VMs stay listed until you delete them.'}
     </p>
   </ConfirmDialog>
 );

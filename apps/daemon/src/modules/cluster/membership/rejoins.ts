@@ -46,6 +46,9 @@ export type RejoinsDeps = {
 /** The minimum interval between renewals of the record of a waiting replica. */
 const RENEW_INTERVAL_MS = 60_000;
 
+/** Returns the name of the join tokens that admit a replica after an approved rejoin request. */
+export const toRejoinTokenName = (memberName: string): string => `rejoin of ${memberName}`.slice(0, 63);
+
 export const createRejoins = (deps: RejoinsDeps) => {
   const { store, clock, logger } = deps;
   return {

@@ -24,7 +24,7 @@ import {
 } from './leadership';
 import { type MembershipDeps, runMembershipRound } from './membership-loop';
 import { promoteMember } from './promote';
-import { createRejoins, type Rejoins } from './rejoins';
+import { createRejoins, type Rejoins, toRejoinTokenName } from './rejoins';
 import { previewMemberRemoval, removeMember } from './removal';
 import { createStandbys, registerStandby, type StandbysContext } from './standbys';
 
@@ -236,7 +236,7 @@ const createRejoinService = (context: MembershipContext, { createToken, removeMe
       const idempotency = { seed: () => randomBytes(32), isRetry: false };
       const mutation = { actor: REJOIN_POLICY_ACTOR, idempotency, audit: { change: () => undefined }, signal };
       const created = await createToken(
-        { kind: 'cluster', name: `rejoin of ${name}`.slice(0, 63), ttl: TOKEN_TTL_MS, standby },
+        { kind: 'cluster', name: toRejoinTokenName(name), ttl: TOKEN_TTL_MS, standby },
         mutation,
       );
       return {

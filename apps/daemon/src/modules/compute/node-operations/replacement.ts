@@ -241,8 +241,17 @@ const restoreVm = async (deps: Deps, restore: Restore & { readonly record: VmRec
   const { name } = record.spec;
   await deps.lostVms.markLost(record, signal, { isHostReplaced: true });
   const backup = (await listBackups(deps, record, signal))[0]?.name ?? null;
-  const lostNodes = (await deps.store.list(signal)).flatMap((other) => (other.name === record.node ? [] : other.name));
-  const request = { name, backup, fallbackPool, lostNodes, start: true, copyFirst: false, isSameNode: true };
+  const others = (await deps.store.list(signal)).filter((other) => other.name !== record.node);
+  const request = {
+    name,
+    backup,
+    fallbackPool,
+    lostNodes: others.map((other) => other.name),
+    vacantNodes: others.flatMap((other) => (other.isVacant ? other.name : [])),
+    start: true,
+    copyFirst: false,
+    isSameNode: true,
+  };
   try {
     const { jobId, changes } = await deps.lostVms.recover(request, { actor: { name: by }, signal });
     await waitForJob(deps.queue, jobId, signal);

@@ -5,6 +5,8 @@ import { isUp } from '@quorate/core/cluster/member';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { type OldNetwork, toOldNetwork } from '@quorate/core/hosts/network/takeover';
 import { nodeSerial } from '@quorate/pki/names';
+import { toRejoinTokenName } from '../../cluster/membership/rejoins';
+import { toJobMutation } from '../../compute/resources/writer';
 import { findHost } from '../definitions/cluster-hosts';
 import type { ReplacementDeps } from './deps';
 import { isOpen, type ReplacementRecord } from './store';
@@ -114,6 +116,10 @@ export const removeOldHost = async (
       : [],
   );
   await stores.revocations.add(revoked, { signal });
+  // The old host may have saved the token of an approved rejoin, with which it would join with a new key.
+  for (const token of await cluster.join.tokens.list(signal))
+    if (token.name === toRejoinTokenName(name) && token.state !== 'expired')
+      await cluster.join.tokens.revoke(token.id, toJobMutation(by, signal));
   if (memberId === null) return;
   // The removal of a member that is down never costs the cluster a vote.
   await cluster.membership.removeMember({ id: memberId, force: true }, { name: by }, signal).catch((error: unknown) => {

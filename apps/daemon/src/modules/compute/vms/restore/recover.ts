@@ -12,6 +12,7 @@ import {
   getOwnedVolumes,
   getSlot,
   getVolumePrefix,
+  hasProcess,
   includesVolume,
   type PoolLocation,
   type VmSpec,
@@ -33,6 +34,7 @@ import { getRequirements, type PlacementState, readPlacementState } from '../pla
 import { readProjectLimits } from '../state/admission';
 import type { VmsDeps } from '../state/deps';
 import { requireNoLaterMove } from '../state/move-marks';
+import { fetchCopies, locateOnAllNodes } from '../state/node-copies';
 import { readKnownOrder } from '../state/record-order';
 import { MISSING_CONDITION } from '../state/status';
 import { defineTaskHandler, failIfRejected, type TaskHandler } from '../state/task-handler';
@@ -55,6 +57,8 @@ type RecoverRequest = Pick<SiteRestoreOptions, 'lostNodes' | 'start' | 'copyFirs
   readonly backup: string | null;
   /** True if `lostNodes` leaves only the VM's own node, whose new host may have the disks of the old one. */
   readonly isSameNode?: boolean;
+  /** With `isSameNode`, the nodes whose hosts an administrator has confirmed to be off. */
+  readonly vacantNodes?: readonly string[];
 };
 type Planning = { readonly request: RecoverRequest; readonly cluster: PlacementState; readonly signal: AbortSignal };
 /** The volumes to create from a backup, in the backup's order. */
@@ -130,6 +134,7 @@ const planRecovery = async (deps: VmsDeps, { value: record, modRevision }: Store
   await requireNoActiveJob(deps, record, signal);
   if (record.lost === undefined)
     throw new AppError('VM_BUSY', { message: 'the VM changed during the restore, or still has an HA lease' });
+  if (request.isSameNode) await requireNotOnOtherNode(deps, record, planning);
   const surviving = await findSurvivingVolumes(deps, record.spec, planning);
   // The VM can run without the memory of a snapshot, which may have been deleted since the cluster backup.
   const required = getOwnedVolumes({ ...record.spec, snapshots: [] });
@@ -153,6 +158,20 @@ const planRecovery = async (deps: VmsDeps, { value: record, modRevision }: Store
   return { records, payload: { source }, allocationGuard: cluster.inventory.allocationGuard, changes };
 };
 
+/** Unlike a site restore, the replacement of a host leaves other nodes, and the record may not know of a move to one. */
+const requireNotOnOtherNode = async (deps: VmsDeps, record: VmRecord, { request, signal }: Planning): Promise<void> => {
+  const located = await locateOnAllNodes(deps, record, signal);
+  const nodes = located.holders.filter((node) => node !== record.node);
+  const { copies, unreachable } = await fetchCopies(deps, { id: record.spec.id, nodes }, signal);
+  const running = copies.find(({ status }) => hasProcess(status.state));
+  if (running !== undefined) throw new AppError('VM_BUSY', { message: `the VM is running on node ${running.node}` });
+  const silent = [...located.unreachable, ...unreachable].filter((node) => !request.vacantNodes?.includes(node));
+  if (record.provisional === undefined || silent.length === 0) return;
+  throw new AppError('NODE_UNREACHABLE', {
+    message: `the cluster was restored or recovered, so the VM may be running on ${silent.join(', ')}; start, replace or delete each of these nodes first`,
+  });
+};
+
 /** Returns the VM's volumes that still exist on shared storage or on its own node. They are newer than any backup. */
 const findSurvivingVolumes = async ({ links }: VmsDeps, spec: VmSpec, { request, cluster, signal }: Planning) => {
   const surviving: Volume[] = [];
@@ -161,11 +180,19 @@ const findSurvivingVolumes = async ({ links }: VmsDeps, spec: VmSpec, { request,
       ({ place, isShared }) => (isShared || request.isSameNode) && place.name === volume.pool.name,
     );
     const node = pool?.nodes.find((name) => !request.lostNodes.includes(name));
-    if (node === undefined) continue;
-    const found = await links
-      .call({ node, call: volumeCalls.inspect }, { volume }, { signal })
-      .catch((error: unknown) => (isAppError(error, 'POOL_UNUSABLE') ? null : Promise.reject(error)));
+    if (pool === undefined || node === undefined) continue;
+    const inspect = (on: string) => links.call({ node: on, call: volumeCalls.inspect }, { volume }, { signal });
+    const found = await inspect(node).catch((error: unknown) =>
+      isAppError(error, 'POOL_UNUSABLE') ? null : Promise.reject(error),
+    );
     if (found !== null && found.sizeBytes !== null) surviving.push(volume);
+    if (found !== null || !request.isSameNode || !pool.isShared) continue;
+    // A new host that cannot mount a shared pool yet must not replace the intact disks with a backup.
+    const other = await Promise.any(pool.nodes.filter((name) => name !== node).map(inspect)).catch(() => null);
+    if (other !== null && other.sizeBytes !== null)
+      throw new AppError('POOL_UNUSABLE', {
+        message: `volume ${volume.name} has survived in storage pool ${pool.place.name}, but ${node} cannot use that pool; give the new host access to it`,
+      });
   }
   return surviving;
 };

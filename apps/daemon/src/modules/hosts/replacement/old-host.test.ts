@@ -1,0 +1,22 @@
+import { expect, it } from 'vitest';
+import { toRejoinTokenName } from '../../cluster/membership/rejoins';
+import type { ReplacementDeps } from './deps';
+import { removeOldHost } from './old-host';
+import type { ReplacementRecord } from './store';
+
+it('revokes the token of an approved rejoin of the old host, and no other token', async () => {
+  const revoked: string[] = [];
+  const tokens = {
+    list: async () => ['n1', 'n2'].map((name) => ({ id: name, name: toRejoinTokenName(name), state: 'active' })),
+    revoke: async (id: string) => revoked.push(id),
+  };
+  const stores = {
+    duties: { change: async () => ({}) },
+    replicas: { list: async () => [] },
+    revocations: { add: async () => undefined },
+  };
+  const deps = { cluster: { join: { tokens } }, stores, failpoint: () => undefined } as unknown as ReplacementDeps;
+  const record = { name: 'n2', replica: 'voter', isNode: false, memberId: null, by: 'ada' } as ReplacementRecord;
+  await removeOldHost(deps, record, new AbortController().signal);
+  expect(revoked).toEqual(['n2']);
+});
