@@ -72,7 +72,8 @@ describe.skipIf(installedQemu === null)('automatic starts', { timeout: 120_000 }
       pid: null,
       detail: expect.stringMatching(`order ${order}$`),
     });
-    expect(await node.status(db)).toMatchObject(waitingFor(1));
+    // VMs with the same start order are handled in any order, so the other VM can run before this wait is recorded.
+    await expect.poll(() => node.status(db), POLL).toMatchObject(waitingFor(1));
 
     node.cluster.getStartTurns = NO_WAIT;
     await expect.poll(() => node.status(web), POLL).toMatchObject(waitingFor(5));
