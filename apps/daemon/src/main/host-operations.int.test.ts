@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createNodeMembership, joinAsNode } from '@quorate/agent/node-membership';
 import { startAgent } from '@quorate/agent/run-agent';
+import { killQemusUnder } from '@quorate/agent/testing/test-node';
 import { ClusterStatusSchema } from '@quorate/core/api/cluster';
 import { type HostOperation, HostOperationOutputSchema } from '@quorate/core/api/host-operations';
 import { HostSchema, ListHostsOutputSchema } from '@quorate/core/api/hosts';
@@ -79,7 +80,10 @@ describe.skipIf(installedQemu === null)('host operations', { timeout: 120_000 },
     replica = await createLocalReplica('127.0.166.11', 'r0');
     await serve();
     const dir = await mkdtemp(join(tmpdir(), 'quorate-node-'));
-    closer.push('node directory', () => rm(dir, { recursive: true, force: true, maxRetries: 3 }));
+    closer.push('node directory', () => {
+      killQemusUnder(dir);
+      return rm(dir, { recursive: true, force: true, maxRetries: 3 });
+    });
     const token = CreateJoinTokenOutputSchema.parse(await mutate('joinTokens.create', { kind: 'node' }));
     const { signal } = stopAgent;
     setMaxListeners(0, signal);
@@ -95,9 +99,10 @@ describe.skipIf(installedQemu === null)('host operations', { timeout: 120_000 },
     );
   }, 120_000);
   afterAll(async () => {
-    await expectJobSucceeds('vms.delete', { name: 'web', confirm: 'web', force: true }).catch(() => undefined);
     stopAgent.abort();
     await closer.close();
+    await run?.stop();
+    killQemusUnder(replica.dataDir);
     await replica.remove();
   }, 120_000);
 
