@@ -1,35 +1,20 @@
 // Tests the user, token, session, account, certificate, settings and metrics commands against the daemon's API with
 // fake services.
 
-import { mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import path from 'node:path';
-import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
 import { createPublicServer } from '@quorate/daemon/api/http-server';
 import { user } from '@quorate/daemon/api/testing/fake-access';
-import { type FakeServices, fakeServices } from '@quorate/daemon/api/testing/fake-services';
+import type { FakeServices } from '@quorate/daemon/api/testing/fake-services';
 import { silentLogger } from '@quorate/kit/logger';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
+import { useFakeDaemon } from './testing/fake-daemon';
 import { type CommandOptions, runCommand } from './testing/run-command';
 import { drawSparkline } from './view/metrics';
 
-let directory: string;
-let fake: FakeServices;
-let socket: AdminSocket;
-beforeEach(async () => {
-  directory = await mkdtemp(path.join(tmpdir(), 'quorate-'));
-  fake = fakeServices();
-  const local = { restart: () => undefined, state: () => Promise.reject(new Error('unused')) as never };
-  socket = await createAdminSocket({ services: () => fake, local, logger: silentLogger });
-  await socket.listen(path.join(directory, 's'));
-});
-afterEach(async () => {
-  await socket.close({ graceMs: 100 });
-  await rm(directory, { recursive: true, force: true });
-});
-const quorate = (args: readonly string[], options?: CommandOptions) =>
-  runCommand(['--socket', path.join(directory, 's'), ...args], options);
-const firstInputTo = (name: string) => fake.calls.find((call) => call.name === name)?.args[0];
+const daemon = useFakeDaemon();
+const quorate = daemon.run;
+const firstInputTo = (name: string) => daemon.fake.calls.find((call) => call.name === name)?.args[0];
 
 describe('quorate user', () => {
   it('lists users and shows a user by name or ID', async () => {
@@ -88,7 +73,7 @@ describe('paginated lists', () => {
         total: 3,
       };
     };
-    fake = { ...fake, users: { ...fake.users, list } };
+    daemon.fake = { ...daemon.fake, users: { ...daemon.fake.users, list } };
     expect((await quorate(['user', 'list', '--limit', '1'])).out).toContain('Next page: quorate user list --cursor c1');
     pages.length = 0;
     const all = JSON.parse((await quorate(['user', 'list', '--all', '--json'])).out) as {
@@ -107,7 +92,7 @@ describe('paginated lists', () => {
       if (listCalls === 3) stop.abort();
       return { users: [user({ etag: listCalls < 2 ? '1' : '2' })], nextCursor: null, total: 1 };
     };
-    fake = { ...fake, users: { ...fake.users, list } };
+    daemon.fake = { ...daemon.fake, users: { ...daemon.fake.users, list } };
     const { status, out } = await quorate(['user', 'list', '--watch', '--json'], { signal: stop.signal });
     expect([status, out.trim().split('\n')]).toEqual([
       130,
@@ -136,7 +121,7 @@ describe('a secret that is shown once', () => {
       status: 64,
       err: expect.stringContaining('nothing was created'),
     });
-    expect(fake.calls.filter(({ name }) => /create|reset|put/i.test(name))).toEqual([]);
+    expect(daemon.fake.calls.filter(({ name }) => /create|reset|put/i.test(name))).toEqual([]);
   });
 
   it.each(COMMANDS)('makes $args fail with advice if the write fails', async ({ args, advice }) => {
@@ -144,25 +129,25 @@ describe('a secret that is shown once', () => {
       status: 73,
       err: expect.stringContaining(advice),
     });
-    expect(fake.calls.some(({ name }) => /revoke/i.test(name))).toBe(advice === 'was revoked');
+    expect(daemon.fake.calls.some(({ name }) => /revoke/i.test(name))).toBe(advice === 'was revoked');
   });
 
   it('is not created if its file cannot be written', async () => {
     for (const to of [
-      path.join(directory, 'missing', 'token'),
-      directory,
-      path.join(directory, 'new/'),
-      path.join(directory, 's'),
+      path.join(daemon.directory, 'missing', 'token'),
+      daemon.directory,
+      path.join(daemon.directory, 'new/'),
+      path.join(daemon.directory, 's'),
       '/proc/token',
       '',
     ])
       expect((await quorate([...CREATE_TOKEN, '--to', to])).status, to).toBe(64);
     expect(firstInputTo('createApiToken')).toBeUndefined();
-    expect(await readdir(directory)).toEqual(['s']);
+    expect(await readdir(daemon.directory)).toEqual(['s']);
   });
 
   it('replaces an existing file only with --force', async () => {
-    const to = path.join(directory, 'key');
+    const to = path.join(daemon.directory, 'key');
     await writeFile(to, 'mine');
     const rejected = await quorate([...CREATE_TOKEN, '--to', to]);
     expect(rejected).toMatchObject({ status: 64, err: expect.stringContaining('--force') });
@@ -172,14 +157,17 @@ describe('a secret that is shown once', () => {
   });
 
   it('is revoked if its file becomes unwritable during the request', async () => {
-    const to = path.join(directory, 'token');
-    const { create } = fake.apiTokens;
-    fake = { ...fake, apiTokens: { ...fake.apiTokens, create: (...args) => mkdir(to).then(() => create(...args)) } };
+    const to = path.join(daemon.directory, 'token');
+    const { create } = daemon.fake.apiTokens;
+    daemon.fake = {
+      ...daemon.fake,
+      apiTokens: { ...daemon.fake.apiTokens, create: (...args) => mkdir(to).then(() => create(...args)) },
+    };
     expect(await quorate([...CREATE_TOKEN, '--to', to])).toMatchObject({
       status: 73,
       err: expect.stringContaining('was revoked'),
     });
-    expect((await readdir(directory)).sort()).toEqual(['s', 'token']);
+    expect((await readdir(daemon.directory)).sort()).toEqual(['s', 'token']);
   });
 });
 
@@ -204,7 +192,7 @@ describe('quorate token', () => {
       scopes: ['join-tokens', 'events'],
       ttl: 30 * 86_400_000,
     });
-    const to = path.join(directory, 'token');
+    const to = path.join(daemon.directory, 'token');
     const { out } = await quorate([
       'token',
       'create',
@@ -222,7 +210,7 @@ describe('quorate token', () => {
       'qrt_api_secret\n',
       0o600,
     ]);
-    expect(fake.calls.at(-1)?.args[0]).toMatchObject({ ttl: null });
+    expect(daemon.fake.calls.at(-1)?.args[0]).toMatchObject({ ttl: null });
     expect((await quorate(['token', 'create', '--name', 'x', '--role', 'viewer', '--scope', 'all'])).status).toBe(64);
   });
 
@@ -241,7 +229,7 @@ describe('quorate account', () => {
   const HOST = '127.0.36.5';
   const account = async (args: readonly string[], options: CommandOptions) => {
     const server = await createPublicServer({
-      services: () => fake,
+      services: () => daemon.fake,
       logger: silentLogger,
       certificate: null,
       dashboardDir: null,
@@ -262,7 +250,7 @@ describe('quorate account', () => {
     });
     expect([status, out]).toEqual([0, 'changed the password of ada and revoked 2 other sessions\n']);
     expect(firstInputTo('changePassword')).toEqual({ current: PASSWORD, next: 'a much better one' });
-    expect(fake.calls.map(({ name }) => name)).toEqual(['signIn', 'changePassword', 'end']);
+    expect(daemon.fake.calls.map(({ name }) => name)).toEqual(['signIn', 'changePassword', 'end']);
     expect((await account(['password', '--user', 'ada', '--password-stdin'], { input: PASSWORD })).err).toContain(
       'the new password is missing',
     );
@@ -331,7 +319,10 @@ describe('quorate certificate, settings and metrics', () => {
       { memberId: '6e31', name: 'n1', certificates },
       { memberId: '6e32', name: 'n2', certificates: null },
     ];
-    fake = { ...fake, certificates: { list: async () => ({ replicas, now: '2026-01-02T03:04:05.000Z' }) } };
+    daemon.fake = {
+      ...daemon.fake,
+      certificates: { list: async () => ({ replicas, now: '2026-01-02T03:04:05.000Z' }) },
+    };
     const { out } = await quorate(['certificate', 'list']);
     expect(out).toMatch(
       /n1 +public +EXPIRED 1 d ago[\s\S]*n1 +peer +in 1 d +2026-01-03 +automatic[\s\S]*n1 +cluster-ca +in 3652 d[^\n]*manual[\s\S]*n2 did not respond\./,
@@ -355,10 +346,10 @@ describe('quorate certificate, settings and metrics', () => {
       { ...point, writes: null },
       { ...point, writes: { count: 50, p50Ms: 1, p99Ms: 4 } },
     ];
-    fake = {
-      ...fake,
+    daemon.fake = {
+      ...daemon.fake,
       metrics: {
-        ...fake.metrics,
+        ...daemon.fake.metrics,
         history: () => ({ replica: 'n1', stepSeconds: 5, quotaBytes: 2_147_483_648, points }),
       },
     };

@@ -73,7 +73,7 @@ const serve = async (entries: readonly AuditEntry[], overrides: Partial<FakeServ
     verify,
     ...overrides,
   };
-  const local = { restart: () => undefined, state: () => Promise.reject(new Error('unused')) as never };
+  const local = { restart: () => undefined, state: () => ({}) as never };
   socket = await createAdminSocket({ services: () => ({ ...fake, audit: auditService }), local, logger: silentLogger });
   await socket.listen(socketPath);
 };

@@ -38,7 +38,7 @@ afterEach(async () => {
 });
 
 const serve = async (services: FakeServices = fake): Promise<AdminSocket> => {
-  const local = { restart: () => undefined, state: () => Promise.reject(new Error('unused')) as never };
+  const local = { restart: () => undefined, state: () => ({}) as never };
   const socket = await createAdminSocket({ services: () => services, local, logger: silentLogger });
   sockets.push(socket);
   await socket.listen(socketPath);

@@ -24,7 +24,7 @@ beforeEach(async () => {
   state = { last: null, problem: 'never' };
   const services = fakeServices();
   fake = { ...services, recoveryKit: { ...services.recoveryKit, state: async () => state } };
-  const local = { restart: () => undefined, state: () => Promise.reject(new Error('unused')) as never };
+  const local = { restart: () => undefined, state: () => ({}) as never };
   socket = await createAdminSocket({ services: () => fake, local, logger: silentLogger });
   await socket.listen(path.join(directory, 's'));
 });

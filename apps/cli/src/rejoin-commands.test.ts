@@ -26,7 +26,7 @@ beforeEach(async () => {
     return services.rejoins.decide(name, decision, signal);
   };
   fake = { ...services, rejoins: { list: async () => rejoinRequests, decide } };
-  const local = { restart: () => undefined, state: () => Promise.reject(new Error('unused')) as never };
+  const local = { restart: () => undefined, state: () => ({}) as never };
   socket = await createAdminSocket({ services: () => fake, local, logger: silentLogger });
   await socket.listen(path.join(directory, 's'));
 });

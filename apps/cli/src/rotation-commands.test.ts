@@ -1,34 +1,15 @@
 // Tests the commands that rotate the cluster CA and the cluster key, against the daemon's admin socket with fake
 // services.
 
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import path from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
-import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
 import { caRotation, keyRotation } from '@quorate/daemon/api/testing/fake-ca';
-import { clusterStatus, type FakeServices, fakeServices } from '@quorate/daemon/api/testing/fake-services';
-import { silentLogger } from '@quorate/kit/logger';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { type CommandOptions, runCommand } from './testing/run-command';
+import { clusterStatus } from '@quorate/daemon/api/testing/fake-services';
+import { describe, expect, it } from 'vitest';
+import { useFakeDaemon } from './testing/fake-daemon';
 
-let directory: string;
-let fake: FakeServices;
-let socket: AdminSocket;
-beforeEach(async () => {
-  directory = await mkdtemp(path.join(tmpdir(), 'quorate-'));
-  fake = fakeServices();
-  const local = { restart: () => undefined, state: () => Promise.reject(new Error('unused')) as never };
-  socket = await createAdminSocket({ services: () => fake, local, logger: silentLogger });
-  await socket.listen(path.join(directory, 's'));
-});
-afterEach(async () => {
-  await socket.close({ graceMs: 100 });
-  await rm(directory, { recursive: true, force: true });
-});
-const quorate = (args: readonly string[], options?: CommandOptions) =>
-  runCommand(['--socket', path.join(directory, 's'), ...args], options);
-const firstInputTo = (name: string) => fake.calls.find((call) => call.name === name)?.args[0];
+const daemon = useFakeDaemon();
+const quorate = daemon.run;
+const firstInputTo = (name: string) => daemon.fake.calls.find((call) => call.name === name)?.args[0];
 
 describe('quorate ca rotate', () => {
   it('shows the progress of each replica, or that the CA has never been rotated', async () => {
@@ -36,7 +17,7 @@ describe('quorate ca rotate', () => {
     expect(out).toMatch(/phase +2 of 3: issuing certificates from the new CA/);
     expect(out).toMatch(/status +n3 prepares/);
     expect(out).toMatch(/n3 +NO +both +from the old CA +not yet/);
-    fake = { ...fake, ca: { ...fake.ca, rotation: async () => ({ rotation: null }) } };
+    daemon.fake = { ...daemon.fake, ca: { ...daemon.fake.ca, rotation: async () => ({ rotation: null }) } };
     expect((await quorate(['ca', 'rotate', 'status'])).out).toBe('The cluster CA has never been rotated.\n');
     expect((await quorate(['ca', 'rotate', 'status', '--json'])).out).toBe('{"rotation":null}\n');
   });
@@ -48,7 +29,7 @@ describe('quorate ca rotate', () => {
       if (statusCalls === 1) throw new AppError('NO_LEADER', { message: 'the leader restarts' });
       return { rotation: statusCalls < 3 ? caRotation() : caRotation({ phase: 'done', now: null }) };
     };
-    fake = { ...fake, ca: { ...fake.ca, rotation } };
+    daemon.fake = { ...daemon.fake, ca: { ...daemon.fake.ca, rotation } };
     expect((await quorate(['ca', 'rotate', 'start'])).err).toContain('CONFIRMATION_REQUIRED');
     expect((await quorate(['ca', 'rotate', 'start'], { answer: 'yes' })).status).toBe(64);
     expect(firstInputTo('caRotationStart')).toBeUndefined();
@@ -62,7 +43,7 @@ describe('quorate ca rotate', () => {
   it('pauses with --pause so that clients can fetch both CAs, and resumes', async () => {
     const readyReplicas = caRotation().replicas.map((replica) => ({ ...replica, isStepComplete: true }));
     const paused = caRotation({ phase: 'trust-both', isHeld: true, now: 'it is held', replicas: readyReplicas });
-    fake = { ...fake, ca: { ...fake.ca, rotation: async () => ({ rotation: paused }) } };
+    daemon.fake = { ...daemon.fake, ca: { ...daemon.fake.ca, rotation: async () => ({ rotation: paused }) } };
     const { out } = await quorate(['ca', 'rotate', 'start', '--pause', '--yes']);
     expect([firstInputTo('caRotationStart'), out]).toEqual([
       expect.objectContaining({ hold: true }),
@@ -80,7 +61,7 @@ describe('quorate ca rotate', () => {
 
   it('aborts a rotation', async () => {
     expect((await quorate(['ca', 'rotate', 'abort'])).out).toMatch(/phase +rolling back/);
-    expect(fake.calls.map(({ name }) => name)).toContain('caRotationAbort');
+    expect(daemon.fake.calls.map(({ name }) => name)).toContain('caRotationAbort');
   });
 });
 
@@ -89,14 +70,14 @@ describe('quorate cluster-key', () => {
     expect((await quorate(['cluster-key', 'rotate'])).err).toContain('CONFIRMATION_REQUIRED');
     const { out } = await quorate(['cluster-key', 'rotate'], { answer: 'rotate' });
     expect(out).toMatch(/phase +done\n[\s\S]*new key +bbbbbbbbbbbbbbbb/);
-    expect(fake.calls.map(({ name }) => name)).toContain('keyRotationStart');
+    expect(daemon.fake.calls.map(({ name }) => name)).toContain('keyRotationStart');
   });
 
   it('shows which replica the rotation is waiting for', async () => {
-    fake = {
-      ...fake,
+    daemon.fake = {
+      ...daemon.fake,
       clusterKey: {
-        ...fake.clusterKey,
+        ...daemon.fake.clusterKey,
         rotation: async () => ({
           rotation: keyRotation({
             phase: 'distribute',
@@ -107,7 +88,10 @@ describe('quorate cluster-key', () => {
       },
     };
     expect((await quorate(['cluster-key', 'status'])).out).toMatch(/status +waits for n1[\s\S]*n1 +not yet +not yet/);
-    fake = { ...fake, clusterKey: { ...fake.clusterKey, rotation: async () => ({ rotation: null }) } };
+    daemon.fake = {
+      ...daemon.fake,
+      clusterKey: { ...daemon.fake.clusterKey, rotation: async () => ({ rotation: null }) },
+    };
     expect((await quorate(['cluster-key', 'status'])).out).toBe('The cluster key has never been rotated.\n');
   });
 });

@@ -14,7 +14,7 @@ let socket: AdminSocket;
 beforeEach(async () => {
   directory = await mkdtemp(path.join(tmpdir(), 'quorate-'));
   const services = fakeServices();
-  const local = { restart: () => undefined, state: () => Promise.reject(new Error('unused')) as never };
+  const local = { restart: () => undefined, state: () => ({}) as never };
   socket = await createAdminSocket({ services: () => services, local, logger: silentLogger });
   await socket.listen(path.join(directory, 's'));
 });

@@ -1,35 +1,19 @@
 // Tests `quorate upgrade` against the daemon's admin socket with a fake upgrade service.
 
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
-import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
-import { type FakeServices, fakeServices } from '@quorate/daemon/api/testing/fake-services';
+import type { FakeServices } from '@quorate/daemon/api/testing/fake-services';
 import { upgradePlan, upgradeStatus } from '@quorate/daemon/api/testing/fake-upgrade';
-import { silentLogger } from '@quorate/kit/logger';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { type CommandOptions, runCommand } from './testing/run-command';
+import { describe, expect, it } from 'vitest';
+import { useFakeDaemon } from './testing/fake-daemon';
+import type { CommandOptions } from './testing/run-command';
 
-let directory: string;
-let fake: FakeServices;
-let socket: AdminSocket;
-beforeEach(async () => {
-  directory = await mkdtemp(path.join(tmpdir(), 'quorate-'));
-  fake = fakeServices();
-  const local = { restart: () => undefined, state: () => Promise.reject(new Error('unused')) as never };
-  socket = await createAdminSocket({ services: () => fake, local, logger: silentLogger });
-  await socket.listen(path.join(directory, 's'));
-});
-afterEach(async () => {
-  await socket.close({ graceMs: 100 });
-  await rm(directory, { recursive: true, force: true });
-});
-const quorate = (args: readonly string[], options?: CommandOptions) =>
-  runCommand(['--socket', path.join(directory, 's'), 'upgrade', ...args], options);
-const firstInputTo = (name: string) => fake.calls.find((call) => call.name === name)?.args[0];
+const daemon = useFakeDaemon();
+const quorate = (args: readonly string[], options?: CommandOptions) => daemon.run(['upgrade', ...args], options);
+const firstInputTo = (name: string) => daemon.fake.calls.find((call) => call.name === name)?.args[0];
 const stubUpgradeService = (overrides: Partial<FakeServices['upgrade']>) => {
-  fake = { ...fake, upgrade: { ...fake.upgrade, ...overrides } };
+  daemon.fake = { ...daemon.fake, upgrade: { ...daemon.fake.upgrade, ...overrides } };
 };
 
 describe('quorate upgrade plan', () => {
@@ -102,11 +86,11 @@ describe('quorate upgrade start', () => {
 
 describe('quorate upgrade upload', () => {
   it('uploads the package and prints its version', async () => {
-    const file = path.join(directory, 'quorate.tar.gz');
+    const file = path.join(daemon.directory, 'quorate.tar.gz');
     await writeFile(file, 'an archive');
     expect((await quorate(['upload', file])).out).toContain('uploaded Quorate 0.9.0');
     expect(firstInputTo('uploadPackage')).toBe('an archive');
-    expect((await quorate(['upload', path.join(directory, 'none')])).err).toContain('cannot read');
+    expect((await quorate(['upload', path.join(daemon.directory, 'none')])).err).toContain('cannot read');
   });
 });
 

@@ -80,7 +80,7 @@ const startFakeReplica = async (scenario: {
       state: async () => ({ ...STATE, ...(states.length > 1 ? states.shift() : states[0]) }),
     },
   });
-  const local = { restart: () => undefined, state: () => Promise.reject(new Error('unused')) as never };
+  const local = { restart: () => undefined, state: () => ({}) as never };
   socket = await createAdminSocket({ services: () => services, local, logger: silentLogger });
   await socket.listen(path.join(directory, 'admin.sock'));
   return requests;

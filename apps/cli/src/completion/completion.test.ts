@@ -32,7 +32,7 @@ beforeAll(async () => {
   await chmod(path.join(directory, 'quorate'), 0o755);
   const services = fakeServices();
   const fake = { ...services, jobs: { ...services.jobs, ...fakeJobs() } };
-  const local = { restart: () => undefined, state: () => Promise.reject(new Error('unused')) as never };
+  const local = { restart: () => undefined, state: () => ({}) as never };
   socket = await createAdminSocket({ services: () => fake, local, logger: silentLogger });
   await socket.listen(path.join(directory, 's'));
 });
