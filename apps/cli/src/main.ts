@@ -17,4 +17,5 @@ process.exitCode = await runQuorate(process.argv.slice(2), {
   terminal: processTerminal(env),
   env,
   signal: interrupted.signal,
+  stalled: new Promise((resolve) => process.once('beforeExit', resolve)),
 });

@@ -1,4 +1,5 @@
 import { PassThrough } from 'node:stream';
+import { text } from 'node:stream/consumers';
 import { expect, it } from 'vitest';
 import { promptUser } from './prompt';
 
@@ -31,4 +32,10 @@ it('returns an empty answer at the end of the input', async () => {
   const answer = promptUser(streams, 'User: ', { signal, echo: false });
   streams.input.end();
   expect(await answer).toBe('');
+});
+
+it('returns an empty answer if the command has already read all of the input', async () => {
+  const { streams } = fakeTerminal([]);
+  await text(streams.input.end('a manifest'));
+  expect(await promptUser(streams, 'User: ', { signal, echo: true })).toBe('');
 });

@@ -19,6 +19,11 @@ export const promptUser = async (
   question: string,
   { signal, echo }: { readonly signal: AbortSignal; readonly echo: boolean },
 ): Promise<string> => {
+  // Readline does not notice an input that has already ended, and would wait forever.
+  if (!input.readable) {
+    output.write(`${question}\n`);
+    return '';
+  }
   // Readline echoes the typed text to its output, so discarding that output hides the text.
   const discard = new Writable({ write: (_chunk, _encoding, done) => done() });
   const readline = createInterface({ input, output: echo ? output : discard, terminal: echo ? undefined : true });

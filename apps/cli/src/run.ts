@@ -2,7 +2,7 @@
  * Runs a command line. Everything except the parser is imported on demand, so that a command loads only the code that
  * it needs.
  */
-import { toAppError } from '@quorate/core/errors/app-error';
+import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { getErrorDefinition } from '@quorate/core/errors/codes';
 import { type Command, CommanderError } from 'commander';
 import type { ActionWrapper } from './commands/command';
@@ -26,7 +26,8 @@ export const runQuorate = async (args: readonly string[], deps: SessionDeps): Pr
   }
   const program = await createProgram(createActionWrapper(deps), deps.terminal, findNeededCommands(args));
   try {
-    await program.parseAsync([...args], { from: 'user' });
+    const finished = program.parseAsync([...args], { from: 'user' });
+    await Promise.race([finished, deps.stalled?.then(throwStalled) ?? finished]);
     return deps.signal.aborted ? getErrorDefinition('CANCELLED').exit : 0;
   } catch (thrown) {
     if (deps.signal.aborted) return getErrorDefinition('CANCELLED').exit;
@@ -34,6 +35,14 @@ export const runQuorate = async (args: readonly string[], deps: SessionDeps): Pr
     const listArgs = thrown instanceof CommanderError ? asListCommand(thrown, program, args) : null;
     return listArgs === null ? reportFailure(thrown, { program, args }, deps) : runQuorate(listArgs, deps);
   }
+};
+
+/** Node.js would otherwise exit with status 13, which scripts cannot distinguish from `OUTCOME_UNKNOWN`. */
+const throwStalled = (): never => {
+  throw new AppError('INTERNAL', {
+    message: 'the command stopped before it had finished, because of a bug in the CLI',
+    hint: 'A change may have been applied, so check "quorate audit list". Report the bug with the command line.',
+  });
 };
 
 const createActionWrapper =

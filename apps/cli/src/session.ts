@@ -47,6 +47,8 @@ export type Session = {
 export type SessionDeps = Pick<Session, 'terminal' | 'env' | 'signal' | 'defaultSockets'> & {
   /** How long a command checks the result of a change whose response was lost, in milliseconds. */
   readonly checkOutcomeForMs?: number;
+  /** Resolves when the event loop is empty, so that a command that is still waiting can never finish. */
+  readonly stalled?: Promise<unknown>;
 };
 
 export const createSession = (deps: SessionDeps, options: GlobalOptions): Session => {

@@ -1,0 +1,28 @@
+// Tests that a command that fails in an unexpected way still explains its exit status.
+
+import { expect, it } from 'vitest';
+import { runQuorate } from './run';
+import { useFakeDaemon } from './testing/fake-daemon';
+
+const daemon = useFakeDaemon();
+
+it('reports an unknown outcome on standard error if a change fails with an internal error', async () => {
+  const start = () => Promise.reject(new Error('a bug'));
+  daemon.fake = { ...daemon.fake, clusterShutdown: { ...daemon.fake.clusterShutdown, start } };
+  expect(await daemon.run(['cluster', 'shutdown', '--yes'])).toMatchObject({
+    status: 13,
+    out: '',
+    err: expect.stringMatching(/^OUTCOME_UNKNOWN: .*clusterShutdown.start/),
+  });
+});
+
+it('reports an internal error if the event loop becomes empty while a command waits', async () => {
+  const execute: typeof runQuorate = (args, deps) => {
+    const terminal = { ...deps.terminal, readInput: () => new Promise<string>(() => undefined) };
+    return runQuorate(args, { ...deps, terminal, stalled: Promise.resolve() });
+  };
+  expect(await daemon.run(['apply', '-f', '-'], { execute })).toMatchObject({
+    status: 70,
+    err: expect.stringContaining('INTERNAL: the command stopped before it had finished'),
+  });
+});
