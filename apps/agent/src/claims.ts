@@ -38,6 +38,8 @@ const ACQUIRE_TIMEOUT_MS = 10_000;
 const HANDOVER_TIMEOUT_MS = 2_000;
 const RETRY_DELAY_MS = 100;
 const RENEWAL_RETRY_MS = 500;
+/** A renewal that takes longer than this is overdue. An election takes less time. */
+const OVERDUE_AFTER_MS = 2_000;
 /** The interval when the node has no claims. A new claim wakes the loop. */
 const IDLE_DELAY_MS = 3_600_000;
 const RELEASE_TIMEOUT_MS = 120_000;
@@ -111,6 +113,12 @@ export const createClaimService = (
     hasExpired: (id, run) => {
       const stored = files.read(id);
       return stored?.process.name === run && stored.deadlineMs <= sinceBootMs();
+    },
+    getMsUntilFencing: (id) => {
+      const claim = claims.get(id);
+      if (claim === undefined || claim.deadlineMs === 0) return null;
+      const nowMs = sinceBootMs();
+      return nowMs > claim.requestedAtMs + claim.renewEveryMs + OVERDUE_AFTER_MS ? claim.deadlineMs - nowMs : null;
     },
     release: ({ id }) => {
       const claim = claims.get(id);

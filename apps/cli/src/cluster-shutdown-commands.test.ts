@@ -1,35 +1,16 @@
 // Tests `quorate cluster shutdown` against the daemon's admin socket with fake services.
 
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import path from 'node:path';
-import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
 import { exampleShutdown } from '@quorate/daemon/api/testing/fake-cluster-shutdown';
-import { type FakeServices, fakeServices } from '@quorate/daemon/api/testing/fake-services';
-import { silentLogger } from '@quorate/kit/logger';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { type CommandOptions, runCommand } from './testing/run-command';
+import { describe, expect, it } from 'vitest';
+import { useFakeDaemon } from './testing/fake-daemon';
+import type { CommandOptions } from './testing/run-command';
 
-let directory: string;
-let fake: FakeServices;
-let socket: AdminSocket;
-beforeEach(async () => {
-  directory = await mkdtemp(path.join(tmpdir(), 'quorate-'));
-  fake = fakeServices();
-  const local = { restart: () => undefined, state: () => Promise.reject(new Error('unused')) as never };
-  socket = await createAdminSocket({ services: () => fake, local, logger: silentLogger });
-  await socket.listen(path.join(directory, 's'));
-});
-afterEach(async () => {
-  await socket.close({ graceMs: 100 });
-  await rm(directory, { recursive: true, force: true });
-});
-const quorate = (line: string, options?: CommandOptions) =>
-  runCommand(['--socket', path.join(directory, 's'), ...line.split(' ')], options);
+const daemon = useFakeDaemon();
+const quorate = (line: string, options?: CommandOptions) => daemon.run(line.split(' '), options);
 const getShutdown = async () => JSON.parse((await quorate('cluster shutdown --show --json')).out).shutdown;
 const reportLater = (overrides: Parameters<typeof exampleShutdown>[0]): void => {
   const get = async () => ({ shutdown: exampleShutdown(overrides) });
-  fake = { ...fake, clusterShutdown: { ...fake.clusterShutdown, get } };
+  daemon.fake = { ...daemon.fake, clusterShutdown: { ...daemon.fake.clusterShutdown, get } };
 };
 
 describe('quorate cluster shutdown', () => {
@@ -48,6 +29,20 @@ describe('quorate cluster shutdown', () => {
     expect((await quorate('host shutdown --all --no-wait', { answer: 'shutdown' })).status).toBe(0);
     expect((await quorate('cluster shutdown --cancel')).out).toContain('The shutdown was canceled.');
     expect(await getShutdown()).toMatchObject({ outcome: 'canceled' });
+  });
+
+  it('gives up an emergency soon if the cluster stops responding', {
+    timeout: 20_000,
+    tags: ['extended'],
+  }, async () => {
+    const { clusterShutdown } = daemon.fake;
+    const get: typeof clusterShutdown.get = async (signal) => {
+      const latest = await clusterShutdown.get(signal);
+      return latest.shutdown === null ? latest : new Promise(() => undefined);
+    };
+    daemon.fake = { ...daemon.fake, clusterShutdown: { ...clusterShutdown, get } };
+    const { err } = await quorate('cluster shutdown --emergency --yes');
+    expect(err).toContain('NO_QUORUM: the cluster has not responded for 5');
   });
 
   it('succeeds only if the replicas are being powered off', async () => {

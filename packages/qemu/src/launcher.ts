@@ -69,6 +69,8 @@ export type Launcher = {
   readonly helper: (helper: Helper) => Promise<number>;
   /** Starts QEMU and returns its PID, or 0 if it has already exited. */
   readonly launch: (launch: LaunchOptions) => Promise<number>;
+  /** Returns true while the service manager shuts the host down. If this is missing, a shutdown is not detected. */
+  readonly isHostStopping?: () => Promise<boolean>;
   /** Sends SIGKILL without waiting for the exit. */
   readonly kill: (run: { readonly name: string; readonly pid: number }) => Promise<void>;
 };

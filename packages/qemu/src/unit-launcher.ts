@@ -152,6 +152,7 @@ const createUnits = ({ searchPath, agentDir, signal: agentSignal }: Host) => {
   const kill = (name: string) => request('systemctl', ['kill', '--signal=KILL', name]);
   return {
     kill,
+    isHostStopping: async () => (await request('systemctl', ['is-system-running'])).stdout.trim() === 'stopping',
     /** Starts a unit and returns its main PID. systemd delays the start while the agent's own unit is stopping. */
     start: async (unit: Unit, signal: AbortSignal = agentSignal): Promise<number> => {
       const { name } = unit;
@@ -189,6 +190,7 @@ export const unitLauncher = (host: Host): Launcher => {
   return {
     users: host.users,
     getNetworkAccess: (required) => required,
+    isHostStopping: units.isHostStopping,
     helper: async (helper) => {
       const unit = buildHelperUnit(helper, host);
       try {

@@ -30,6 +30,8 @@ export type Claims = {
   readonly resume: (spec: VmSpec, process: ClaimedProcess) => void;
   /** Returns true if the deadline of this run's claim has passed. Call this before `release`. */
   readonly hasExpired?: (id: string, run: string) => boolean;
+  /** Returns the time until the VM's process is killed if its claim's renewal is overdue, and otherwise null. */
+  readonly getMsUntilFencing?: (id: string) => number | null;
   /** Called after the process has exited, whether or not it ever held a claim. Must not wait for a replica. */
   readonly release: (spec: VmSpec) => Promise<void> | void;
 };

@@ -19,7 +19,7 @@ import { connectSocket } from '@quorate/qemu/sockets';
 import type { AgentContext, CallContext } from '../context';
 import { type FirmwareService, startFirmwareService } from '../firmware/service';
 import type { RunningVm } from '../networks/hot-plug';
-import { stopForShutdown } from './cluster-shutdown';
+import { startShutdownBeforeFencing, stopForShutdown } from './cluster-shutdown';
 import { applyDesiredState, createConverger } from './converge';
 import type { VmContext, VmDeps } from './deps';
 import { createSnapshot, deleteSnapshot, resizeDisk } from './disk-operations';
@@ -97,11 +97,13 @@ export const startVmService = async (agent: ServiceContext, deps: VmDeps): Promi
   const spaceGuard = createSpaceGuard(agent, deps, () => vms.values());
   const restores = createRestoreCopies(vms);
   let wakeRestarts = (): void => undefined;
+  let wakeShutdown = (): void => undefined;
   const context: VmContext = {
     onStatusChange: () => {
       reporter.check();
       spaceGuard.wake();
       restores.wake();
+      wakeShutdown();
     },
     onPanic: (id) => restartAfterPanic(vms.get(id)),
     onStoppedForShutdown: () => wakeRestarts(),
@@ -132,6 +134,7 @@ export const startVmService = async (agent: ServiceContext, deps: VmDeps): Promi
 
   const table = createVmTable(context, vms, settleMigration);
   wakeRestarts = startRestartLoop(context, table.list);
+  wakeShutdown = startShutdownBeforeFencing(context, table);
   startLostPoolFailover(context, table);
   const guarded = { ...agent, handle: guardVmCalls(agent, table) };
   registerChangeCalls(guarded, table);

@@ -11,6 +11,8 @@ import {
   ShutdownPlanSchema,
 } from '@quorate/core/hosts/shutdown';
 import { describeShutdown, listShutdownProblems, listShutdownSteps } from '@quorate/core/hosts/shutdown-plan';
+import { formatDuration } from '@quorate/core/text/duration';
+import { withTimeout } from '@quorate/kit/abort';
 import { Option } from 'commander';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
@@ -40,6 +42,11 @@ const POLL_MS = 500;
 const MAX_SILENCE_MS = 30_000;
 const MAX_OVERRUN_MS = 60_000;
 const MAX_ELECTION_MS = 10_000;
+/**
+ * Replaces the limits for silence and elections in an emergency. Without quorum, the UPS script must power off the host
+ * while its HA guests still have time to shut down, and the default lease leaves them 20 seconds.
+ */
+const MAX_EMERGENCY_SILENCE_MS = 5_000;
 
 const toLines = (lines: readonly string[]): string => lines.map((line) => `${sanitizeLine(line)}\n`).join('');
 
@@ -60,16 +67,28 @@ const formatShutdown = (shutdown: ClusterShutdown | null): string =>
         ['Emergency', shutdown.isEmergency ? 'yes' : 'no'],
       ]) + toLines(listShutdownProblems(shutdown));
 
-const getLatest = (client: QuorateClient) =>
-  client.request(GetShutdownOutputSchema, (api, call) => api.clusterShutdown.get.query(undefined, call));
+const getLatest = (client: QuorateClient, signal?: AbortSignal) =>
+  client.request(GetShutdownOutputSchema, (api, call) =>
+    api.clusterShutdown.get.query(undefined, { ...call, signal: signal ?? call.signal }),
+  );
 
-/** Waits out an election. Without quorum, a read fails within seconds, but a write takes a minute of battery time. */
-const requireQuorum = async (session: Session, client: QuorateClient): Promise<void> => {
-  for (const startedAt = performance.now(); ; await sleep(POLL_MS, undefined, { signal: session.signal })) {
-    const error = await getLatest(client).then(() => null, toAppError);
-    if (error === null) return;
-    if (!isRetryableQueryError(error) || performance.now() - startedAt > MAX_ELECTION_MS) throw error;
+/** Retries `getLatest` for at most `limitMs`, for example during an election. Throws the last error or `NO_QUORUM`. */
+const waitForLatest = async (session: Session, client: QuorateClient, limitMs: number) => {
+  const limit = withTimeout(session.signal, limitMs);
+  let failure = new AppError('NO_QUORUM', {
+    message: `the cluster has not responded for ${formatDuration(limitMs)}, and has probably lost its quorum`,
+  });
+  while (!limit.aborted) {
+    try {
+      return await getLatest(client, limit);
+    } catch (caught) {
+      if (limit.aborted) break;
+      failure = toAppError(caught);
+      if (!isRetryableQueryError(failure)) break;
+    }
+    await sleep(POLL_MS, undefined, { signal: session.signal });
   }
+  throw failure;
 };
 
 const cancel = async (session: Session, client: QuorateClient): Promise<void> => {
@@ -83,10 +102,13 @@ const cancel = async (session: Session, client: QuorateClient): Promise<void> =>
 };
 
 /** Prints the progress, and returns the shutdown once the replicas are being powered off or the shutdown has ended. */
-const follow = async (session: Session, client: QuorateClient, started: ClusterShutdown): Promise<ClusterShutdown> => {
+const follow = async (
+  session: Session,
+  client: QuorateClient,
+  { started, maxSilenceMs }: { readonly started: ClusterShutdown; readonly maxSilenceMs: number },
+): Promise<ClusterShutdown> => {
   const allowedMs = Date.parse(started.deadline) - Date.parse(started.requestedAt) + MAX_OVERRUN_MS;
   const startedAt = performance.now();
-  let respondedAt = startedAt;
   let shutdown = started;
   let printed = '';
   while (shutdown.phase === 'stopping-vms' || shutdown.phase === 'stopping-nodes') {
@@ -96,15 +118,9 @@ const follow = async (session: Session, client: QuorateClient, started: ClusterS
     if (performance.now() - startedAt > allowedMs)
       throw new AppError('TIMEOUT', { message: 'the cluster shutdown has not finished in time' });
     await sleep(POLL_MS, undefined, { signal: session.signal });
-    try {
-      const latest = (await getLatest(client)).shutdown;
-      if (latest === null) throw new AppError('CONFLICT', { message: 'a cluster restore has ended the shutdown' });
-      shutdown = latest;
-      respondedAt = performance.now();
-    } catch (caught) {
-      const error = toAppError(caught);
-      if (!isRetryableQueryError(error) || performance.now() - respondedAt > MAX_SILENCE_MS) throw error;
-    }
+    const latest = (await waitForLatest(session, client, maxSilenceMs)).shutdown;
+    if (latest === null) throw new AppError('CONFLICT', { message: 'a cluster restore has ended the shutdown' });
+    shutdown = latest;
   }
   return shutdown;
 };
@@ -130,11 +146,13 @@ const shutDown = async (session: Session, options: Options): Promise<void> => {
       pastParticiple: 'stopped',
     });
   }
-  await requireQuorum(session, client);
+  // Without quorum, the write would fail only after a minute of battery time.
+  await waitForLatest(session, client, options.emergency ? MAX_EMERGENCY_SILENCE_MS : MAX_ELECTION_MS);
   const started = await client.request(ClusterShutdownSchema, (api, call) =>
     api.clusterShutdown.start.mutate(input, call),
   );
-  const shutdown = options.wait ? await follow(session, client, started) : started;
+  const maxSilenceMs = options.emergency ? MAX_EMERGENCY_SILENCE_MS : MAX_SILENCE_MS;
+  const shutdown = options.wait ? await follow(session, client, { started, maxSilenceMs }) : started;
   const lines = [describeShutdown(shutdown), ...listShutdownProblems(shutdown)];
   if (!isShuttingDown(shutdown) && shutdown.outcome !== 'powered-on')
     throw new AppError('CONFLICT', { message: lines.join(' '), hint: 'The hosts were not powered off.' });
