@@ -15,6 +15,7 @@ const OTHER_DRILLS: Readonly<Record<string, Readonly<Record<string, string>>>> =
     'join-tokens/AddReplicaDialog': 'createToken(',
     'recovery-kit/RecoveryKitDialog': 'Create and download',
   },
+  'forms-acme': { 'certificates/AcmeSettingsDialog': 'acme.set' },
   'forms-upgrade': { 'upgrade/UpgradeDialog': 'Start upgrade' },
   jobs: { 'jobs/LimitsDialog': 'Set limits', 'jobs/NewJobDialog': '.enqueue(' },
   'jobs-admin': { 'schedules/ScheduleDialog': 'Create schedule' },
@@ -40,11 +41,14 @@ const OTHER_DRILLS: Readonly<Record<string, Readonly<Record<string, string>>>> =
   },
 };
 
-const NEEDS_HOST_SERVICE = 'The hosts of UI drills have no host service. A page test submits it to a fake replica.';
+/**
+ * The replicas of UI drills run on the developer's computer, whose disks and network they must not change. A page test
+ * submits each of these forms to a fake replica, and the release tests call the same procedure on an emulated host.
+ */
+const NEEDS_HOST_SERVICE = 'It changes the disks or the network of a host, which requires the root host service.';
 
 /** The forms that no drill submits, with the reason. */
 const EXCEPTIONS = {
-  'certificates/AcmeSettingsDialog': 'It needs certbot and a CA. A page test submits it to a fake replica.',
   'hosts/CreatePoolDialog': NEEDS_HOST_SERVICE,
   'hosts/InterfaceDialog': NEEDS_HOST_SERVICE,
   'hosts/MountNfsDialog': NEEDS_HOST_SERVICE,
