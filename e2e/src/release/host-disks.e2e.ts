@@ -73,16 +73,24 @@ describe('the disks of a real host', { timeout: 3 * STEP_TIMEOUT_MS }, () => {
 
   it('wipes an old RAID array only as a whole, when it is idle and has no backups', async () => {
     const snapshot = `/media/snapshots/${'a'.repeat(64)}`;
-    await host.run('mdadm --create /dev/md9 --run --assume-clean -e 1.2 -l 1 -n 2 /dev/vdb /dev/vdc');
-    await host.run(`mke2fs -q /dev/md9 16M; mount /dev/md9 /media; mkdir /media/snapshots; touch ${snapshot}`);
+    const createArray =
+      'mdadm --create /dev/md9 --run --assume-clean -e 1.2 -l 1 -n 2 /dev/vdb /dev/vdc; mke2fs -qF /dev/md9 16M';
+    // The host service does not see this mount, as if another system had written to the array.
+    const editArray = (command: string) =>
+      host.run(`unshare --mount sh -ec 'mount /dev/md9 /media; ${command}; umount /media'; udevadm settle`);
     const wipe = async (...ids: string[]) => `host disk wipe h1 ${await select(...ids)}`;
+    await host.run(`${createArray}; udevadm settle; mount /dev/md9 /media`);
     expect(await readError(`${await wipe('disk1', 'disk2')} --destroy raid`)).toContain('is mounted at /media');
     await host.run('umount /media; udevadm settle');
+    expect(await readError(`${await wipe('disk1', 'disk2')} --destroy raid`)).toContain('has had its storage mounted');
+
+    await host.run(`mdadm --stop /dev/md9; wipefs --all /dev/vdb /dev/vdc; udevadm settle; ${createArray}`);
+    await editArray(`mkdir /media/snapshots; touch ${snapshot}`);
     const wipeBoth = await wipe('disk1', 'disk2');
     expect(await readError(wipeBoth)).toContain('--destroy raid');
     expect(await readError(`${await wipe('disk1')} --destroy raid`)).toContain('shares its storage with disk2');
-    expect(await readError(`${wipeBoth} --destroy raid`)).toContain('DISK_HAS_BACKUPS');
-    await host.run(`mount /dev/md9 /media; rm ${snapshot}; umount /media; udevadm settle`);
+    expect(await readError(`${wipeBoth} --destroy raid`)).toContain('contains backups');
+    await editArray(`rm ${snapshot}`);
     await cli(`${wipeBoth} --destroy raid`);
     expect(await host.run('cat /proc/mdstat; wipefs /dev/vdb /dev/vdc')).not.toMatch(/md9|raid_member/);
   });

@@ -9,6 +9,7 @@ import { listArrays } from './mirrors';
 import { renderUnit } from './mounts';
 import { findRelatedDisks, findStorageUse, planDeactivation, type StorageFacts } from './old-storage';
 import { parseSmart } from './smart';
+import { createUsedStorage } from './used-storage';
 
 const device = (fields: Partial<Device> = {}): Device => ({
   ...{ kname: '/dev/sda', type: 'disk', size: 2 ** 40, ro: false, rota: false, mountpoints: [null] },
@@ -32,6 +33,21 @@ describe('the identity of a disk', () => {
     const disks = identifyDisks([device({ serial: 'A' }), device({ kname: '/dev/sdb', serial: 'A' })]);
     expect(disks.map((disk) => findListedUse(disk)?.kind)).toEqual(['unusable', 'unusable']);
   });
+});
+
+it('remembers an encrypted volume that was mounted, because it may contain backups', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'quorate-used-storage-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const luks = (uuid: string, children: Device[] = []) =>
+    identifyDisks([device({ fstype: 'crypto_LUKS', uuid, children })]);
+  await createUsedStorage(directory).record([
+    ...luks('a', [device({ type: 'crypt', mountpoints: ['/srv'] })]),
+    ...luks('b'),
+  ]);
+  const { requireUnused } = createUsedStorage(directory);
+  await expect(requireUnused(luks('a'), () => false)).rejects.toMatchObject({ code: 'DISK_HAS_BACKUPS' });
+  await requireUnused(luks('a'), () => true);
+  await requireUnused(luks('b'), () => false);
 });
 
 describe('the use of a disk', () => {

@@ -11,6 +11,7 @@ import { withErasedDisks } from './erase';
 import { claimDisk, readSignatures } from './inspect';
 import { inspectOldStorage, readStorageFacts } from './old-storage';
 import { PROGRAM_ENV } from './programs';
+import { createUsedStorage } from './used-storage';
 import { wipeDisks } from './wipe';
 
 const run = (file: string, ...args: string[]) =>
@@ -89,7 +90,7 @@ describe.skipIf(process.getuid?.() !== 0 || !existsSync('/dev/loop-control'))('e
     const device = createDisk();
     run('wipefs', '--all', device);
     writeFileSync(device, 'bluestore block device\n', { flag: 'r+', flush: true });
-    const host = { listDisks: () => listBlockDisks(devices), owned: [] };
+    const host = { listDisks: () => listBlockDisks(devices), owned: [], usedStorage: createUsedStorage(dir) };
     const facts = await readStorageFacts(await host.listDisks(), []);
     const [old] = await Promise.all(facts.disks.map((disk) => inspectOldStorage(disk, facts)));
     if (old === undefined || 'kind' in old) throw new Error(old?.message);

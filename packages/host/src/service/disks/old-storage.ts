@@ -52,6 +52,7 @@ export type WipeableDisk = {
   readonly signatures: readonly Signature[];
 };
 
+export const ZFS_CACHE_FILE = '/etc/zfs/zpool.cache';
 /** The types that `lsblk` gives to MD arrays, including those that are assembled but not running. */
 const ARRAY_TYPE = /^(md|linear|raid\d+)$/;
 const SAN_TRANSPORT = /^(iscsi|fc|fcoe)$/;
@@ -82,7 +83,7 @@ export const readStorageFacts = async (disks: readonly BlockDisk[], owned: Owned
     volumeGroups: devices.some(({ fstype }) => fstype === 'LVM2_member') ? await readVolumeGroups() : new Map(),
     holderMembers,
     missingEntry: (await listConfiguredDevices()).find(({ path }) => path === null),
-    zfsCache: await readFile('/etc/zfs/zpool.cache').catch(() => Buffer.alloc(0)),
+    zfsCache: await readFile(ZFS_CACHE_FILE).catch(() => Buffer.alloc(0)),
   };
 };
 
@@ -159,7 +160,8 @@ const findOwnUse = (disk: BlockDisk, facts: StorageFacts): DiskUse | null => {
 };
 
 /** The cache stores the GUID of each pool as a big-endian 64-bit number. `blkid` reports it in decimal. */
-const isInZfsCache = ({ fstype, uuid }: Device, cache: Buffer): boolean =>
+/** Returns true if the device belongs to a ZFS pool whose GUID is in the content of zpool.cache. */
+export const isInZfsCache = ({ fstype, uuid }: Device, cache: Buffer): boolean =>
   fstype === 'zfs_member' &&
   /^\d+$/.test(uuid ?? '') &&
   cache.includes(

@@ -32,6 +32,7 @@ import {
 import { inspectOldStorage, readStorageFacts, type StorageFacts } from './old-storage';
 import { listMissingPackages, requirePackages } from './programs';
 import { createSmartReader } from './smart';
+import { createUsedStorage } from './used-storage';
 import { wipeDisks } from './wipe';
 
 type KnownUses = {
@@ -46,12 +47,20 @@ const LIST_SMART_AGE_MS = 30_000;
 
 export const createDisks = ({ stateDir, signal }: Pick<HostContext, 'stateDir' | 'signal'>) => {
   const store = createMountStore(join(stateDir, 'disks'));
+  const usedStorage = createUsedStorage(join(stateDir, 'used-storage'));
   const readSmart = createSmartReader();
   // A list also needs the lock, because it claims the available disks for a moment.
   const exclusively = createMutex();
 
-  const list = async (): Promise<HostDisks> => {
+  const readDisks = async (): Promise<BlockDisk[]> => {
     const blockDisks = await listBlockDisks();
+    // A full system disk must not hide a failing disk. The next report records the storage.
+    await usedStorage.record(blockDisks).catch(() => undefined);
+    return blockDisks;
+  };
+
+  const list = async (): Promise<HostDisks> => {
+    const blockDisks = await readDisks();
     const mounts = await describeMounts(store, blockDisks);
     const owned = await listOwnedStorage(store);
     await Promise.all(blockDisks.map((disk) => readSmart(disk, LIST_SMART_AGE_MS)));
@@ -73,7 +82,7 @@ export const createDisks = ({ stateDir, signal }: Pick<HostContext, 'stateDir' |
   };
 
   const observe = async (): Promise<DisksReport> => {
-    const blockDisks = await listBlockDisks();
+    const blockDisks = await readDisks();
     const disks = await Promise.all(
       blockDisks.map(async (disk) => ({ ...toIdentity(disk), smart: await readSmart(disk) })),
     );
@@ -81,7 +90,7 @@ export const createDisks = ({ stateDir, signal }: Pick<HostContext, 'stateDir' |
     return DisksReportSchema.parse({ problem: null, disks, mounts: await describeMounts(store, blockDisks) });
   };
   const wipe = async (input: DiskCallInput<'wipeDisks'>) =>
-    wipeDisks({ listDisks: listBlockDisks, owned: await listOwnedStorage(store) }, input);
+    wipeDisks({ listDisks: listBlockDisks, owned: await listOwnedStorage(store), usedStorage }, input);
   const handlers: HostHandlers<keyof typeof diskCalls> = {
     listDisks: shareNextRun(() => exclusively(list, signal)),
     createDiskPool: (input) => exclusively(() => createLocalPool(store, input), signal).then(() => ({})),

@@ -2,17 +2,24 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import { type DiskCallInput, describeOldStorage } from '@quorate/core/hosts/disks';
 import { requireNoBackupsOn } from './backups';
-import { type BlockDisk, flatten } from './block-devices';
+import { type BlockDisk, type Device, flatten } from './block-devices';
 import { changedError, findDisk, inUseError, withErasedDisks } from './erase';
 import type { OwnedStorage } from './inspect';
 import { inspectOldStorage, isArray, planDeactivation, readStorageFacts, type WipeableDisk } from './old-storage';
 import { run } from './programs';
+import type { UsedStorage } from './used-storage';
 
 type WipeInput = DiskCallInput<'wipeDisks'>;
-type Host = { readonly listDisks: () => Promise<readonly BlockDisk[]>; readonly owned: OwnedStorage };
+type Host = {
+  readonly listDisks: () => Promise<readonly BlockDisk[]>;
+  readonly owned: OwnedStorage;
+  readonly usedStorage: UsedStorage;
+};
 
 /** The name that `createMirror` gives to an array, as `blkid` reports it. */
 const MIRROR_LABEL = /(^|:)quorate-[0-9a-f]{8}$/;
+const isMirrorMember = ({ fstype, label }: Device): boolean =>
+  fstype === 'linux_raid_member' && MIRROR_LABEL.test(label ?? '');
 
 /**
  * Implements `wipeDisks`. Skips the disks that have no signature, so a repeated call changes nothing.
@@ -22,6 +29,10 @@ const MIRROR_LABEL = /(^|:)quorate-[0-9a-f]{8}$/;
 export const wipeDisks = async (host: Host, input: WipeInput): Promise<void> => {
   const { wipeable, commands } = await checkRequest(host, input);
   if (wipeable.length === 0) return;
+  await host.usedStorage.requireUnused(
+    wipeable.map(({ disk }) => disk),
+    isMirrorMember,
+  );
   // The volumes can be searched only while they run. `withErasedDisks` searches the disks themselves.
   requireRunningMirrors(wipeable);
   if (commands.length > 0) {
@@ -68,9 +79,7 @@ const checkRequest = async ({ listDisks, owned }: Host, { disks: selections, des
 
 /** A mirror that Quorate created, also on another host, is likely to contain backups. */
 const requireRunningMirrors = (wipeable: readonly WipeableDisk[]): void => {
-  const members = wipeable
-    .flatMap(({ disk }) => flatten(disk))
-    .filter(({ fstype, label }) => fstype === 'linux_raid_member' && MIRROR_LABEL.test(label ?? ''));
+  const members = wipeable.flatMap(({ disk }) => flatten(disk)).filter(isMirrorMember);
   const running = members.filter(({ children }) => children?.some((child) => isArray(child) && child.size));
   const stopped = members.find(({ uuid }) => !running.some((member) => member.uuid === uuid));
   if (stopped === undefined) return;
