@@ -10,7 +10,7 @@ import { basename, join } from 'node:path';
 import { MAX_WATCHDOG_FAILURE_LENGTH } from '@quorate/core/compute/node';
 import { errorChain } from '@quorate/core/errors/app-error';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
-import { processStartTime } from '@quorate/kit/process-info';
+import { readProcessStartTime } from '@quorate/kit/process-info';
 import type { Launcher } from '@quorate/qemu/launcher';
 import { isAlive } from '@quorate/qemu/process';
 import { z } from 'zod';
@@ -92,7 +92,7 @@ export const startHostWatchdog = async (
   let failure: string | null = null;
   if (feeder !== null && feeder.device !== device) {
     try {
-      if (await isAlive(feeder)) process.kill(feeder.pid, 'SIGTERM');
+      if ((await readProcessStartTime(feeder.pid)) === feeder.startTime) process.kill(feeder.pid, 'SIGTERM');
     } catch (err) {
       logger.warn({ device: feeder.device, err }, 'failed to disarm the previous watchdog device');
     }
@@ -126,7 +126,7 @@ export const startHostWatchdog = async (
       device,
     });
     startedAtMs = clock.monotonic();
-    const startTime = await processStartTime(pid);
+    const startTime = await readProcessStartTime(pid);
     feeder = startTime === null ? null : { pid, startTime, device };
     writeFileSync(feederPath, JSON.stringify(feeder));
   };

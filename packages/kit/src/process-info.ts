@@ -4,8 +4,8 @@ import { readFile } from 'node:fs/promises';
 
 /**
  * Returns a string that distinguishes a process from others with the same PID: the boot ID and the start time in clock
- * ticks since boot (field 22 of /proc/<pid>/stat). Returns null if the process has exited or is a zombie, or if the
- * system has no /proc.
+ * ticks since boot (field 22 of /proc/<pid>/stat). Returns null if the process has exited or is a zombie, or if /proc
+ * cannot be read. Use `readProcessStartTime` if null would count as an exit.
  */
 export const processStartTime = (pid: number): Promise<string | null> => readProcessStartTime(pid).catch(() => null);
 
@@ -30,14 +30,20 @@ export const readProcessStartTime = async (pid: number, procDir = '/proc'): Prom
 };
 
 /**
- * Returns true if a process with this PID is running. On Linux, its start time must also match unless `startTime` is
- * null.
+ * Returns false only if the process has certainly exited. On Linux, its start time must match unless `startTime` is
+ * null. While /proc cannot be read, for example after `EMFILE`, any process with this PID counts.
  */
 export const isProcessAlive = async (pid: number, startTime: string | null): Promise<boolean> => {
-  if (process.platform === 'linux') {
-    const actualStartTime = await processStartTime(pid);
-    return actualStartTime !== null && (startTime === null || startTime === actualStartTime);
-  }
+  if (process.platform !== 'linux') return hasProcess(pid);
+  return readProcessStartTime(pid).then(
+    (actual) => actual !== null && (startTime === null || startTime === actual),
+    () => hasProcess(pid),
+  );
+};
+
+/** Needs no file descriptor. `kill` would read the PID 0 as this process's group. */
+const hasProcess = (pid: number): boolean => {
+  if (pid <= 0) return false;
   try {
     process.kill(pid, 0);
     return true;

@@ -3,7 +3,7 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { createLatch } from '@quorate/kit/abort';
-import { isProcessAlive, processStartTime } from '@quorate/kit/process-info';
+import { isProcessAlive, readProcessStartTime } from '@quorate/kit/process-info';
 import { FILES } from './arguments';
 import type { Launcher, LaunchOptions } from './launcher';
 import { openQmp, type Qmp } from './qmp';
@@ -23,30 +23,62 @@ const readOrEmpty = (path: string): string => {
   }
 };
 
+const EXITED_CODES = ['ENOENT', 'ESRCH'];
+/** A /proc that is mounted with `hidepid` denies access to the processes of other users. */
+const FOREIGN_CODES = [...EXITED_CODES, 'EACCES', 'EPERM'];
+
+/** Reads a file of a process. Returns an empty string after one of the `ignoredCodes`, and throws any other error. */
+const readProcessFile = (pid: number | string, name: string, ignoredCodes = EXITED_CODES): string => {
+  try {
+    return readFileSync(`/proc/${pid}/${name}`, 'utf8');
+  } catch (error) {
+    if (ignoredCodes.includes((error as NodeJS.ErrnoException).code ?? '')) return '';
+    throw error;
+  }
+};
+
+/**
+ * Returns the PID of a process whose command line contains `text`, or undefined if there is none.
+ *
+ * @throws The file system's error, such as `EMFILE`, if /proc cannot be read.
+ */
+export const findProcessByArgument = (text: string): number | undefined =>
+  readdirSync('/proc')
+    .filter((entry) => /^\d+$/.test(entry))
+    .map(Number)
+    .find((pid) => readProcessFile(pid, 'cmdline', FOREIGN_CODES).includes(text));
+
 const identify = async (pid: number): Promise<QemuProcess | null> => {
-  const startTime = await processStartTime(pid);
+  const startTime = await readProcessStartTime(pid);
   return startTime === null ? null : { pid, startTime };
 };
 
-/** Starts QEMU. Returns null if it has already exited, in which case its log contains the reason. */
+/**
+ * Starts QEMU. Returns null if it has already exited, in which case its log contains the reason. If /proc cannot be
+ * read, the process is killed, because nothing could track it, and the file system's error is thrown.
+ */
 export const launchQemu = async (launcher: Launcher, launch: LaunchOptions): Promise<QemuProcess | null> => {
   writeFileSync(join(launch.dir, FILES.log), '', { mode: 0o600 });
   writeFileSync(join(launch.dir, FILES.consoleLog), '', { mode: 0o600, flag: 'a' });
-  return identify(
-    await launcher.launch({ ...launch, command: [...launch.command, '-pidfile', pidFilePath(launch.dir)] }),
-  );
+  const pid = await launcher.launch({ ...launch, command: [...launch.command, '-pidfile', pidFilePath(launch.dir)] });
+  return identify(pid).catch(async (error: unknown) => {
+    if (pid > 0) await launcher.kill({ name: launch.name, pid });
+    throw error;
+  });
 };
 
 /**
  * Finds the QEMU for a VM directory by its PID file, or else among all processes. A process must have a matching
  * command line. Returns null if there is none.
+ *
+ * @throws The file system's error, such as `EMFILE`, if /proc cannot be read.
  */
 export const findQemu = async (dir: string): Promise<QemuProcess | null> => {
-  const isMatchingQemu = (pid: string): boolean =>
-    /^\d+$/.test(pid) && readOrEmpty(`/proc/${pid}/cmdline`).includes(`\0-pidfile\0${pidFilePath(dir)}\0`);
+  const argument = `\0-pidfile\0${pidFilePath(dir)}\0`;
   const recordedPid = readOrEmpty(pidFilePath(dir)).trim();
-  const pid = isMatchingQemu(recordedPid) ? recordedPid : readdirSync('/proc').find(isMatchingQemu);
-  return pid === undefined ? null : identify(Number(pid));
+  const isRecorded = /^\d+$/.test(recordedPid) && readProcessFile(recordedPid, 'cmdline').includes(argument);
+  const pid = isRecorded ? Number(recordedPid) : findProcessByArgument(argument);
+  return pid === undefined ? null : identify(pid);
 };
 
 /**
@@ -57,6 +89,7 @@ export const readGuestMemoryBytes = ({ pid }: QemuProcess): number | undefined =
   return bytes === undefined ? undefined : Number(bytes);
 };
 
+/** Returns false only if the process has certainly exited. */
 export const isAlive = ({ pid, startTime }: QemuProcess): Promise<boolean> => isProcessAlive(pid, startTime);
 
 /** Returns a polling delay of one sixteenth of the elapsed time, because most waits take only milliseconds. */

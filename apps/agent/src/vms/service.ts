@@ -12,7 +12,7 @@ import { vmCalls, vmStreams } from '@quorate/core/compute/vm-calls';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { abandonDuringOutage } from '@quorate/kit/outage';
-import { processStartTime } from '@quorate/kit/process-info';
+import { readProcessStartTime } from '@quorate/kit/process-info';
 import { FILES } from '@quorate/qemu/arguments';
 import type { Qmp } from '@quorate/qemu/qmp';
 import { connectSocket } from '@quorate/qemu/sockets';
@@ -112,7 +112,7 @@ export const startVmService = async (agent: ServiceContext, deps: VmDeps): Promi
     ...{ logger, clock, signal, callReplica, records, spaceGuard, searchPath: agent.searchPath },
     // The start time of PID 1 is part of the boot ID, because a container restarts without a kernel boot. A simulated
     // host, as in the lab, signals a reboot with the file `boot`.
-    boot: `${(await processStartTime(1)) ?? ''}${(await readFileIfExists(join(agent.dir, 'boot'))) ?? ''}`,
+    boot: `${(await readInitStartTime()) ?? ''}${(await readFileIfExists(join(agent.dir, 'boot'))) ?? ''}`,
     runs: () =>
       [...vms.values()].flatMap(({ activeRun }) =>
         activeRun === null ? [] : [{ name: activeRun.run.name, startOrder: activeRun.run.spec.startOrder }],
@@ -290,3 +290,12 @@ const registerReadCalls = ({ handle, serve }: ServiceContext, { get, list }: VmT
     return connectSocket(join(vm.dir, FILES.vnc)).catch(() => vm.throwInvalidState('the VNC console is not available'));
   });
 };
+
+/**
+ * Returns null if this system never shows PID 1. Throws a temporary error such as `EMFILE`, which would otherwise look
+ * like a reboot and release the claims of running VMs.
+ */
+const readInitStartTime = (): Promise<string | null> =>
+  readProcessStartTime(1).catch((error: NodeJS.ErrnoException) =>
+    ['ENOENT', 'EACCES', 'EPERM'].includes(error.code ?? '') ? null : Promise.reject(error),
+  );

@@ -5,7 +5,7 @@
 
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
-import { accessSync, constants, existsSync, readdirSync, readFileSync } from 'node:fs';
+import { accessSync, constants, existsSync } from 'node:fs';
 import { chmod, mkdir, open, rm, writeFile } from 'node:fs/promises';
 import type { Socket } from 'node:net';
 import { delimiter, join } from 'node:path';
@@ -13,9 +13,9 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { AppError } from '@quorate/core/errors/app-error';
 import { withTimeout } from '@quorate/kit/abort';
 import { readFileIfExists, syncDirectory } from '@quorate/kit/atomic-file';
-import { processStartTime } from '@quorate/kit/process-info';
+import { isProcessAlive, readProcessStartTime } from '@quorate/kit/process-info';
 import type { Launcher } from '../launcher';
-import { waitForProcessExit } from '../process';
+import { findProcessByArgument, waitForProcessExit } from '../process';
 import { connectSocket } from '../sockets';
 
 /** The working directory of swtpm, relative to the VM's directory. Only the agent can create files in it. */
@@ -107,7 +107,7 @@ export const startSwtpm = async (
   for (const startedAt = performance.now(); ; await delay(5, undefined, { signal })) {
     const socket = await connectSocket(join(dir, TPM_SOCKET)).catch(() => null);
     if (socket !== null) return loadState({ socket, stateDir, state }, signal).finally(() => socket.destroy());
-    if ((await processStartTime(pid)) === null || performance.now() - startedAt > START_TIMEOUT_MS) break;
+    if (!(await isProcessAlive(pid, null)) || performance.now() - startedAt > START_TIMEOUT_MS) break;
   }
   const output = (await readFileIfExists(join(cwd, LOG_FILE)))?.trim().split('\n').at(-1);
   throw new AppError('QEMU_FAILED', {
@@ -136,23 +136,12 @@ const loadState = async (
 };
 
 /** Returns the PID of the VM's swtpm, even if a previous agent started it, or undefined if it is not running. */
-export const findSwtpmProcess = (dir: string): number | undefined => {
-  const argument = `\0${pidOption(dir)}\0`;
-  const isMatch = (pid: string): boolean => {
-    try {
-      return /^\d+$/.test(pid) && readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes(argument);
-    } catch {
-      return false;
-    }
-  };
-  const pid = readdirSync('/proc').find(isMatch);
-  return pid === undefined ? undefined : Number(pid);
-};
+export const findSwtpmProcess = (dir: string): number | undefined => findProcessByArgument(`\0${pidOption(dir)}\0`);
 
 /** Kills the VM's swtpm if it still runs, for example because QEMU never connected to it. The state is kept. */
 export const stopSwtpm = async ({ launcher, id, dir }: TpmOwner): Promise<void> => {
   const pid = existsSync(join(dir, TPM_DIR)) ? findSwtpmProcess(dir) : undefined;
-  const startTime = pid === undefined ? null : await processStartTime(pid);
+  const startTime = pid === undefined ? null : await readProcessStartTime(pid);
   if (pid === undefined || startTime === null) return;
   await launcher.kill({ name: `quorate-helper-tpm-${id}-*`, pid });
   await waitForProcessExit({ pid, startTime }, EXIT_TIMEOUT_MS);

@@ -6,7 +6,7 @@ import { existsSync } from 'node:fs';
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { delimiter, join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
-import { processStartTime } from '@quorate/kit/process-info';
+import { readProcessStartTime } from '@quorate/kit/process-info';
 import type { Launcher } from '../launcher';
 import { HOST_ARCHITECTURE } from '../probe';
 import { waitForProcessExit } from '../process';
@@ -67,7 +67,7 @@ export const prepareAppliance = async ({ launcher, searchPath, cacheDir }: Build
     logPath,
     readsKernelModules: true,
   });
-  const startTime = await processStartTime(pid);
+  const startTime = await readProcessStartTime(pid);
   if (startTime !== null) await waitForProcessExit({ pid, startTime }, BUILD_TIMEOUT_MS);
   if (existsSync(join(workDir, 'done'))) return outputDir;
   const log = (await readFile(logPath, 'utf8')).trim().slice(0, MAX_LOG_CHARS);
