@@ -9,8 +9,9 @@
  * is how claims are acquired again after a cluster restore.
  *
  * While HA is suspended, a process can be disarmed (`ha-suspension.ts`). It then has no deadline, and its claim is still
- * renewed whenever that is possible.
+ * renewed whenever that is possible. A new process is disarmed before its watchdog starts.
  */
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { claimRequests, claimTimes, MAX_CLAIMS_PER_RENEWAL } from '@quorate/core/compute/claims';
 import type { VmSpec } from '@quorate/core/compute/vm';
@@ -29,6 +30,14 @@ import { sinceBootMs, startWatchdog } from './watchdog';
 
 type ClaimsContext = Pick<AgentContext, 'callReplica' | 'clock' | 'dir' | 'logger' | 'signal'>;
 type Grant = { readonly requestedAtMs: number; readonly ttlSeconds: number };
+type HoldOptions = {
+  readonly signal: AbortSignal;
+  /**
+   * Runs between the first grant and the start of the watchdog, and may disarm the process. If it throws, the
+   * acquisition fails, and a process whose guest has not run is left without a deadline.
+   */
+  readonly onGranted?: () => Promise<void>;
+};
 
 const ACQUIRE_TIMEOUT_MS = 10_000;
 /**
@@ -91,15 +100,19 @@ export const createClaimService = (
     const claim = claims.get(id);
     return claim?.process.name === run && claim.watchdog !== null ? claim : undefined;
   };
+  const holdWith = async (spec: VmSpec, process: ClaimedProcess, options: HoldOptions): Promise<void> => {
+    const existing = findHeld(spec.id, process.name);
+    if (existing !== undefined && existing.deadlineMs <= sinceBootMs()) throw leaseExpiredError();
+    if (existing !== undefined) return;
+    // An earlier agent may have disarmed the target of a migration, and let its guest run.
+    const stored = files.read(spec.id);
+    const isPinned = stored?.process.name === process.name && isDisarmed(stored);
+    const claim = trackClaim(spec, process, isPinned ? stored : { deadlineMs: 0, watchdog: null });
+    await acquire(claim, options);
+    void supervise(claim);
+  };
   const service = {
-    hold: async (spec, process, signal) => {
-      const existing = findHeld(spec.id, process.name);
-      if (existing !== undefined && existing.deadlineMs <= sinceBootMs()) throw leaseExpiredError();
-      if (existing !== undefined) return;
-      const claim = trackClaim(spec, process, { deadlineMs: 0, watchdog: null });
-      await acquire(claim, signal);
-      void supervise(claim);
-    },
+    hold: (spec, process, signal) => holdWith(spec, process, { signal }),
     verify: async ({ id }, signal) => {
       const claim = { id, run: `quorate-verify-${randomHex(6)}` };
       await callReplica(claimRequests.hold, { ...claim, isHeld: false }, withTimeout(signal, ACQUIRE_TIMEOUT_MS));
@@ -134,7 +147,7 @@ export const createClaimService = (
     },
   } satisfies Claims;
   const isHeld = (id: string, run: string): boolean => findHeld(id, run) !== undefined;
-  return { ...service, isHeld, ...createArming(context.logger, claims, files) };
+  return { ...service, holdWith, isHeld, ...createArming(context.logger, claims, files) };
 };
 export type ClaimService = ReturnType<typeof createClaimService>;
 
@@ -248,7 +261,8 @@ const createRenewer = ({ callReplica, clock, logger }: ClaimsContext, deps: Rene
    * Acquires the claim, starts the watchdog and renews the claim once more. If the agent freezes at any later point,
    * the watchdog is already running.
    */
-  const acquire = async (claim: HeldClaim, signal: AbortSignal): Promise<void> => {
+  const acquire = async (claim: HeldClaim, { signal, onGranted }: HoldOptions): Promise<void> => {
+    const mayHaveRun = existsSync(files.getPath(claim.id));
     for (const untilMs = clock.monotonic() + HANDOVER_TIMEOUT_MS; claim.deadlineMs === 0; ) {
       await renew(claim, signal).catch((error: unknown) => {
         if (isAppError(error, 'VM_BUSY') && clock.monotonic() < untilMs) return clock.sleep(RETRY_DELAY_MS, signal);
@@ -259,8 +273,18 @@ const createRenewer = ({ callReplica, clock, logger }: ClaimsContext, deps: Rene
         });
       });
     }
+    await onGranted?.().catch((error: unknown) => {
+      if (isDisarmed(claim)) return;
+      // The paused target of a migration has the only copy of the guest's memory, and can wait for another attempt.
+      if (!mayHaveRun && !claim.renewal.signal.aborted) {
+        claim.deadlineMs = 0;
+        files.remove(claim.id);
+      }
+      throw error;
+    });
     try {
       await ensureWatchdog(claim);
+      if (isDisarmed(claim)) return;
       await renew(claim, signal);
       await ensureWatchdog(claim);
     } catch (error) {

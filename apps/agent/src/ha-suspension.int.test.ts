@@ -24,6 +24,8 @@ const startNode = async () => {
   const { context, links, node, close } = linkInMemory();
   onTestFinished(close);
   const replica = { action: 'rearm' as 'rearm' | 'disarm' | 'power-off', grants: true, reports: [] as FencingReport[] };
+  /** The request after whose response the quorum is lost. */
+  const outage = { after: null as 'grant' | 'pin' | null };
   const reportsAtGrants: (FencingReport | undefined)[] = [];
   const requireGrants = (): void => {
     if (!replica.grants) throw new AppError('NO_QUORUM', { message: 'the quorum is lost' });
@@ -31,9 +33,12 @@ const startNode = async () => {
   links.handle(claimRequests.hold, async () => {
     requireGrants();
     reportsAtGrants.push(replica.reports.at(-1));
+    if (outage.after === 'grant') replica.grants = false;
     return { ttlSeconds: 6 };
   });
   links.handle(fencingSyncRequest, async (report) => {
+    if (outage.after !== null) requireGrants();
+    if (outage.after === 'pin' && report.processes.length > 0) replica.grants = false;
     replica.reports.push(report);
     if (replica.action !== 'disarm') return { action: replica.action, token: null };
     return { action: replica.action, token: null, suspensionId: 'first', pinnedIds: [toSpec(1).id], roster: ROSTER };
@@ -53,20 +58,24 @@ const startNode = async () => {
     return { claims: await startHaSuspension(agentContext, deps), isArmed, stop: () => stopping.abort() };
   };
   const agent = await startAgent();
-  const runVm = async (n: number) => {
+  const spawnVm = async (n: number) => {
     const child = spawn('sleep', ['600']);
     onTestFinished(() => void child.kill());
     const pid = child.pid ?? Number.NaN;
     const process = { pid, startTime: (await processStartTime(pid)) ?? '', name: 'run', dir: context.dir };
-    await agent.claims.hold(toSpec(n), process, context.signal);
-    return { child, process };
+    return { child, process, hold: () => agent.claims.hold(toSpec(n), process, context.signal) };
+  };
+  const runVm = async (n: number) => {
+    const vm = await spawnVm(n);
+    await vm.hold();
+    return vm;
   };
   const order = async (action: typeof replica.action): Promise<void> => {
     replica.action = action;
     await links.call({ node, call: fencingWakeCall }, {}, { signal: context.signal });
   };
   const expectReport = () => expect.poll(() => replica.reports.at(-1), POLL_OPTIONS);
-  return { replica, reportsAtGrants, agent, startAgent, runVm, order, expectReport };
+  return { replica, outage, reportsAtGrants, agent, startAgent, spawnVm, runVm, order, expectReport };
 };
 
 describe.runIf(process.platform === 'linux')('a node', { timeout: 90_000 }, () => {
@@ -106,6 +115,40 @@ describe.runIf(process.platform === 'linux')('a node', { timeout: 90_000 }, () =
     await expectReport().toMatchObject({ suspensionId: 'first', isDisarmed: true });
     await runVm(1);
     expect(reportsAtGrants[0]).toMatchObject({ isDisarmed: false, processes: [] });
+    await expectReport().toMatchObject({ isDisarmed: true, processes: [{ isDisarmed: true }] });
+  });
+
+  it('lets no new guest run with a deadline, and stops no process if the quorum is lost during its start', async () => {
+    const { replica, outage, agent, spawnVm, runVm, order, expectReport } = await startNode();
+    // This process is never pinned, so its death shows that a lease period has passed.
+    const control = await runVm(2);
+    await order('disarm');
+    await expectReport().toMatchObject({ suspensionId: 'first' });
+    const { child, process, hold } = await spawnVm(1);
+
+    outage.after = 'grant';
+    await expect(hold()).rejects.toMatchObject({ code: 'NO_QUORUM' });
+    await expect.poll(() => control.child.signalCode, POLL_OPTIONS).toBe('SIGKILL');
+    await expect.poll(agent.isArmed, POLL_OPTIONS).toBe(false);
+    expect([child.signalCode, agent.claims.hasExpired?.(toSpec(1).id, process.name)]).toEqual([null, false]);
+
+    replica.grants = true;
+    outage.after = 'pin';
+    await hold();
+    expect([replica.grants, await agent.isArmed()]).toEqual([false, false]);
+    outage.after = null;
+    await expectReport().toMatchObject({ isDisarmed: true, processes: [{ isDisarmed: true }] });
+  });
+
+  it('gives the disarmed target of a migration no deadline when a new agent acquires its claim', async () => {
+    const { replica, agent, startAgent, runVm, order, expectReport } = await startNode();
+    await order('disarm');
+    await expectReport().toMatchObject({ suspensionId: 'first' });
+    const { process } = await runVm(1);
+    agent.stop();
+    replica.grants = false;
+    const next = await startAgent();
+    await next.claims.hold(toSpec(1), process, new AbortController().signal);
     await expectReport().toMatchObject({ isDisarmed: true, processes: [{ isDisarmed: true }] });
   });
 

@@ -14,6 +14,8 @@ import {
   fencingWakeCall,
   RosterSchema,
 } from '@quorate/core/compute/ha-suspension';
+import type { VmSpec } from '@quorate/core/compute/vm';
+import { AppError } from '@quorate/core/errors/app-error';
 import { tryParseJson } from '@quorate/core/text/json';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
@@ -35,8 +37,6 @@ const UNSETTLED_DELAY_MS = 500;
 /** A replica wakes the loop after every change. The interval lets a disarmed node notice that it was removed. */
 const SUSPENDED_DELAY_MS = 15_000;
 const IDLE_DELAY_MS = 3_600_000;
-/** How long a new process waits to be disarmed before its guest runs. */
-const DISARM_WAIT_MS = 2_000;
 /** What the node reports if it has disarmed processes and could not store their suspension. */
 const UNKNOWN_SUSPENSION: Suspension = { id: 'unknown', roster: null };
 
@@ -44,7 +44,7 @@ const UNKNOWN_SUSPENSION: Suspension = { id: 'unknown', roster: null };
 export const startHaSuspension = async (context: Context, deps: Deps): Promise<Claims> => {
   const { clock, logger, signal } = context;
   const { claims } = deps;
-  const { sync, isInvolved, whileAcquiring } = await createSync(context, deps);
+  const { sync, isInvolved, isSuspended, whileAcquiring } = await createSync(context, deps);
   // A node that is armed has nothing to report until a replica has connected.
   let isNeeded = isInvolved();
   let isSettled = true;
@@ -71,16 +71,25 @@ export const startHaSuspension = async (context: Context, deps: Deps): Promise<C
   const reportFirst = async (startSignal: AbortSignal): Promise<void> => {
     if (isInvolved()) await sync(startSignal);
   };
+  /** During a suspension, a guest must not run with a deadline, because losing quorum would then stop it. */
+  const disarmNewProcess = async ({ id, name }: VmSpec, startSignal: AbortSignal): Promise<void> => {
+    if (!isSuspended()) return;
+    const message = `HA is suspended, and no replica has confirmed that VM ${name} may run without a quorum`;
+    await sync(startSignal).catch((cause: unknown) => {
+      throw startSignal.aborted ? cause : new AppError('NO_QUORUM', { message, cause });
+    });
+    if (isSuspended() && claims.hasDeadline(id)) throw new AppError('NO_QUORUM', { message });
+  };
   return {
     resume: claims.resume,
     hasExpired: claims.hasExpired,
     verify: (spec, startSignal) => reportFirst(startSignal).then(() => claims.verify(spec, startSignal)),
     hold: async (spec, process, startSignal) => {
       if (claims.isHeld(spec.id, process.name)) return claims.hold(spec, process, startSignal);
+      const options = { signal: startSignal, onGranted: () => disarmNewProcess(spec, startSignal) };
       try {
-        // A new process has a deadline at first, so the report withdraws the node's confirmation before the grant.
-        await whileAcquiring(() => reportFirst(startSignal).then(() => claims.hold(spec, process, startSignal)));
-        if (isInvolved()) await sync(withTimeout(startSignal, DISARM_WAIT_MS)).catch(() => undefined);
+        // A suspension that begins after `onGranted` finds the process armed, so no report confirms it until then.
+        await whileAcquiring(() => reportFirst(startSignal).then(() => claims.holdWith(spec, process, options)));
       } finally {
         if (isInvolved()) loop.wake();
       }
@@ -99,6 +108,7 @@ const createSync = async (context: Context, { claims, isDeviceArmed }: Deps) => 
   const agentId = await loadAgentId(context);
   let token: FencingReport['token'] = null;
   let acquisitions = 0;
+  let isSuspended = false;
   let suspension = SuspensionSchema.safeParse(tryParseJson((await readFileIfExists(path)) ?? '')).data ?? null;
   if (claims.hasDisarmedProcess()) suspension ??= UNKNOWN_SUSPENSION;
 
@@ -147,7 +157,9 @@ const createSync = async (context: Context, { claims, isDeviceArmed }: Deps) => 
       const report = await buildReport();
       const order = await callReplica(fencingSyncRequest, report, signal);
       token = order.token;
-      if (order.action !== 'retry') return apply(order, report);
+      if (order.action === 'retry') continue;
+      isSuspended = order.action === 'disarm';
+      return apply(order, report);
     }
   };
   return {
@@ -161,6 +173,8 @@ const createSync = async (context: Context, { claims, isDeviceArmed }: Deps) => 
     },
     /** Returns true from the first order to disarm until every process has a deadline again. */
     isInvolved: (): boolean => suspension !== null,
+    /** Returns true if the last order was to disarm. */
+    isSuspended: (): boolean => isSuspended,
     /** Runs `acquire`. Until it ends, no report says that the node is disarmed. */
     whileAcquiring: (acquire: () => Promise<void>): Promise<void> => {
       acquisitions += 1;

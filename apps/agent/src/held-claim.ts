@@ -56,6 +56,7 @@ export const createArming = (logger: Logger, claims: ReadonlyMap<string, HeldCla
       .filter(({ process }, index) => startTimes[index] === process.startTime)
       .map((file) => ({ id: file.id, run: file.process.name, isDisarmed: isDisarmed(file) }));
   },
+  hasDeadline: (id: string): boolean => claims.get(id)?.deadlineMs !== NO_DEADLINE_MS,
   hasDisarmedProcess: (): boolean => files.list().some(isDisarmed),
   /** Removes the deadlines of processes that a replica has pinned, and cancels `rearm`. */
   disarm: (pinned: readonly ProcessRef[]): void => {
