@@ -227,9 +227,9 @@ export const computeMessages = {
   }),
   HA_NODE_NOT_REARMED: (nodes) => ({
     severity: nodes.some(({ isAlive }) => !isAlive) ? 'critical' : 'warning',
-    title: `${nodes.length === 1 ? `Node ${nodes[0]?.node} has` : `${nodes.length} nodes have`} not re-armed after a suspension of HA.`,
+    title: `${nodes.length === 1 ? `Node ${nodes[0]?.node} has` : `${nodes.length} nodes have`} not ${nodes.every(({ blocksAllVms }) => blocksAllVms) ? 'reported since a restore or a recovery' : 're-armed after a suspension of HA'}.`,
     impact: nodes.some(({ blocksAllVms }) => blocksAllVms)
-      ? 'The cluster was restored, so a disarmed node may be running any HA VM. No HA VM can start or fail over.'
+      ? 'The cluster was restored or recovered, and a node may still run any HA VM under a suspension of HA. No HA VM can start or fail over.'
       : 'A disarmed node may still be running its HA VMs, so those VMs do not fail over.',
     evidence: describeFirst(nodes, ({ node, isAlive }) => `${node} is ${isAlive ? 'connected' : 'unreachable'}`),
     remedy:

@@ -181,7 +181,8 @@ const memberMessages = {
   UNDO_REVOCATIONS_PENDING: ({ name, recoveredReplica }) => ({
     severity: 'critical',
     title: `${name} rejects all credentials until the revocations of an undone recovery are applied.`,
-    impact: 'API tokens, sessions and join tokens do not work on this replica. Root can still run commands.',
+    impact:
+      'API tokens, sessions and join tokens do not work on this replica, and it starts no HA VM. Root can still run commands.',
     evidence: `${recoveredReplica} has undone a quorum recovery, and has not applied its revocations yet`,
     remedy: describeUndoRemedy({ name, recoveredReplica }),
     subject: name,

@@ -12,7 +12,7 @@ export const HA_NODE_STATE_TEXTS = {
   disarming: 'not disarmed yet',
   disarmed: 'disarmed',
   rearming: 'not re-armed yet',
-  unknown: 'unknown since a restore',
+  unknown: 'unknown since a restore or a recovery',
   off: 'confirmed to be off',
 };
 

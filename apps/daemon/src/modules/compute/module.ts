@@ -157,6 +157,7 @@ export const startComputeModule = (context: ComputeContext, deps: ComputeDeps) =
     links: trustedLinks,
     nodes: nodes.all,
     removeNode: nodesApi.delete,
+    confirmOff: ha.operations.confirmOff,
     files: data.files.internalApi,
     pools,
     vms: { ...vms.lostVms, restore: vms.vms.restore },

@@ -16,7 +16,7 @@ import { keyToPath } from '../../../platform/store/walk-records';
 import { countChanges } from './change-list';
 import { type DataSet, readChangedKeys, readFileData, readLiveData } from './data-sets';
 import { ABSENT_RECORD } from './held-filters';
-import { keepHaSuspension } from './keep-ha-suspension';
+import { assumeLostSuspension, keepHaSuspension } from './keep-ha-suspension';
 import type { RecordWrite } from './keep-revocations';
 import { planReview, type ReviewInput } from './plan-review';
 import {
@@ -174,6 +174,8 @@ const writeReview = async (
     await writeInBatches(context, writes, newer);
   }
   const target = await readLiveData(etcd, signal, describedAt);
+  if (existing === null && (previous === null || options.isPartial))
+    await writeInBatches(context, await assumeLostSuspension(etcd, previous?.data ?? target, signal), null);
   const sinceReview = existing === null ? [] : [{ from: existing.modRevision, to: MAX_REVISION }];
   const plan = planReview({
     ...options,

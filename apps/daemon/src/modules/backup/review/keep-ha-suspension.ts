@@ -1,4 +1,5 @@
 /** Keeps the suspension of HA across a switch of the data, because a restore does not re-arm a node. */
+import { randomUUID } from 'node:crypto';
 import type { KeyValue } from '@quorate/etcd/api';
 import { z } from 'zod';
 import { keysForKind } from '../../../platform/store/keys';
@@ -15,6 +16,9 @@ type Input = {
 
 const PERMITS = keysForKind('compute/ha-permits').prefix;
 const STATE = keysForKind('compute/ha-suspension').getKey('state');
+const NODES = keysForKind('compute/nodes').prefix;
+const VMS = keysForKind('compute/vms').prefix;
+const HaVmSchema = z.object({ spec: z.object({ ha: z.literal(true) }) });
 const ConfirmationSchema = z.object({ offInGeneration: z.number() });
 const StateSchema = z.looseObject({ holds: z.array(z.looseObject({ holder: z.string() })) });
 
@@ -50,4 +54,26 @@ export const keepHaSuspension = async (
   const state = previous.get(STATE);
   if (state !== undefined && only === null) writes.push({ key: STATE, value: mergeHolds(state, newer.get(STATE)) });
   return { writes, newer };
+};
+
+/**
+ * Returns the writes that give every node a permit, because the lost data may have contained a suspension. A node removes
+ * its permit when it reports. Without an HA VM, nothing is written. Throws the errors of an etcd read.
+ *
+ * @param latest - The most recent data that is available.
+ */
+export const assumeLostSuspension = async (
+  etcd: RecordsEtcd,
+  latest: DataSet,
+  signal: AbortSignal,
+): Promise<RecordWrite[]> => {
+  const records = [...latest.values()];
+  if (!records.some((kv) => kv.key.startsWith(VMS) && parseRecord(HaVmSchema, kv) !== null)) return [];
+  const stored = await readAll(etcd, { prefix: PERMITS, pageSize: 1_000, signal });
+  const permitted = new Set(stored.filter(isPermit).map(({ key }) => key));
+  const permit = { v: 1, offInGeneration: null, agentId: null, isReplaced: false, by: randomUUID() };
+  return records
+    .flatMap(({ key }) => (key.startsWith(NODES) ? [`${PERMITS}${key.slice(NODES.length)}`] : []))
+    .filter((key) => !permitted.has(key))
+    .map((key) => ({ key, value: Buffer.from(JSON.stringify(permit)) }));
 };

@@ -7,9 +7,9 @@ import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import { createResources } from '../../../platform/resources/resource-store';
-import { keys } from '../../../platform/store/keys';
+import { keys, keysForKind } from '../../../platform/store/keys';
 import type { Receipts } from '../../../platform/store/txn';
-import { beginReview } from '../../backup/review/apply-review';
+import { beginReview, reviewDataSwitch } from '../../backup/review/apply-review';
 import { createHaSuspensionStore } from '../definitions/ha-suspension';
 import { createVmsStore } from '../definitions/vm';
 import { createClaims } from '../vms/leases/claims';
@@ -236,7 +236,7 @@ it('learns the suspension from one node after a restore, and starts no HA VM unt
   await claims().open(2, signal);
   const replica = startReplica(server.client, { nodes, generation: 2 });
   const expectBlocked = () =>
-    expect(replica.hold('n1', { id, run: 'second', isHeld: false })).rejects.toThrow('has not re-armed');
+    expect(replica.hold('n1', { id, run: 'second', isHeld: false })).rejects.toThrow('has not reported');
   await expectBlocked();
   const report = { ...disarmed, processes: [{ id, run: 'first', isDisarmed: true }] };
   await sync('n1', report);
@@ -244,6 +244,51 @@ it('learns the suspension from one node after a restore, and starts no HA VM unt
   await replica.hold('n1', { id, run: 'first', isHeld: true });
   await sync('n1', report);
   expect([(await ha.status(signal)).state, (await readPins(id)).length]).toEqual(['suspended', 1]);
+});
+
+/** Reviews data whose newer state is not known. The fake nodes have records only during the review. */
+const reviewLostState = async (options: { readonly keepsData?: boolean; readonly isPartial?: boolean } = {}) => {
+  const nodeKeys = nodes.map(({ name }) => keysForKind('compute/nodes').getKey(name));
+  await server.client.txn({
+    compares: [],
+    then: nodeKeys.map((key) => ({ kind: 'put', key, value: Buffer.from('{}') })),
+  });
+  const context = { etcd: server.client, clock: systemClock, logger: silentLogger };
+  await reviewDataSwitch(
+    context,
+    { id: '00112233445566aa', previousDatabase: null, acceptedBy: 'ada', ...options },
+    signal,
+  );
+  await server.client.txn({ compares: [], then: nodeKeys.map((key) => ({ kind: 'delete', key })) });
+};
+
+it.each([
+  ['a restore on a new host', {}],
+  ['a recovery that may have lost writes', { keepsData: true, isPartial: true }],
+])('starts no HA VM after %s until every node has reported or is confirmed to be off', async (_, options) => {
+  const id = await recordVm('web', { node: 'n2', generation: 2 });
+  await reviewLostState(options);
+  await claims().open(2, signal);
+  n1.isAlive = false;
+  const { ha, sync, readStates } = openCluster(2);
+  await sync('n2');
+  expect(await readStates()).toEqual(['resuming', 'unknown', 'armed']);
+  expect(findHaProblems(await ha.status(signal)).HA_NODE_NOT_REARMED).toMatchObject([{ blocksAllVms: true }]);
+  // The VM may have migrated to n1 after the backup.
+  const replica = startReplica(server.client, { nodes, generation: 2 });
+  const start = () => replica.hold('n2', { id, run: 'second', isHeld: false });
+  await expect(start()).rejects.toMatchObject({ hint: expect.stringContaining('quorate ha confirm-off n1') });
+  await ha.confirmOff({ name: 'n1', confirm: 'n1' }, { signal });
+  await start();
+});
+
+it('waits for no node after a restore of data without HA VMs, or if the newer state is known', async () => {
+  await reviewLostState();
+  expect(await openCluster(2).readStates()).toEqual(['armed', 'armed', 'armed']);
+  await server.clear();
+  await recordVm('web');
+  await reviewLostState({ keepsData: true });
+  expect(await openCluster(2).readStates()).toEqual(['armed', 'armed', 'armed']);
 });
 
 it('forgets what the nodes have reported when an undone recovery deletes the pins', async () => {

@@ -7,7 +7,7 @@ const SETTLED = { generation: 1, hasUnsettledUndo: false };
 
 /** Starts the guard of the voter `a`. `peer` is the response of the voter `b`, or null if it is down. */
 const setUp = (peer: object | null) => {
-  const state = { peer, nowMs: 0, hasUnsettledUndo: false };
+  const state = { peer, nowMs: 0, hasUnsettledUndo: false, awaitedReplica: null as string | null };
   let deliver: (update: { hasQuorum: boolean; done: () => void }) => void = () => undefined;
   async function* watch() {
     for (;;) {
@@ -24,6 +24,7 @@ const setUp = (peer: object | null) => {
     self: () => ({ memberId: 'a' }),
     clock: { monotonic: () => state.nowMs },
     client: () => ({ call: async () => state.peer ?? Promise.reject(new Error('down')) }),
+    undoGate: { getAwaitedReplica: () => state.awaitedReplica },
     observer: {
       feed: { get: () => ({ quorum: { hasQuorum: true } }), watch },
       members: () => ['a', 'b'].map((id) => ({ id, role: 'voter', replicaUrl: `https://${id}` })),
@@ -60,6 +61,15 @@ it('blocks new claims until this replica has settled its own undo', async () => 
   state.nowMs = 10 * LEASE_MS;
   expect(await mayGrant()).toBe(false);
   state.hasUnsettledUndo = false;
+  expect(await mayGrant()).toBe(true);
+});
+
+it('blocks new claims for as long as it waits for the undo of a replica that is down', async () => {
+  const { state, mayGrant } = setUp(null);
+  state.awaitedReplica = 'b';
+  state.nowMs = 10 * LEASE_MS;
+  expect(await mayGrant()).toBe(false);
+  state.awaitedReplica = null;
   expect(await mayGrant()).toBe(true);
 });
 

@@ -5,9 +5,11 @@
 import { NODE_GENERATION_PATH, NodeGenerationSchema } from '@quorate/core/compute/node-wire';
 import { withTimeout } from '@quorate/kit/abort';
 import type { ServiceContext } from '../../../platform/context';
+import type { UndoGate } from '../../backup/recovery/undo-gate';
 
 type GuardContext = Pick<ServiceContext, 'client' | 'generation' | 'self' | 'signal'> & {
   readonly clock: Pick<ServiceContext['clock'], 'monotonic'>;
+  readonly undoGate: Pick<UndoGate, 'getAwaitedReplica'>;
   readonly observer: Pick<ServiceContext['observer'], 'feed' | 'members'>;
 };
 type GuardOptions = {
@@ -52,7 +54,8 @@ export const startUndoGuard = (context: GuardContext, { getLease, hasUnsettledUn
       );
   };
   return async (signal: AbortSignal): Promise<boolean> => {
-    if (await hasUnsettledUndo()) return false;
+    // No time limit applies to a known undo, because the recovered cluster may have suspended HA.
+    if (context.undoGate.getAwaitedReplica() !== null || (await hasUnsettledUndo())) return false;
     const checkedOutage = resumedAtMs;
     if (!isInOutage() && (checkedOutage === null || clock.monotonic() - checkedOutage >= getLease().longestMs))
       return true;

@@ -4,6 +4,7 @@ import type { ServiceContext } from '../../../platform/context';
 import type { SnapshotService } from '../../backup/snapshots/service';
 import type { FilesService } from '../../data/files/service';
 import type { JobQueue } from '../../jobs/service';
+import type { HaSuspension } from '../ha-suspension/operations';
 import type { NodesApi } from '../node-operations/api';
 import type { NodesService } from '../nodes/service';
 import type { PoolsService } from '../pools/service';
@@ -29,6 +30,7 @@ export type SiteServiceDeps = {
   readonly links: NodeLinks;
   readonly nodes: NodesService['all'];
   readonly removeNode: NodesApi['delete'];
+  readonly confirmOff: HaSuspension['confirmOff'];
   readonly files: FilesService['internalApi'];
   readonly pools: Pick<PoolsService, 'known' | 'lookUpImageCopies' | 'reconnect' | 'usable'>;
   readonly vms: Pick<VmsService['vms'], 'restore'> & VmsService['lostVms'];

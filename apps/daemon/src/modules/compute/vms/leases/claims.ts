@@ -89,7 +89,7 @@ export const createClaims = (deps: Deps) => {
     const all = await claims.getAll(spec.id, signal);
     for (const { node } of all.filter(({ isPin }) => isPin))
       if (node !== exceptNode || isReplaced(await createHaSuspensionStore(etcd).readNode(node, signal)))
-        throw disarmedError(spec.name, node);
+        throw disarmedError(spec.name, node, 'has not re-armed since HA was suspended');
     const holder = all.find(({ node }) => node !== exceptNode)?.node;
     if (holder !== undefined)
       throw vmBusyError(
@@ -159,7 +159,7 @@ const trackPreviousClaims = (deps: StoreDeps) => {
     const [unknownNode] = await suspension.listUnknownNodes(generation, signal);
     throw unknownNode === undefined
       ? previousClaimsError(name, getLongestMs(deps) / 1_000)
-      : disarmedError(name, unknownNode);
+      : disarmedError(name, unknownNode, 'has not reported since the cluster was restored or recovered');
   };
 
   return { isReclaimPeriod, havePreviousClaimsExpired, requirePreviousClaimsExpired };
@@ -248,9 +248,9 @@ const previousClaimsError = (name: string, ttlSeconds: number): AppError =>
     `the cluster was restored, recovered or unavailable, so VM ${name} may still be running on another node for up to ${ttlSeconds} s`,
   );
 
-const disarmedError = (name: string, node: string): AppError =>
+const disarmedError = (name: string, node: string, reason: string): AppError =>
   new AppError('VM_BUSY', {
-    message: `VM ${name} may still be running on node ${node}, which has not re-armed since HA was suspended`,
+    message: `VM ${name} may still be running on node ${node}, which ${reason}`,
     hint: `Reconnect the node, or power it off and run "quorate ha confirm-off ${node}".`,
     data: { isFinal: false },
   });
