@@ -1,4 +1,4 @@
-import { spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -66,6 +66,14 @@ describe.runIf(process.platform === 'linux')('self-fencing watchdog', { timeout:
     const { watched, waitForWatchdogExit } = await startWatchedProcess(-1_000, 'a-boot:1');
     await waitForWatchdogExit();
     expect(await isAlive(watched)).toBe(true);
+  });
+
+  it('kills the process when the watchdog can no longer open files', async () => {
+    const { watchdog, exited } = await startWatchedProcess(600_000);
+    const pid = watchdog?.pid ?? Number.NaN;
+    await expect.poll(() => readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8'), POLL_OPTIONS).not.toBe('');
+    execFileSync('prlimit', ['--pid', String(pid), '--nofile=0']);
+    expect((await exited).signal).toBe('SIGKILL');
   });
 
   it('kills the process when the watchdog receives SIGTERM', async () => {

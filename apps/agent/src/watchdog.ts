@@ -14,10 +14,14 @@ import type { QemuProcess } from '@quorate/qemu/process';
 
 /**
  * The `EXIT` trap kills the process whenever the shell exits. The script identifies the process by PID and start time,
- * because PIDs are reused. It reads the deadline until two reads agree, because the file can change during a read.
+ * because PIDs are reused. A process whose status cannot be read counts as running.
+ * The script reads the deadline until two reads agree, because the file can change during a read.
  */
 const SCRIPT = `pid=$1 began=$2 file=$3 due=0
-runs() { read -r stat < "/proc/$pid/stat" && set -- \${stat##*) } && [ "\${20}" = "$began" ] && [ "$1" != Z ]; } 2> /dev/null
+runs() {
+  read -r stat 2> /dev/null < "/proc/$pid/stat" || { [ -d "/proc/$pid" ]; return; }
+  set -- \${stat##*) } && [ "\${20}" = "$began" ] && [ "$1" != Z ]
+}
 trap 'runs && kill -KILL "$pid" && echo "${WATCHDOG_KILL_MARKER}"' EXIT
 trap exit HUP INT TERM
 while runs; do
