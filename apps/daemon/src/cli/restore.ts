@@ -198,5 +198,5 @@ const describeReplay = ({
  */
 const promptTakeOver = (): Promise<boolean> =>
   promptYesNo(
-    'If this cluster replaces the original, jobs, schedules and uploads resume immediately. Otherwise, they stay suspended.\nIs the original cluster permanently down, and should this cluster replace it? [y/N] ',
+    'If this cluster replaces the original, jobs, schedules and uploads resume immediately. Otherwise, they stay suspended.\nFirst power off every host that cannot reach this one, because its HA VMs could otherwise run twice.\nIs the original cluster permanently down, and should this cluster replace it? [y/N] ',
   );
