@@ -107,6 +107,16 @@ describe('a rejoin request', () => {
     expect((await rejoins().list(NEVER)).find((rejoin) => rejoin.name === name)?.state).toBe('waiting');
   });
 
+  it('cannot replace a member that has another key, even with corrupt data', async () => {
+    const service = rejoins({ policy: 'automatic', isInContact: () => false, hasOtherKey: async () => true });
+    expect(await service.handleRequest({ reason: 'corrupt' }, peer({ memberName: existingMemberName }), NEVER)).toEqual(
+      {
+        verdict: 'refused',
+        reason: `another host is now the member ${existingMemberName}`,
+      },
+    );
+  });
+
   it('is rejected while a member has the same name', async () => {
     expect(
       await requestRejoin(rejoins({ policy: 'automatic' }), peer({ memberName: existingMemberName })),

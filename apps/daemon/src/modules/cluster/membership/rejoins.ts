@@ -39,6 +39,8 @@ export type RejoinsDeps = {
   ) => Promise<RejoinTicket>;
   /** Returns true if the host with this key was replaced. */
   readonly isReplaced?: (publicKeySha256: string, signal: AbortSignal) => Promise<boolean>;
+  /** Returns true if the member has registered another key than this one. */
+  readonly hasOtherKey?: (memberId: string, publicKeySha256: string, signal: AbortSignal) => Promise<boolean>;
   readonly isInContact: (memberId: string) => boolean;
   readonly removeMember: (memberId: string, signal: AbortSignal) => Promise<void>;
 };
@@ -64,6 +66,9 @@ export const createRejoins = (deps: RejoinsDeps) => {
       const record = await store.get(name, { signal });
       const existing = (await deps.etcd.memberList({ signal })).find((member) => member.name === name);
       const memberId = existing?.id.toString(16) ?? null;
+      // A former host of the same name must not displace the current member.
+      if (reason === 'corrupt' && memberId !== null && (await deps.hasOtherKey?.(memberId, publicKeySha256, signal)))
+        return { verdict: 'refused', reason: `another host is now the member ${name}` };
       const leftAtMs =
         reason === 'corrupt' && memberId !== null
           ? clock.now()

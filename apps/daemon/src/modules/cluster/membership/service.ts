@@ -228,6 +228,10 @@ const createRejoinService = (context: MembershipContext, { createToken, removeMe
         .events,
     isReplaced: async (publicKeySha256, signal) =>
       (await context.stores.revocations.list({ signal })).some(({ serial }) => serial === nodeSerial(publicKeySha256)),
+    hasOtherKey: async (memberId, key, signal) =>
+      (await context.stores.replicas.list({ signal })).some(
+        (replica) => replica.memberId === memberId && (replica.publicKeySha256 ?? key) !== key,
+      ),
     isInContact: (memberId) => context.observer.isResponding(memberId),
     removeMember: async (id, signal) => void (await removeMember(id, signal)),
     findStandby: async (name, signal) =>

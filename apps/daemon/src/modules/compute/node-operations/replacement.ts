@@ -4,6 +4,7 @@
  */
 import type { NodeLinks } from '@quorate/agent/client/links';
 import type { ReplacedVm } from '@quorate/core/api/host-replacements';
+import { VmBackupScanResultSchema } from '@quorate/core/api/vm-backups';
 import { getOwnedVolumes } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
@@ -85,11 +86,15 @@ export const createNodeReplacement = (deps: Deps) => ({
   },
   /** Restores the VMs that the node lacks on that node. `failures` names each VM that has failed, with the reason. */
   restoreVms: (restore: Restore, run: JobRun) => restoreVms(deps, restore, run),
-  /** Lists the backups again that the new host has in its pools, for example on a disk from the old host. */
-  scanBackups: async (by: string, { id, fence, signal }: JobRun): Promise<void> => {
+  /**
+   * Lists the backups again that the new host has in its pools, for example on a disk from the old host. Returns a
+   * sentence for each location that could not be scanned.
+   */
+  scanBackups: async (by: string, { id, fence, signal }: JobRun): Promise<string[]> => {
     const options = { by, idempotencyKey: `${id}-${fence}-scan`, signal };
     const { job } = await deps.queue.jobFactory.enqueue(buildVmJob('vm.backup-scan', {}), options);
-    await waitForJob(deps.queue, job.id, signal);
+    const { errors } = VmBackupScanResultSchema.parse(await waitForJob(deps.queue, job.id, signal));
+    return errors.map((error) => `The scan for VM backups is incomplete: ${error}`);
   },
 });
 

@@ -57,7 +57,7 @@ const runJob = async (deps: ReplacementDeps, payload: Payload, run: JobRun): Pro
     run.progress({ percent: null, message: 'connecting the storage pools' });
     for (const message of await compute.nodeReplacement.reattachPools(name, signal)) warn(message);
     run.progress({ percent: null, message: 'scanning for VM backups' });
-    if (record.hadBackups) await compute.nodeReplacement.scanBackups(by, run);
+    if (record.hadBackups) for (const message of await compute.nodeReplacement.scanBackups(by, run)) warn(message);
     // A later run only restores VMs, and must not end a maintenance.
     if (record.phase !== 'finished') await compute.services.nodes.uncordon(name, toJobMutation(by, signal));
   }
