@@ -80,8 +80,11 @@ export const ProgramsSchema = z.object({
 });
 export type Programs = z.infer<typeof ProgramsSchema>;
 
-/** The size limit for an uploaded Quorate package. A release archive is about 5 MB. */
-export const PACKAGE_MAX_BYTES = 64 * 1024 * 1024;
+/**
+ * The size limit for an uploaded Quorate package. The release archive with Node.js is about 65 MB. The installed version
+ * checks the limit, so it must leave room for later releases.
+ */
+export const PACKAGE_MAX_BYTES = 128 * 1024 * 1024;
 
 /** The record of an uploaded Quorate package. Every replica keeps the archive until it runs that release. */
 export const UploadedPackageSchema = z.object({
