@@ -25,5 +25,6 @@ it('declares a node off only after a confirmation, and resumes', async () => {
   await quorate('suspend --no-wait');
   expect((await quorate('confirm-off n2')).err).toContain('requires confirmation');
   expect(JSON.parse((await quorate('confirm-off n2 --yes --json')).out)).toMatchObject({ state: 'suspended' });
+  expect((await quorate('resume --holder other')).err).toContain('there is no hold named other');
   expect(await quorate('resume')).toMatchObject({ status: 0, out: expect.stringContaining('HA is armed') });
 });

@@ -130,7 +130,18 @@ const resumeCommand: CommandFactory = (run) =>
       run(async (session, { holder, wait, waitSeconds }: WaitOptions & { readonly holder: string }) => {
         const seconds = parseWholeNumber('--wait-seconds', waitSeconds);
         const input = validateInput(ResumeHaInputSchema, { holder });
-        const first = await (await session.connect()).request(HaStatusSchema, (api, callOptions) =>
+        const connection = await session.connect();
+        if (holder !== ADMINISTRATOR_HOLDER) {
+          const { holds } = await connection.request(HaStatusSchema, (api, call) =>
+            api.ha.status.query(undefined, call),
+          );
+          if (!holds.some((hold) => hold.holder === holder))
+            throw new AppError('NOT_FOUND', {
+              message: `there is no hold named ${holder}`,
+              hint: 'Run "quorate ha status" to list the holds.',
+            });
+        }
+        const first = await connection.request(HaStatusSchema, (api, callOptions) =>
           api.ha.resume.mutate(input, callOptions),
         );
         const status = wait ? await waitForNodes(session, first, { waitsIn: 'resuming', seconds }) : first;

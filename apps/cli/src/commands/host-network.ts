@@ -272,7 +272,7 @@ const connectLanCommand: CommandFactory = (run) =>
       const notes = [
         ...connected.map((host) => `${host} already has the bridge ${lan.bridge}.`),
         ...blocked.map(({ host, reason }) => `${host} cannot get the bridge: ${reason}`),
-        ...(plan.createsNetwork ? [`The VM network ${lan.network} is created.`] : []),
+        ...(plan.createsNetwork ? [`The VM network ${lan.network} will be created.`] : []),
       ].map((line) => `${sanitizeLine(line)}\n`);
       if (options.dryRun)
         return printResult(session, plan, () => formatPreview({ plans, timeoutSeconds }, false) + notes.join(''));

@@ -39,7 +39,10 @@ const listCommand = defineListCommand({
       items,
       terminal,
     );
-    return lock ? `${table}\n${sanitizeLine(`In progress: ${lock.purpose}, started by ${lock.by}.`)}\n` : table;
+    if (!lock) return table;
+    // A failed operation keeps the lock too.
+    const notice = `The ${lock.purpose}, started by ${lock.by}, has not ended. "quorate host status" shows a failed update.`;
+    return `${table}\n${sanitizeLine(notice)}\n`;
   },
 });
 

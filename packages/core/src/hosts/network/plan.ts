@@ -184,7 +184,8 @@ const listWarnings = (entry: HostInterface, config: HostNetworkConfig, input: Pl
   return [
     link?.type === 'ethernet' && link.state === 'no-carrier' && `${name} has no link. Check its cable.`,
     isForeign && `${link.networkFile} will no longer apply to ${name}. Only the settings in this preview are kept.`,
-    losesAddress && `The host loses ${input.self.address}, its address in the cluster.`,
+    losesAddress &&
+      `The host loses ${input.self.address}, its address in the cluster. The change is kept if the other hosts reach its new address.`,
     otherMtus.length > 0 &&
       `The MTU of ${name} differs from that of ${otherMtus.map((peer) => peer.name).join(', ')} in the same subnet.`,
     link?.bridge?.hasGuests === true && mtu < link.mtu && `VMs on ${name} lose packets of more than ${mtu} bytes.`,

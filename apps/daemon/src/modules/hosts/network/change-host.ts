@@ -134,6 +134,10 @@ const finishTrial = async (deps: ChangeDeps, request: HostChange & Baseline, run
       const details =
         round.trial.revertCause === 'timeout' && lastProblems.length > 0 ? `: ${lastProblems.join('; ')}` : '';
       throw new AppError('HOST_NETWORK_REVERTED', {
+        // The failed checks of an earlier attempt are only in the log.
+        ...(run.attempt > 1 && details === ''
+          ? { hint: `Run "quorate job logs ${id}" to see the failed checks.` }
+          : {}),
         message: `${name} reverted the network change, because ${REVERT_CAUSES[round.trial.revertCause ?? 'timeout']}${details}`,
       });
     }
