@@ -28,7 +28,7 @@ const VERBS: Readonly<Record<Impact, string>> = {
   interrupts: `abort cancel connect-lan defrag demote deny detach disable drain install-updates migrate move pause rebalance reboot
     change-password reset-password restart rotate shutdown stop suspend take-over unlink unmount-nfs untrust`,
   forces: `confirm-off poweroff reset`,
-  destroys: `apply create-pool delete delete-pool discard rebuild remove replace restore restore-records revert revoke undo undo-records`,
+  destroys: `apply create-pool delete delete-pool discard rebuild remove replace restore restore-records revert revoke undo undo-records wipe`,
 };
 
 const IMPACT_BY_VERB: ReadonlyMap<string, Impact> = new Map(
