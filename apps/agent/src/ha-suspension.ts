@@ -41,7 +41,7 @@ const IDLE_DELAY_MS = 3_600_000;
 const UNKNOWN_SUSPENSION: Suspension = { id: 'unknown', roster: null };
 
 /** Starts following the suspension. Returns the claims for the VM service, which keep the replicas informed. */
-export const startHaSuspension = async (context: Context, deps: Deps): Promise<Claims> => {
+export const startHaSuspension = async (context: Context, deps: Deps): Promise<Required<Claims>> => {
   const { clock, logger, signal } = context;
   const { claims } = deps;
   const { sync, isInvolved, isSuspended, whileAcquiring } = await createSync(context, deps);
@@ -83,6 +83,7 @@ export const startHaSuspension = async (context: Context, deps: Deps): Promise<C
   return {
     resume: claims.resume,
     hasExpired: claims.hasExpired,
+    getMsUntilFencing: claims.getMsUntilFencing,
     verify: (spec, startSignal) => reportFirst(startSignal).then(() => claims.verify(spec, startSignal)),
     hold: async (spec, process, startSignal) => {
       if (claims.isHeld(spec.id, process.name)) return claims.hold(spec, process, startSignal);

@@ -5,6 +5,7 @@ import { detachedLauncher } from '@quorate/qemu/launcher';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { expect, it, onTestFinished } from 'vitest';
 import { createClaimService } from '../claims';
+import { startHaSuspension } from '../ha-suspension';
 import { linkInMemory } from '../testing/link-in-memory';
 import { openTestNode } from '../testing/test-node';
 import { STOPPED_FOR_SHUTDOWN } from './managed-vm';
@@ -36,7 +37,11 @@ it.skipIf(installedQemu === null)(
       return isStopping;
     };
     const launcher = { ...detachedLauncher(context.searchPath), isHostStopping };
-    const node = await openTestNode({ launcher, claims: createClaimService(context, launcher) });
+    const claims = await startHaSuspension(context, {
+      claims: createClaimService(context, launcher),
+      isDeviceArmed: async () => false,
+    });
+    const node = await openTestNode({ launcher, claims });
     const plain = await node.boot({ name: 'web' });
     const ha = await node.boot({ name: 'db', ha: true, startOrder: 1 });
     // With quorum, the guest waits for its turn.
