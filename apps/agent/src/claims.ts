@@ -275,7 +275,7 @@ const createRenewer = ({ callReplica, clock, logger }: ClaimsContext, deps: Rene
     }
     await onGranted?.().catch((error: unknown) => {
       if (isDisarmed(claim)) return;
-      // The paused target of a migration has the only copy of the guest's memory, and can wait for another attempt.
+      // A guest that has not run needs no deadline. The paused target of a migration has the only copy of its memory.
       if (!mayHaveRun && !claim.renewal.signal.aborted) {
         claim.deadlineMs = 0;
         files.remove(claim.id);

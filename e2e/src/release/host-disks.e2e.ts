@@ -82,7 +82,7 @@ describe('the disks of a real host', { timeout: 3 * STEP_TIMEOUT_MS }, () => {
     await host.run(`${createArray}; udevadm settle; mount /dev/md9 /media`);
     expect(await readError(`${await wipe('disk1', 'disk2')} --destroy raid`)).toContain('is mounted at /media');
     await host.run('umount /media; udevadm settle');
-    expect(await readError(`${await wipe('disk1', 'disk2')} --destroy raid`)).toContain('has had its storage mounted');
+    expect(await readError(`${await wipe('disk1', 'disk2')} --destroy raid`)).toContain('was mounted on this host');
 
     await host.run(`mdadm --stop /dev/md9; wipefs --all /dev/vdb /dev/vdc; udevadm settle; ${createArray}`);
     await editArray(`mkdir /media/snapshots; touch ${snapshot}`);

@@ -41,7 +41,7 @@ export const isProcessAlive = async (pid: number, startTime: string | null): Pro
   );
 };
 
-/** Needs no file descriptor. `kill` would read the PID 0 as this process's group. */
+/** Returns true if a process has this PID, without opening a file. `kill` would read the PID 0 as a process group. */
 const hasProcess = (pid: number): boolean => {
   if (pid <= 0) return false;
   try {

@@ -185,7 +185,7 @@ const wipeCommand: CommandFactory = (run) =>
 const confirmOldStorage = async (session: Session, disks: readonly Disk[]): Promise<string[]> => {
   const kinds = collectOldStorage(disks);
   if (kinds.length === 0) return kinds;
-  session.terminal.err('\nQuorate cannot search storage that is encrypted or not running for backups.\n');
+  session.terminal.err('\nQuorate cannot search for backups in storage that is encrypted or not running.\n');
   await confirm(session, {
     expected: kinds.join(','),
     operation: 'wiping the disks',

@@ -41,7 +41,7 @@ const listCommand = defineListCommand({
     );
     if (!lock) return table;
     // A failed operation keeps the lock too.
-    const notice = `The ${lock.purpose}, started by ${lock.by}, has not ended. "quorate host status" shows a failed update.`;
+    const notice = `The ${lock.purpose}, started by ${lock.by}, has not ended. If an update has failed, "quorate host status" shows why.`;
     return `${table}\n${sanitizeLine(notice)}\n`;
   },
 });

@@ -109,7 +109,7 @@ const WipeDisksDialog = ({ name, disks, onClose }: WipeRequest & Closable) => {
     <FormDialog
       form={form}
       title={`Wipe ${disks.length === 1 ? 'a disk' : `${disks.length} disks`} of ${name}`}
-      description="Disks that share their storage are wiped together, and are then available for pools. Quorate cannot search storage that is encrypted or not running for backups."
+      description="Disks that share their storage are wiped together, and are then available for pools. Quorate cannot search for backups in storage that is encrypted or not running."
       verb="Wipe"
       icon={Eraser}
       rule="admin"

@@ -159,8 +159,10 @@ const findOwnUse = (disk: BlockDisk, facts: StorageFacts): DiskUse | null => {
   return { kind: 'system', message: `may contain ${source}, which is listed in ${missingEntry.file} but is missing` };
 };
 
-/** The cache stores the GUID of each pool as a big-endian 64-bit number. `blkid` reports it in decimal. */
-/** Returns true if the device belongs to a ZFS pool whose GUID is in the content of zpool.cache. */
+/**
+ * Returns true if the device belongs to a ZFS pool in the content of zpool.cache. The cache stores the GUID of each pool
+ * as a big-endian 64-bit number. `blkid` reports it in decimal.
+ */
 export const isInZfsCache = ({ fstype, uuid }: Device, cache: Buffer): boolean =>
   fstype === 'zfs_member' &&
   /^\d+$/.test(uuid ?? '') &&

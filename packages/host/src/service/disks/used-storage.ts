@@ -37,8 +37,8 @@ export const createUsedStorage = (directory: string) => ({
     for (const { device, fileName } of listMembers(disks))
       if (!isExempt(device) && (await exists(join(directory, fileName))))
         throw new AppError('DISK_HAS_BACKUPS', {
-          message: `${device.kname} may contain backups, because this host has had its storage mounted`,
-          hint: `If you no longer need its data, run "wipefs --all ${device.kname}" as root on the host.`,
+          message: `${device.kname} may contain backups, because its storage was mounted on this host`,
+          hint: `If you no longer need its data, stop its volume group or array, and run "wipefs --all ${device.kname}" as root on the host.`,
         });
   },
 });

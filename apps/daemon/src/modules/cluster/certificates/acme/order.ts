@@ -34,7 +34,7 @@ const LOCK_TTL_SECONDS = 30;
 const KEEP_INTERVAL_MS = 1_000;
 /** An order stops when its lock could not be renewed for this long, which is before another replica can acquire it. */
 const KEEP_TIMEOUT_MS = 20_000;
-/** An interrupted order may have been issued, and Let's Encrypt issues five equal certificates per week. */
+/** An interrupted order may have been issued. Let's Encrypt issues five certificates per week for the same names. */
 const MAX_UNFINISHED_ORDERS = 3;
 const MAX_SAVE_ATTEMPTS = 30;
 
