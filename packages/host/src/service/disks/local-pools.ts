@@ -19,7 +19,7 @@ import {
   startMount,
   stopMount,
 } from './mounts';
-import { exists, requirePackages, run } from './programs';
+import { exists, refreshUdev, requirePackages, run } from './programs';
 
 export const listOwnedStorage = async (store: MountStore): Promise<OwnedStorage> => {
   const arrays = await listArrays();
@@ -57,7 +57,7 @@ export const createLocalPool = async (store: MountStore, input: DiskCallInput<'c
       // contain the file system of an earlier one.
       await run('mkfs.xfs', ['-q', '-f', '-K', '-m', `uuid=${record.source}`, device]);
       // systemd mounts the file system only after udev has seen it.
-      await run('udevadm', ['trigger', '--settle', device]);
+      await refreshUdev([device]);
     },
   });
   await store.save({ ...record, isComplete: true });

@@ -25,6 +25,11 @@ export const exists = (path: string): Promise<boolean> =>
     () => false,
   );
 
+/** Waits until udev has read the devices again. Does nothing if udev is not running, because the wait would not end. */
+export const refreshUdev = async (paths: readonly string[]): Promise<void> => {
+  if (await exists('/run/udev/control')) await run('udevadm', ['trigger', '--settle', ...paths]);
+};
+
 export const hasProgram = async (program: string): Promise<boolean> =>
   (await Promise.all(DIRECTORIES.map((directory) => exists(`${directory}/${program}`)))).includes(true);
 

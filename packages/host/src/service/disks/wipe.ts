@@ -6,7 +6,7 @@ import { type BlockDisk, type Device, flatten } from './block-devices';
 import { changedError, findDisk, inUseError, withErasedDisks } from './erase';
 import type { OwnedStorage } from './inspect';
 import { inspectOldStorage, isArray, planDeactivation, readStorageFacts, type WipeableDisk } from './old-storage';
-import { run } from './programs';
+import { refreshUdev, run } from './programs';
 import type { UsedStorage } from './used-storage';
 
 type WipeInput = DiskCallInput<'wipeDisks'>;
@@ -47,7 +47,7 @@ export const wipeDisks = async (host: Host, input: WipeInput): Promise<void> => 
     destroy: input.destroy,
     beforeErase: async () => undefined,
     // The list of disks shows udev's cached values.
-    use: (disks) => run('udevadm', ['trigger', '--settle', ...disks.map(({ kname }) => kname)]).catch(() => ''),
+    use: (disks) => refreshUdev(disks.map(({ kname }) => kname)).catch(() => undefined),
   });
 };
 
