@@ -82,7 +82,7 @@ export type Programs = z.infer<typeof ProgramsSchema>;
 
 /**
  * The size limit for an uploaded Quorate package. The release archive with Node.js is about 65 MB. The installed version
- * checks the limit, so it must leave room for later releases.
+ * checks the limit, so it must also allow later, larger releases.
  */
 export const PACKAGE_MAX_BYTES = 128 * 1024 * 1024;
 

@@ -198,7 +198,8 @@ describe.runIf(hasSqlite())('the history store', () => {
   });
 
   it('copies the last minute only to a replica that has just started', async () => {
-    const [complete, restarted] = [openStore(), openStore()];
+    const complete = openStore();
+    const restarted = openStore();
     complete.write([toRow(NOW - 1, [4])]);
     await fill(restarted, [asPeer(complete)]);
     expect(restarted.read(toQuery(1)).average).toEqual([null]);
