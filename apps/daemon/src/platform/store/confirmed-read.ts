@@ -18,7 +18,8 @@ export const confirmedRead = async <T>(etcd: Pick<EtcdClient, 'status'>, read: (
     const status = await etcd.status({ timeoutMs: 500 }).catch(() => null);
     if (status?.leaderId !== 0n) throw error;
     throw new AppError('NO_QUORUM', {
-      message: 'cannot perform a consistent read: too few voters are reachable to elect a leader',
+      message:
+        'cannot perform a consistent read without a leader: an election is slow, or too few voters are reachable',
       cause: error,
     });
   }
