@@ -102,7 +102,7 @@ export const testClasses = [
 const filesByNeed = {
   extended: /\.(int\.test|drill\.test|e2e)\.ts$/,
   age: /stock-age\.test/,
-  acme: /drills\/acme\.e2e/,
+  acme: /(drills\/|forms-)acme\.e2e/,
   shells: /completion\.test/,
   ceph: /(ceph|rbd)[^/]*\.(e2e|drill)/,
   debianGuest: /(real-guests|guest-access|vlans|seed-guest)\.(e2e|drill)/,
