@@ -40,11 +40,17 @@ const IDLE_DELAY_MS = 3_600_000;
 /** What the node reports if it has disarmed processes and could not store their suspension. */
 const UNKNOWN_SUSPENSION: Suspension = { id: 'unknown', roster: null };
 
-/** Starts following the suspension. Returns the claims for the VM service, which keep the replicas informed. */
-export const startHaSuspension = async (context: Context, deps: Deps): Promise<Required<Claims>> => {
+/**
+ * Starts following the suspension. Returns the claims for the VM service, which keep the replicas informed, and the ID
+ * with which this agent reports.
+ */
+export const startHaSuspension = async (
+  context: Context,
+  deps: Deps,
+): Promise<Required<Claims> & { readonly agentId: string }> => {
   const { clock, logger, signal } = context;
   const { claims } = deps;
-  const { sync, isInvolved, isSuspended, whileAcquiring } = await createSync(context, deps);
+  const { agentId, sync, isInvolved, isSuspended, whileAcquiring } = await createSync(context, deps);
   // A node that is armed has nothing to report until a replica has connected.
   let isNeeded = isInvolved();
   let isSettled = true;
@@ -81,6 +87,7 @@ export const startHaSuspension = async (context: Context, deps: Deps): Promise<R
     if (isSuspended() && claims.hasDeadline(id)) throw new AppError('NO_QUORUM', { message });
   };
   return {
+    agentId,
     resume: claims.resume,
     hasExpired: claims.hasExpired,
     getMsUntilFencing: claims.getMsUntilFencing,
@@ -164,6 +171,7 @@ const createSync = async (context: Context, { claims, isDeviceArmed }: Deps) => 
     }
   };
   return {
+    agentId,
     /** Sends one report and applies the response. Returns false if another report must follow soon. */
     sync: (signal: AbortSignal): Promise<boolean> => {
       const deadline = withTimeout(signal, REQUEST_TIMEOUT_MS);

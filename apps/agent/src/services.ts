@@ -66,7 +66,7 @@ export const startServices = async (
   });
   const seeds = await startSeedService(context, { img: qemu?.img ?? null, pools });
   const hostWatchdog = await startHostWatchdog(context, { launcher, device: config.watchdog_device });
-  const claims = await startHaSuspension(context, {
+  const { agentId, ...claims } = await startHaSuspension(context, {
     claims: createClaimService(context, launcher, hostWatchdog.ensure),
     isDeviceArmed: hostWatchdog.isArmed,
   });
@@ -99,6 +99,7 @@ export const startServices = async (
   const hasUnexpectedSharedUser = qemu !== null && launcher.users === null && !config.allow_shared_user;
   const getQemuCapabilities = watchQemuCapabilities(qemu);
   return () => ({
+    agentId,
     capabilities: [
       ...getQemuCapabilities(),
       ...networks.getCapabilities(),

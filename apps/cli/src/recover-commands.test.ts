@@ -154,6 +154,7 @@ describe('quorate recover undo', () => {
     statuses = [completedStatus, recoveryStatus({ recovery: recovered({ kind: 'undo' }) })];
     const { out, status } = await recover(['undo'], { answer: 'n1-g2' });
     expect(out).toContain('Start the other replicas only while n1 is running');
+    expect(out).toContain('first power off every host');
     expect([status, requests]).toEqual([0, [['undo', { confirm: 'n1-g2' }]]]);
   });
 

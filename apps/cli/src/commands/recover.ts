@@ -8,7 +8,7 @@ import {
   RecoveryStatusSchema,
 } from '@quorate/core/api/recovery';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
-import { describeUndoStartOrder } from '@quorate/core/recovery/generation';
+import { describeDisarmedHostRisk, describeUndoStartOrder } from '@quorate/core/recovery/generation';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
 import { formatRecoveryPlan, formatRecoveryReport, formatRecoveryStatus } from '../view/recovery';
@@ -153,7 +153,9 @@ const recoverUndoCommand: CommandFactory = (run) =>
             message: undoRejection ?? 'there is no recovery to undo',
             hint: 'Run "quorate recover status" for details.',
           });
-        if (!session.isJson) session.terminal.out(`${sanitizeLine(describeUndoStartOrder(name))}\n`);
+        const warning = `${sanitizeLine(describeUndoStartOrder(name))}\n${describeDisarmedHostRisk('the other replicas')}\n`;
+        if (!session.isJson) session.terminal.out(warning);
+        else if (options.confirm === undefined) session.terminal.err(warning);
         if (options.confirm === undefined)
           await confirm(session, {
             expected: confirmation,

@@ -9,6 +9,7 @@ import {
   SiteStatusSchema,
   SiteTaskSchema,
 } from '@quorate/core/api/site';
+import { describeDisarmedHostRisk } from '@quorate/core/recovery/generation';
 import { pluralize } from '@quorate/core/text/format';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
@@ -91,7 +92,7 @@ const restore = async (session: Session, options: RestoreOptions) => {
   const input = validateInput(RestoreSiteInputSchema, { ...request, confirm: SITE_RESTORE_CONFIRMATION });
   if (!yes) {
     session.terminal.err(
-      `${formatStatus(status, session)}\nEverything that is missing is restored. A scan of the object store may find later backups.\nUnreachable nodes are deleted. Make sure that they are permanently down, or their VMs will run twice.\n`,
+      `${formatStatus(status, session)}\nEverything that is missing is restored. A scan of the object store may find later backups.\nUnreachable nodes are deleted. Make sure that they are permanently down, or their VMs will run twice.\nA former host whose name a new host uses is also treated as powered off.\n${describeDisarmedHostRisk('this cluster')}\n`,
     );
     await confirm(session, {
       expected: SITE_RESTORE_CONFIRMATION,

@@ -1,4 +1,5 @@
 import { ClusterStatusSchema, TakeOverOutputSchema } from '@quorate/core/api/cluster';
+import { describeDisarmedHostRisk } from '@quorate/core/recovery/generation';
 import { Command } from 'commander';
 import { type CommandFactory, confirm, printResult } from './command';
 /**
@@ -33,7 +34,7 @@ Examples:
         );
         if (suspensionCheck !== undefined && options.yes !== true) {
           session.terminal.out(
-            `${suspensionCheck.title}\n${suspensionCheck.impact}\nDetails: ${suspensionCheck.evidence}\n`,
+            `${suspensionCheck.title}\n${suspensionCheck.impact}\nDetails: ${suspensionCheck.evidence}\nWarning: ${describeDisarmedHostRisk('this cluster')}\n`,
           );
           await confirm(session, {
             expected: 'take-over',

@@ -7,7 +7,7 @@ import type {
   RecoveryStatus,
   Survivor,
 } from '@quorate/core/api/recovery';
-import { describeOldQuorumRisk } from '@quorate/core/recovery/generation';
+import { describeDisarmedHostRisk, describeOldQuorumRisk } from '@quorate/core/recovery/generation';
 import { formatTime } from '@quorate/core/text/format';
 import { RECOVERY_PHASE_TEXT } from '@quorate/kit/terminal/phase-text';
 import { formatSeconds } from './format';
@@ -29,6 +29,7 @@ export const formatRecoveryPlan = (plan: RecoveryPlanOutput): string => {
       ? ''
       : `Replicas that will be stopped: ${sanitizeLine(plan.replicasToStop.join(', '))}\n`,
     `Warning: ${describeOldQuorumRisk(sanitizeLine(plan.memberName))}\n`,
+    `Warning: ${describeDisarmedHostRisk(sanitizeLine(plan.memberName))}\n`,
     plan.pauseWarning === null ? '' : `Warning: ${sanitizeLine(plan.pauseWarning)}\n`,
     plan.blockers.length === 0
       ? ''

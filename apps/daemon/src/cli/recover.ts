@@ -2,7 +2,11 @@
 
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
-import { describeOldQuorumRisk, describeUndoStartOrder } from '@quorate/core/recovery/generation';
+import {
+  describeDisarmedHostRisk,
+  describeOldQuorumRisk,
+  describeUndoStartOrder,
+} from '@quorate/core/recovery/generation';
 import type { RecoveryPlan } from '@quorate/core/recovery/recovery-plan';
 import type { SurvivorReport } from '@quorate/core/recovery/survivor-report';
 import { formatTime } from '@quorate/core/text/format';
@@ -145,6 +149,8 @@ const apply = async (options: Options): Promise<void> => {
     if (recoveryPlan !== null) {
       if (!options.json) process.stdout.write(describePlan(recoveryPlan));
       else if (recoveryPlan.pauseWarning !== null) process.stderr.write(`warning: ${recoveryPlan.pauseWarning}\n`);
+      if (options.json && options.confirm === undefined)
+        process.stderr.write(`warning: ${describeDisarmedHostRisk(recoveryPlan.memberName)}\n`);
       requireNoBlockers(recoveryPlan, options);
       await requireConfirmation(options.confirm, recoveryPlan.confirmation);
     } else printProgress(options, 'resuming an earlier recovery on this host');
@@ -175,19 +181,24 @@ const readInterruptedRecovery = async ({ paths }: RecoverHost): Promise<Recovery
   return state === null || state.phase === 'done' || state.phase === 'undone' ? null : state;
 };
 
+const describeUndoRisks = (name: string): string =>
+  `${describeUndoStartOrder(name)}\n${describeDisarmedHostRisk('the other replicas')}\n`;
+
 const undo = async (options: Options): Promise<void> => {
   const host = await loadHost(options);
   await withDataDirLock(host, async () => {
     const state = await readRecoveryState(host.paths.dataDir);
-    if (state?.phase === 'done')
+    if (state?.phase === 'done') {
+      if (options.confirm === undefined) process.stderr.write(describeUndoRisks(state.memberName));
       await requireConfirmation(options.confirm, `${state.memberName}-g${state.toGeneration}`);
+    }
     const undone = await undoRecovery(await createRecoveryDeps(host, options));
     await recordCompletedRecovery(host, { kind: 'undo', parameters: { ...undone, clusterToken: '' } });
     const setAsideNote =
       undone.undoneFolder === null
         ? ''
         : `\nthe data of generation ${undone.toGeneration} was moved to ${join(host.paths.dataDir, 'set-aside', undone.undoneFolder)}`;
-    const orderNote = undone.unreviewedUndo ? `${describeUndoStartOrder(undone.memberName)}\n` : '';
+    const orderNote = undone.unreviewedUndo ? describeUndoRisks(undone.memberName) : '';
     print(
       options,
       { ok: true, state: undone },
@@ -200,7 +211,7 @@ const dismiss = async (options: Options): Promise<void> => {
   const host = await loadHost(options);
   await withDataDirLock(host, async () => {
     const generation = await dismissNewerGeneration(host.paths.dataDir);
-    const text = `dismissed generation ${generation}\nStart quorated, and then repeat the revocations of that generation.\n`;
+    const text = `dismissed generation ${generation}\nwarning: ${describeDisarmedHostRisk('this one')}\nStart quorated, and then repeat the revocations of that generation.\n`;
     print(options, { ok: true, generation }, text);
   });
 };
@@ -279,6 +290,7 @@ const describePlan = (plan: HostRecoveryPlan): string =>
       : ['Possible data loss:', ...plan.losses.map((loss) => `  ${loss}`), LOST_REVOCATIONS_NOTE]),
     '',
     `warning: ${describeOldQuorumRisk(plan.memberName)}`,
+    `warning: ${describeDisarmedHostRisk(plan.memberName)}`,
     '',
     ...(plan.pauseWarning === null ? [] : [`warning: ${plan.pauseWarning}`, '']),
     ...plan.blockers.flatMap(({ text, fix }) => [`blocker  ${text}`, `    fix  ${fix}`]),

@@ -2,6 +2,7 @@ import { mkdir } from 'node:fs/promises';
 import { userInfo } from 'node:os';
 import { join, resolve } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
+import { describeDisarmedHostRisk } from '@quorate/core/recovery/generation';
 import type { RestoreReview } from '@quorate/core/restore/review';
 import { describeChangeCounts, describeReviewState, listReviewWarnings } from '@quorate/core/restore/review-text';
 import { formatTime, pluralize } from '@quorate/core/text/format';
@@ -92,6 +93,8 @@ Without --take-over, the command asks whether the restored cluster replaces the 
 suspended: you can read and change its data, but it runs no jobs or schedules, sends no outbound requests and does not write
 to the object store. To resume these activities, run "quorate cluster take-over" or use the dashboard.
 
+${describeDisarmedHostRisk('this one').replaceAll('. ', '.\n')}
+
 Use this command only if the whole cluster is lost. To repair one replica of a running cluster, use "quorated join … --force".
 
 Examples:
@@ -127,6 +130,8 @@ const restore = async (options: RestoreOptions): Promise<void> => {
   try {
     if (options.drill !== true) await requireClusterDown({ config, paths });
     const takesOver = options.takeOver ?? (options.drill !== true && options.json !== true && (await promptTakeOver()));
+    // The flag skips the prompt. No VM starts before the daemon does, so the warning is still in time.
+    if (options.takeOver) print(`warning: ${describeDisarmedHostRisk('this one')}`);
     await reapOrphan(paths.etcdDataDir);
     await mkdir(paths.etcdDataDir, { recursive: true, mode: 0o700 });
     const restored = await withInterruptSignal(async (signal): Promise<HostRestoreResult | RestoredFromBucket> => {
@@ -198,5 +203,5 @@ const describeReplay = ({
  */
 const promptTakeOver = (): Promise<boolean> =>
   promptYesNo(
-    'If this cluster replaces the original, jobs, schedules and uploads resume immediately. Otherwise, they stay suspended.\nFirst power off every host that cannot reach this one, because its HA VMs could otherwise run twice.\nIs the original cluster permanently down, and should this cluster replace it? [y/N] ',
+    `If this cluster replaces the original, jobs, schedules and uploads resume immediately. Otherwise, they stay suspended.\n${describeDisarmedHostRisk('this one')}\nIs the original cluster permanently down, and should this cluster replace it? [y/N] `,
   );

@@ -140,6 +140,9 @@ describe('nodes of a running replica', { timeout: 60_000 }, () => {
 
   it('records one event when a node joins, stops responding or returns, and writes nothing for heartbeats', async () => {
     const { dir, joined, stop } = await joinAndRun('h1');
+    // The record identifies the host, so that a blank host cannot report in its place after a restore.
+    const record = await runEtcdctl(replica, 'get', keysForKind('compute/nodes').getKey('h1'), '--print-value-only');
+    expect(JSON.parse(record.stdout).facts.agentId).toBe(readFileSync(join(dir, 'agent-id'), 'utf8'));
     const readLivenessRecord = async () =>
       (
         await runEtcdctl(

@@ -1,5 +1,6 @@
 'use client';
 
+import { describeDisarmedHostRisk } from '@quorate/core/recovery/generation';
 import { Power } from 'lucide-react';
 import { ConfirmDialog } from './confirm-dialog';
 
@@ -35,6 +36,7 @@ export const TakeOverDialog = ({
           The original cluster is not notified. Make sure that it is permanently shut down, or both clusters will run
           the same jobs.
         </li>
+        <li>{describeDisarmedHostRisk('this cluster')}</li>
       </ul>
     </ConfirmDialog>
   );

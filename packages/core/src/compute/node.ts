@@ -19,6 +19,8 @@ export const MAX_WATCHDOG_FAILURE_LENGTH = 300;
  * its services start, so the optional fields are absent until its first heartbeat.
  */
 export const NodeFactsSchema = z.object({
+  /** The agent's random ID. After a restore, it distinguishes this host from another host with the same name. */
+  agentId: ShortTextSchema.regex(/^[\w-]+$/).optional(),
   cpus: z.number().int().min(0),
   memoryBytes: z.number().min(0),
   /** The CPU architecture as Node.js names it, such as x64 or arm64. */
@@ -63,7 +65,7 @@ export const NodeStateSchema = z.enum(['ready', 'not-ready', 'cordoned', 'mainte
 export type NodeState = z.infer<typeof NodeStateSchema>;
 
 /** A node's facts together with its state in the cluster. */
-export const NodeInfoSchema = NodeFactsSchema.extend({
+export const NodeInfoSchema = NodeFactsSchema.omit({ agentId: true }).extend({
   name: z.string(),
   ...LABEL_FIELDS,
   state: NodeStateSchema,

@@ -161,13 +161,20 @@ export type GenerationCaller = {
 export const describeNewerGenerationRemedy = (): string =>
   'To keep the newer cluster, run "quorated join --invite qri_… --force" on each replica of this cluster. If its recovery was undone, start the recovered host. If the newer cluster is permanently gone, stop quorated on one replica, run "quorated recover dismiss" as root, start quorated, and repeat the revocations.';
 
+/**
+ * Warns of disarmed hosts that restored or recovered data does not know. Every confirmation of an operation that can lose
+ * such data shows this text first. `target` is what the hosts must reach, such as the name of a replica.
+ */
+export const describeDisarmedHostRisk = (target: string): string =>
+  `If HA may be suspended, first power off every host that cannot reach ${target}. Such a host keeps running its HA VMs, and Quorate cannot always detect that. The VMs could then run twice and corrupt their disks.`;
+
 /** Warns of the old replicas that a recovery on the replica `name` cannot fence, and says what to do with them. */
 export const describeOldQuorumRisk = (name: string): string =>
   `If a majority of the old voters starts and cannot reach ${name}, it forms a separate cluster that accepts credentials that you revoke after the recovery. Keep the old hosts stopped until they can reach ${name}, or wipe their data if you will not undo the recovery.`;
 
 /** Says in which order to start the hosts after the recovery of the replica `name` is undone. */
 export const describeUndoStartOrder = (name: string): string =>
-  `Start the other replicas only while ${name} is running and reachable. Until they learn of the undo, they accept credentials that were revoked after the recovery.`;
+  `Start the other replicas only while ${name} is running and reachable. Until they learn of the undo, they accept credentials that were revoked after the recovery, and they do not know whether HA was suspended.`;
 
 /** Says what root can do while the replica `name` waits for the revocations of an undone recovery. */
 export const describeUndoRemedy = ({ name, recoveredReplica }: Record<'name' | 'recoveredReplica', string>): string =>

@@ -61,6 +61,7 @@ export type ClusterContext = ContextOf<
     readonly observer: Observer;
     readonly suspension: SuspensionService;
     readonly pendingWork: PendingWorkMonitor;
+    readonly undoGate: { readonly getAwaitedReplica: () => string | null };
   };
 
 /** The installation on this host and the replica's lifecycle, which `main` owns. */
@@ -127,6 +128,7 @@ export const openClusterModule = (context: ClusterContext, deps: ClusterDeps) =>
     getJoinReport: join.getJoinReport,
     undoJoin: join.undo,
     boundWork: context.pendingWork.boundWork,
+    getAwaitedReplica: context.undoGate.getAwaitedReplica,
     etcdExit: () => classifyEtcdExit(keeperState()),
     createToken,
   });

@@ -157,7 +157,7 @@ export const startComputeModule = (context: ComputeContext, deps: ComputeDeps) =
     links: trustedLinks,
     nodes: nodes.all,
     removeNode: nodesApi.delete,
-    confirmOff: ha.operations.confirmOff,
+    confirmSiteOff: ha.operations.confirmSiteOff,
     files: data.files.internalApi,
     pools,
     vms: { ...vms.lostVms, restore: vms.vms.restore },

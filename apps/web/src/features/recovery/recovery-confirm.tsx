@@ -2,7 +2,7 @@
 
 import type { RecoveryPlanOutput, RecoveryStatus } from '@quorate/core/api/recovery';
 import { ApplyRecoveryInputSchema } from '@quorate/core/api/recovery';
-import { describeOldQuorumRisk } from '@quorate/core/recovery/generation';
+import { describeDisarmedHostRisk, describeOldQuorumRisk } from '@quorate/core/recovery/generation';
 import { LifeBuoy } from 'lucide-react';
 import { FailureNotice } from '../../components/failure-notice';
 import { FormCheckbox, FormText } from '../../components/form/fields';
@@ -52,6 +52,7 @@ export const RecoveryConfirm = ({ status, plan, currentUser }: RecoveryConfirmPr
           automatically and must rejoin the cluster.
         </li>
         <li>{describeOldQuorumRisk(plan.memberName)}</li>
+        <li>{describeDisarmedHostRisk(plan.memberName)}</li>
         <li>
           The recovery runs on a copy of the data and verifies that the copy starts. The original data is kept, so you
           can undo the recovery until another replica joins.

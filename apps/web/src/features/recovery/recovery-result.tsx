@@ -1,7 +1,7 @@
 'use client';
 
 import type { RecoveryStatus } from '@quorate/core/api/recovery';
-import { describeUndoStartOrder } from '@quorate/core/recovery/generation';
+import { describeDisarmedHostRisk, describeUndoStartOrder } from '@quorate/core/recovery/generation';
 import { Undo2 } from 'lucide-react';
 import { useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
@@ -90,6 +90,7 @@ const UndoRecoveryButton = ({ status, currentUser }: RecoveryResultProps) => {
             </li>
             <li>The cluster will have no quorum until a majority of the original voters is running.</li>
             <li>{describeUndoStartOrder(name)}</li>
+            <li>{describeDisarmedHostRisk('the other replicas')}</li>
           </ul>
         </ConfirmDialog>
       )}

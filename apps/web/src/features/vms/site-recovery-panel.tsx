@@ -6,6 +6,7 @@ import {
   SiteRestoreResultSchema,
   type SiteStatus,
 } from '@quorate/core/api/site';
+import { describeDisarmedHostRisk } from '@quorate/core/recovery/generation';
 import { pluralize } from '@quorate/core/text/format';
 import { useQuery } from '@tanstack/react-query';
 import { ArchiveRestore, CloudUpload } from 'lucide-react';
@@ -212,6 +213,9 @@ const RestoreSiteDialog = ({ status: { unreachableNodes: lostNodes }, onStarted,
           <p>Make sure that the nodes are permanently down. Otherwise, their VMs will run twice.</p>
         </Notice>
       )}
+      <p>
+        A former host whose name a new host uses is treated as powered off. {describeDisarmedHostRisk('this cluster')}
+      </p>
       <SelectField
         label="Fallback pool"
         size="normal"

@@ -19,6 +19,7 @@ const STATE = keysForKind('compute/ha-suspension').getKey('state');
 const NODES = keysForKind('compute/nodes').prefix;
 const VMS = keysForKind('compute/vms').prefix;
 const HaVmSchema = z.object({ spec: z.object({ ha: z.literal(true) }) });
+const AgentSchema = z.object({ facts: z.object({ agentId: z.string() }) });
 const ConfirmationSchema = z.object({ offInGeneration: z.number() });
 const StateSchema = z.looseObject({ holds: z.array(z.looseObject({ holder: z.string() })) });
 
@@ -57,8 +58,8 @@ export const keepHaSuspension = async (
 };
 
 /**
- * Returns the writes that give every node a permit, because the lost data may have contained a suspension. A node removes
- * its permit when it reports. Without an HA VM, nothing is written. Throws the errors of an etcd read.
+ * Returns the writes that give every node a permit, because the lost data may have contained a suspension. Only the agent
+ * that the node's record names can remove the permit, by reporting. Without an HA VM, nothing is written. Throws the errors of an etcd read.
  *
  * @param latest - The most recent data that is available.
  */
@@ -71,9 +72,13 @@ export const assumeLostSuspension = async (
   if (!records.some((kv) => kv.key.startsWith(VMS) && parseRecord(HaVmSchema, kv) !== null)) return [];
   const stored = await readAll(etcd, { prefix: PERMITS, pageSize: 1_000, signal });
   const permitted = new Set(stored.filter(isPermit).map(({ key }) => key));
-  const permit = { v: 1, offInGeneration: null, agentId: null, isReplaced: false, by: randomUUID() };
+  const permit = { v: 1, offInGeneration: null, isReplaced: false, isAssumed: true, by: randomUUID() };
   return records
-    .flatMap(({ key }) => (key.startsWith(NODES) ? [`${PERMITS}${key.slice(NODES.length)}`] : []))
-    .filter((key) => !permitted.has(key))
-    .map((key) => ({ key, value: Buffer.from(JSON.stringify(permit)) }));
+    .filter(({ key }) => key.startsWith(NODES))
+    .map((node) => {
+      const agentId = parseRecord(AgentSchema, node)?.facts.agentId ?? null;
+      const key = `${PERMITS}${node.key.slice(NODES.length)}`;
+      return { key, value: Buffer.from(JSON.stringify({ ...permit, agentId })) };
+    })
+    .filter(({ key }) => !permitted.has(key));
 };

@@ -8,6 +8,7 @@ import { toQuorumMember } from '@quorate/core/cluster/quorum';
 import type { QuorumReport, RemovalPreview } from '@quorate/core/cluster/reports';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { type BoundWork, describeBoundWork } from '@quorate/core/jobs/waits-for';
+import { describeDisarmedHostRisk } from '@quorate/core/recovery/generation';
 import type { EtcdClient } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
@@ -41,6 +42,12 @@ const RETRY_DELAY_MS = 1_000;
 /** Raft drops a membership change that is proposed while another is being applied, so waiting longer does not help. */
 const CHANGE_TIMEOUT_MS = 2_000;
 
+type PreviewFacts = {
+  readonly boundWork?: readonly BoundWork[];
+  /** The replica that has undone a recovery and has not stored its review yet, or null. */
+  readonly awaitedReplica?: string | null;
+};
+
 /**
  * Describes the effect of removing a member on the quorum and on work that only its replica may run.
  *
@@ -49,15 +56,23 @@ const CHANGE_TIMEOUT_MS = 2_000;
 export const previewMemberRemoval = (
   members: readonly Member[],
   id: string,
-  boundWork: readonly BoundWork[] = [],
+  { boundWork = [], awaitedReplica = null }: PreviewFacts = {},
 ): RemovalPreview => {
   const { reasons: _, ...preview } = previewRemoval(members.map(toQuorumMember), id);
   const member = members.find((candidate) => candidate.id === id);
   if (!member) throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the ID ${id}`, data: { id } });
+  if (preview.verdict === 'refused') return { member, ...preview };
+  const consequences = [...preview.consequences];
   const work = boundWork.find(({ replica }) => replica === member.name);
-  if (work === undefined || preview.verdict === 'refused') return { member, ...preview };
-  const orphaned = `The following work is assigned to ${member.name} and will not run until a replica with that name joins: ${describeBoundWork(work)}.`;
-  return { member, ...preview, consequences: [...preview.consequences, orphaned] };
+  if (work !== undefined)
+    consequences.push(
+      `The following work is assigned to ${member.name} and will not run until a replica with that name joins: ${describeBoundWork(work)}.`,
+    );
+  if (member.name === awaitedReplica)
+    consequences.push(
+      `Only ${member.name} knows whether HA was suspended before its recovery was undone. ${describeDisarmedHostRisk('this cluster')}`,
+    );
+  return { member, ...preview, consequences };
 };
 
 /**

@@ -24,6 +24,8 @@ const PermitSchema = z.object({
   agentId: z.string().nullable(),
   /** True if another agent has reported under the node's name. */
   isReplaced: z.boolean(),
+  /** True if the review of a restore wrote the permit without knowing of a suspension. */
+  isAssumed: z.boolean().optional(),
   by: z.string(),
 });
 const ReportSchema = z.object({

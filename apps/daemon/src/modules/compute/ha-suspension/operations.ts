@@ -1,7 +1,7 @@
 /** The operations on the HA suspension, for the API and for higher modules. See DESIGN.md. */
 import { randomUUID } from 'node:crypto';
 import { type HaStatus, listAwaitedNodes, MAX_HA_REASON_LENGTH } from '@quorate/core/api/ha';
-import { AppError } from '@quorate/core/errors/app-error';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { commit, type Idempotency, type Txn } from '../../../platform/store/txn';
 import { getSuspensionId, isConfirmedOff, isReplaced, mayBeDisarmed } from '../definitions/ha-suspension';
 import { removePin } from '../vms/leases/claims-store';
@@ -124,6 +124,19 @@ export const createHaOperations = (deps: HaDeps) => {
         });
       await writeOnce(deps, caller, () => planConfirmation(deps, name, caller));
       return status(caller.signal);
+    },
+    /**
+     * Records that the hosts of a lost site are powered off: the named nodes, and every former host whose name a new host
+     * uses. It ignores the names of deleted nodes.
+     *
+     * @throws AppError `CONFLICT` if a named node is alive.
+     */
+    confirmSiteOff: async (lostNodes: readonly string[], caller: Omit<Caller, 'idempotency'>): Promise<void> => {
+      const replaced = (await status(caller.signal)).nodes.filter((node) => node.isReplaced).map(({ name }) => name);
+      for (const name of new Set([...lostNodes, ...replaced]))
+        await writeOnce(deps, caller, () => planConfirmation(deps, name, caller)).catch((error: unknown) => {
+          if (!isAppError(error, 'NOT_FOUND')) throw error;
+        });
     },
   };
 };

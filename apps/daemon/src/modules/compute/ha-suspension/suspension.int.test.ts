@@ -16,7 +16,7 @@ import { createClaims } from '../vms/leases/claims';
 import { createClaimsStore } from '../vms/leases/claims-store';
 import { type FakeNode, fakeNode, LEASE_SECONDS, SHARED_POOL, startReplica } from '../vms/testing/fake-nodes';
 import { type HaDeps, putPermit } from './deps';
-import { createHaOperations } from './operations';
+import { createHaOperations, type HaSuspension } from './operations';
 import { findHaProblems } from './status';
 import { syncFencing } from './sync';
 
@@ -248,10 +248,12 @@ it('learns the suspension from one node after a restore, and starts no HA VM unt
 
 /** Reviews data whose newer state is not known. The fake nodes have records only during the review. */
 const reviewLostState = async (options: { readonly keepsData?: boolean; readonly isPartial?: boolean } = {}) => {
-  const nodeKeys = nodes.map(({ name }) => keysForKind('compute/nodes').getKey(name));
+  const { getKey } = keysForKind('compute/nodes');
+  const nodeKeys = nodes.map(({ name }) => getKey(name));
+  const toRecord = (agentId: string) => Buffer.from(JSON.stringify({ facts: { agentId } }));
   await server.client.txn({
     compares: [],
-    then: nodeKeys.map((key) => ({ kind: 'put', key, value: Buffer.from('{}') })),
+    then: nodes.map(({ name }) => ({ kind: 'put', key: getKey(name), value: toRecord(name) })),
   });
   const context = { etcd: server.client, clock: systemClock, logger: silentLogger };
   await reviewDataSwitch(
@@ -280,6 +282,36 @@ it.each([
   await expect(start()).rejects.toMatchObject({ hint: expect.stringContaining('quorate ha confirm-off n1') });
   await ha.confirmOff({ name: 'n1', confirm: 'n1' }, { signal });
   await start();
+});
+
+it.each([
+  ['an administrator', (ha: HaSuspension) => ha.confirmOff({ name: 'n1', confirm: 'n1' }, { signal })],
+  ['a site restore', (ha: HaSuspension) => ha.confirmSiteOff(['deleted'], { signal })],
+])('waits for the former host after a restore on a blank host of its name, until %s confirms', async (_, confirm) => {
+  const id = await recordVm('web', { generation: 2 });
+  await reviewLostState();
+  await claims().open(2, signal);
+  const { ha, sync, readStates } = openCluster(2);
+  await sync('n1', { agentId: 'blank' });
+  await sync('n2');
+  expect((await ha.status(signal)).nodes[0]).toMatchObject({ state: 'unknown', isReplaced: true });
+  const replica = startReplica(server.client, { nodes, generation: 2 });
+  const start = () => replica.hold('n1', { id, run: 'second', isHeld: false });
+  await expect(start()).rejects.toMatchObject({ hint: expect.stringContaining('quorate ha confirm-off n1') });
+  await confirm(ha);
+  await sync('n1', { agentId: 'blank' });
+  expect(await readStates()).toEqual(['armed', 'armed', 'armed']);
+  await start();
+});
+
+it('restores a hold that was lost with the data, but not after an administrator has released it', async () => {
+  await recordVm('web', { generation: 2 });
+  await reviewLostState();
+  const { ha, sync } = openCluster(2);
+  const disarmed = { suspensionId: 'lost-in-the-restore', isDisarmed: true };
+  expect(await sync('n1', disarmed)).toMatchObject({ action: 'disarm', suspensionId: disarmed.suspensionId });
+  await ha.resume(ADMIN, { signal });
+  expect(await sync('n2', disarmed)).toMatchObject({ action: 'rearm' });
 });
 
 it('waits for no node after a restore of data without HA VMs, or if the newer state is known', async () => {

@@ -113,10 +113,13 @@ const adoptSuspension = async (deps: HaDeps, { input, node, signal, stored }: Sy
     .filter((other) => !hasReported(other, generation, other.agentId))
     .filter((other) => !mayBeDisarmed(other) && !isConfirmedOff(other, generation))
     .slice(0, BATCH_SIZE);
-  if (missing.length === 0) return stored.permit === null;
+  // Data that has a permit of this node knows the suspension, and may show that it has ended. An assumed permit does not.
+  const { permit } = cluster.getNode(node);
+  const isSuspended = getSuspensionId(cluster.state) !== null;
+  const lacksAssumedHold = !isSuspended && permit?.isAssumed === true && cluster.state?.id !== id;
+  if (missing.length === 0 && !lacksAssumedHold) return stored.permit === null;
   const then = missing.map(({ name, agentId }) => putPermit(name, { agentId }));
-  // Data that has a permit of this node knows the suspension, and may show that it has ended.
-  if (getSuspensionId(cluster.state) === null && cluster.getNode(node).permit === null) {
+  if (lacksAssumedHold || (!isSuspended && permit === null)) {
     const reason = `node ${node} reported that HA was suspended before the cluster was restored`;
     const hold = { holder: ADMINISTRATOR_HOLDER, reason, by: 'quorate', since: new Date(clock.now()).toISOString() };
     const event = { type: 'ha.suspended', subject: hold.holder, detail: `Restored because ${reason}` } as const;

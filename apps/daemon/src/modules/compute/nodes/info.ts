@@ -16,7 +16,7 @@ const getNodeState = ({
 export const toNodeInfo = ({
   name,
   metadata,
-  facts,
+  facts: { agentId: _, ...facts },
   isAlive,
   isDrained,
   isCordoned,

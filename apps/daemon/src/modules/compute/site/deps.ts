@@ -30,7 +30,7 @@ export type SiteServiceDeps = {
   readonly links: NodeLinks;
   readonly nodes: NodesService['all'];
   readonly removeNode: NodesApi['delete'];
-  readonly confirmOff: HaSuspension['confirmOff'];
+  readonly confirmSiteOff: HaSuspension['confirmSiteOff'];
   readonly files: FilesService['internalApi'];
   readonly pools: Pick<PoolsService, 'known' | 'lookUpImageCopies' | 'reconnect' | 'usable'>;
   readonly vms: Pick<VmsService['vms'], 'restore'> & VmsService['lostVms'];

@@ -6,7 +6,7 @@
 import type { EnqueueJob } from '@quorate/core/api/jobs';
 import type { SiteRestoreOptions, SiteRestoreResult } from '@quorate/core/api/site';
 import { VmBackupScanResultSchema } from '@quorate/core/api/vm-backups';
-import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
+import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { pluralize } from '@quorate/core/text/format';
 import type { CommittingRun, JobRun } from '../../jobs/job-kind';
 import { createVmsStore } from '../definitions/vm';
@@ -80,7 +80,8 @@ export const runSiteRestore = async (
     ({ state }) => state === 'missing' || (state === 'deleted' && options.includeDeleted),
   );
   await run.commit();
-  await confirmLostNodesOff(deps, restore);
+  // No HA VM starts while a lost host could still run it. The administrator has declared that these hosts are gone.
+  await deps.confirmSiteOff(options.lostNodes, { actor: { name: options.by }, signal });
   // Otherwise failover would try to start the HA VMs as soon as their empty pools are connected.
   for (const { record } of vms) if (record !== null) await deps.vms.markLost(record, signal);
 
@@ -115,14 +116,6 @@ const waitForHeartbeatsToExpire = async ({ clock, config, nodes }: SiteDeps, { o
     run.progress({ percent: null, message: `waiting for the heartbeat of node ${alive.name} to expire` });
     await clock.sleep(500, run.signal);
   }
-};
-
-/** No HA VM starts while a lost node could still run it. The administrator has declared that these hosts are gone. */
-const confirmLostNodesOff = async ({ confirmOff }: SiteDeps, { options, run: { signal } }: Restore): Promise<void> => {
-  for (const name of options.lostNodes)
-    await confirmOff({ name, confirm: name }, { actor: { name: options.by }, signal }).catch((error: unknown) => {
-      if (!isAppError(error, 'NOT_FOUND')) throw error;
-    });
 };
 
 const restoreAllContent = (deps: SiteDeps, { run, report }: Restore): Promise<void> =>
