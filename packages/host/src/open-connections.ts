@@ -26,8 +26,11 @@ export const listProcessConnections = async (
   const targets = new Set(
     await Promise.all(descriptors.map((fd) => readlink(`/proc/${pid}/fd/${fd}`).catch(() => ''))),
   );
-  return (await readTables()).flatMap(parseTable).filter(({ inode }) => targets.has(`socket:[${inode}]`));
+  return (await listConnections()).filter(({ inode }) => targets.has(`socket:[${inode}]`));
 };
+
+/** Returns all established connections in this network namespace. */
+export const listConnections = async () => (await readTables()).flatMap(parseTable);
 
 const readTables = (): Promise<string[]> =>
   Promise.all(['/proc/self/net/tcp', '/proc/self/net/tcp6'].map((file) => readFile(file, 'utf8').catch(() => '')));

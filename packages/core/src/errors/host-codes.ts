@@ -46,6 +46,31 @@ export const hostErrors = {
     remedy:
       'The host has its previous network configuration. Check the settings, the cables and the switch, and retry.',
   },
+  STORAGE_UNAVAILABLE: {
+    http: 503,
+    trpc: 'SERVICE_UNAVAILABLE',
+    exit: 69,
+    remedy:
+      'Run "quorate storage status", and start the storage hosts that are offline. Ceph needs most of its monitors.',
+  },
+  STORAGE_NOT_ENABLED: {
+    http: 409,
+    trpc: 'CONFLICT',
+    exit: 69,
+    remedy: 'Run "quorate storage enable" to set up replicated storage.',
+  },
+  STORAGE_CHECK_FAILED: {
+    http: 409,
+    trpc: 'CONFLICT',
+    exit: 65,
+    remedy: 'Nothing was changed. Fix the causes that the message names, and retry.',
+  },
+  STORAGE_AT_RISK: {
+    http: 409,
+    trpc: 'CONFLICT',
+    exit: 69,
+    remedy: 'Nothing was changed. Add a disk with "quorate storage add-disk" first.',
+  },
   HOST_ONLINE: {
     http: 409,
     trpc: 'CONFLICT',

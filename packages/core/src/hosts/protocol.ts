@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { nodeCall } from '../compute/link';
 import { hostCall } from './call';
+import { CephMembershipSchema, cephCalls } from './ceph';
 import { DisksReportSchema, diskCalls } from './disks';
 import { HostNetworkReportSchema, networkCalls } from './network/report';
 import { HostSystemSchema, systemCalls } from './system';
@@ -12,6 +13,8 @@ import { HostUpdatesSchema, updateCalls } from './updates';
  * that change all the time, such as temperatures or counters.
  */
 export const HostReportSchema = z.object({
+  /** Absent unless the host runs replicated storage. */
+  ceph: CephMembershipSchema.optional(),
   disks: DisksReportSchema,
   network: HostNetworkReportSchema,
   system: HostSystemSchema,
@@ -21,6 +24,7 @@ export type HostReport = z.infer<typeof HostReportSchema>;
 
 export const HOST_CALLS = {
   observe: hostCall(z.strictObject({}), HostReportSchema, 60_000),
+  ...cephCalls,
   ...diskCalls,
   ...networkCalls,
   ...systemCalls,

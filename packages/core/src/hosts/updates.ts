@@ -24,8 +24,9 @@ export const PackageUpdateSchema = z.object({
 });
 export type PackageUpdate = z.infer<typeof PackageUpdateSchema>;
 
-/** `refresh` updates the package lists, `download` also fetches the packages, and `install` installs them. */
-const UpdateActionSchema = z.enum(['refresh', 'download', 'install']);
+/** `refresh` updates the package lists, `download` also fetches the packages, and `install` installs them.
+ * `install-ceph` and `install-ceph-client` install Ceph from the host's package sources. */
+const UpdateActionSchema = z.enum(['refresh', 'download', 'install', 'install-ceph', 'install-ceph-client']);
 export type UpdateAction = z.infer<typeof UpdateActionSchema>;
 
 export const UpdateRunSchema = z.object({

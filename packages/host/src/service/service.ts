@@ -4,6 +4,8 @@ import { join } from 'node:path';
 import { untilAborted } from '@quorate/kit/abort';
 import { exec } from '@quorate/kit/exec';
 import { acquireLock } from '@quorate/kit/file-lock';
+import { createCeph } from './ceph/service';
+import { createSystemdRuntime } from './ceph/systemd';
 import type { HostContext, HostHandlers } from './context';
 import { createDisks } from './disks/service';
 import { startNetwork } from './network/topic';
@@ -40,13 +42,17 @@ const startTopics = async (context: HostContext): Promise<HostHandlers> => {
   const network = startNetwork(context);
   const system = await createSystem(context);
   const updates = await startUpdates(context);
+  const listLinks = async () => (await network.observe()).links;
+  const ceph = createCeph(createSystemdRuntime({ eraseDisk: disks.eraseDisk, listLinks }), context.signal);
   return {
     observe: async () => ({
+      ...(await ceph.observe().then((membership) => membership && { ceph: membership })),
       disks: await disks.observe(),
       network: await network.observe(),
       system: await system.observe(),
       updates: await updates.observe(),
     }),
+    ...ceph.handlers,
     ...disks.handlers,
     ...network.handlers,
     ...system.handlers,

@@ -28,6 +28,8 @@ const NO_APT = 'the host has no apt, so its updates must be installed with its o
 const PREFERENCES = 'Package: quorate quorate-runtime\nPin: version *\nPin-Priority: -1\n\n';
 /** The result of a simulation changes only if one of these paths does. */
 const APT_STATE = ['/var/lib/dpkg/status', '/var/lib/apt/lists', '/etc/apt/preferences', '/etc/apt/preferences.d'];
+const CEPH_CLIENT_PACKAGES = ['ceph-common', 'qemu-block-extra'];
+export const CEPH_PACKAGES = [...CEPH_CLIENT_PACKAGES, 'ceph-mgr', 'ceph-mon', 'ceph-osd', 'nftables', 'python3-rados'];
 const HOUR_MS = 3_600_000;
 const REFRESH_AFTER_MS = 24 * HOUR_MS;
 const KEEP_LOGS_MS = 90 * 24 * HOUR_MS;
@@ -49,7 +51,16 @@ upgrade() {
 # apt does nothing after an interrupted dpkg. Only "install" may repair that, because only then is the host drained.
 # A package that fails again may be fixed by its update.
 is_clean() { [ -z "$(dpkg --audit)" ]; }
+# The existing package lists may be enough, so a failed refresh is not fatal. Installed packages keep their versions.
+add() {
+  base=$1; shift
+  [ "$(dpkg-query -W -f '\${db:Status-Status}\\n' "$@" 2> /dev/null | grep -cx installed)" = $# ] && return
+  refresh '' "$base"
+  apt install --no-install-recommends --no-remove --no-upgrade -o Dpkg::Options::=--force-confold "$@"
+}
 case "$1" in
+  install-ceph) add "$2" ${CEPH_PACKAGES.join(' ')} ;;
+  install-ceph-client) add "$2" ${CEPH_CLIENT_PACKAGES.join(' ')} ;;
   refresh) refresh "$@" ;;
   download) refresh "$@" && if is_clean; then upgrade --download-only; fi ;;
   install) is_clean || dpkg --force-confdef --force-confold --configure -a; upgrade ;;

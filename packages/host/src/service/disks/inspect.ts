@@ -5,6 +5,7 @@ import { type FileHandle, open, readdir, readFile, readlink, realpath } from 'no
 import type { DiskUse, OldStorageKind } from '@quorate/core/hosts/disks';
 import { z } from 'zod';
 import { type BlockDisk, findListedUse, findMemberUse, getDevicePaths } from './block-devices';
+import { listOsdDevices } from './osd-disks';
 import { run } from './programs';
 
 const SignatureSchema = z.object({
@@ -123,6 +124,8 @@ export const findOtherUses = async (): Promise<ReadonlyMap<string, DiskUse>> => 
   }
   for (const { file, path } of await listConfiguredDevices())
     if (path !== null) uses.set(path, { kind: 'system', message: `is listed in ${file}` });
+  for (const path of await listOsdDevices())
+    uses.set(path, { kind: 'pool', message: 'belongs to the replicated storage' });
   return uses;
 };
 

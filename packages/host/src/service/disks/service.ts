@@ -4,6 +4,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import {
   type Disk,
   type DiskCallInput,
+  type DiskSelection,
   type DisksReport,
   DisksReportSchema,
   type DiskUse,
@@ -16,6 +17,7 @@ import {
 import { createMutex, shareNextRun } from '@quorate/kit/mutex';
 import type { HostContext, HostHandlers } from '../context';
 import { type BlockDisk, describeContents, listBlockDisks } from './block-devices';
+import { withErasedDisks } from './erase';
 import { claimDisk, findOtherUses, type OwnedStorage, toUnreadableUse } from './inspect';
 import { createLocalPool, deleteLocalPool, listOwnedStorage, replaceMirrorDisk } from './local-pools';
 import { listArrays } from './mirrors';
@@ -102,11 +104,23 @@ export const createDisks = ({ stateDir, signal }: Pick<HostContext, 'stateDir' |
   };
   return {
     handlers,
+    /** Erases one disk for another topic. See `withErasedDisks`. */
+    eraseDisk: (selection: DiskSelection, steps: Record<'beforeErase' | 'use', (disk: BlockDisk) => Promise<void>>) => {
+      const forEach = (step: (disk: BlockDisk) => Promise<void>) => async (disks: readonly BlockDisk[]) => {
+        for (const disk of disks) await step(disk);
+      };
+      const request = { selections: [selection], beforeErase: forEach(steps.beforeErase), use: forEach(steps.use) };
+      const erase = async () =>
+        withErasedDisks({ ...request, listDisks: listBlockDisks, owned: await listOwnedStorage(store) });
+      return exclusively(erase, signal);
+    },
     /** Never throws, so that a failing disk does not hide the other topics of the report. */
     observe: (): Promise<DisksReport> =>
       observe().catch((error: Error) => ({ problem: error.message.slice(0, 200), disks: [], mounts: [] })),
   };
 };
+
+export type Disks = ReturnType<typeof createDisks>;
 
 const toIdentity = ({ id, kname, model }: BlockDisk) => ({ id, path: kname, model });
 

@@ -1,0 +1,149 @@
+/** Runs the host service's Ceph operations against a real Ceph of child processes. */
+import { randomUUID } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { type CephChange, RELEASED_RATIOS } from '@quorate/core/hosts/ceph';
+import { HOST_CALLS, type HostCallInput, type HostCallName, type HostCallOutput } from '@quorate/core/hosts/protocol';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { run } from '../disks/programs';
+import { callHostService } from '../socket';
+import { type ProcessCephHost, startProcessCephHost } from './process-host';
+
+const hasCeph = ['ceph-mon', 'ceph-mgr', 'ceph-osd', 'rbd'].every((name) => existsSync(`/usr/bin/${name}`));
+const POLL = { timeout: 150_000, interval: 1_000 };
+
+describe.skipIf(!hasCeph)('a Ceph of three hosts', { timeout: 400_000 }, () => {
+  const fsid = randomUUID();
+  const peers = [1, 2, 3, 4].map((number) => `127.67.0.${number}`);
+  const data = Buffer.alloc(8 * 2 ** 20, randomUUID());
+  const hosts: ProcessCephHost[] = [];
+  let root = '';
+
+  const call = async <Name extends HostCallName>(index: number, name: Name, input: HostCallInput<Name>) => {
+    const output = await callHostService(hosts[index]?.serviceDir ?? '', { name, input }, new AbortController().signal);
+    return HOST_CALLS[name].output.parse(output) as HostCallOutput<Name>;
+  };
+  const read = () => call(0, 'readCeph', { fsid });
+  const change = async (request: CephChange) => (await call(0, 'changeCeph', { fsid, change: request })).isApplied;
+  const rbd = (...args: string[]) => run('rbd', ['--conf', join(root, '0/ceph/ceph.conf'), '--no-progress', ...args]);
+  const startHost = (index: number) =>
+    startProcessCephHost({
+      dir: join(root, `${index}`),
+      address: peers[index] ?? '',
+      diskCount: 2,
+      diskBytes: 2 ** 31,
+    });
+  const selectDisk = async (index: number) => {
+    const disk = (await call(index, 'listDisks', {})).disks.find(({ use }) => use === null);
+    return { id: disk?.id ?? '', fingerprint: disk?.fingerprint ?? '' };
+  };
+  const addHost = async (index: number, name: string): Promise<void> => {
+    const { adminKey } = await call(0, 'readCephAdminKey', { fsid });
+    const monitors = peers.slice(0, 2);
+    await call(index, 'joinCeph', { fsid, name, address: peers[index] ?? '', peers, monitors, adminKey });
+    await call(index, 'addCephMonitor', { fsid });
+    await call(index, 'createOsd', { fsid, disk: await selectDisk(index) });
+  };
+  const waitUntilClean = () => expect.poll(read, POLL).toMatchObject({ data: { placementGroups: 64, clean: 64 } });
+  const expectData = async (): Promise<void> => {
+    const file = join(root, randomUUID());
+    await rbd('export', 'vms/disk', file);
+    expect((await readFile(file)).equals(data)).toBe(true);
+  };
+  const findOsd = async (host: string) => (await read()).osds.find((osd) => osd.host === host)?.uuid ?? '';
+
+  beforeAll(async () => {
+    root = await mkdtemp(join(tmpdir(), 'quorate-ceph-'));
+    for (const index of peers.keys()) hosts.push(await startHost(index));
+  });
+  afterAll(async () => {
+    await Promise.all(hosts.map((host) => host.close()));
+    await rm(root, { recursive: true, force: true });
+  });
+
+  it('stores three copies, and repeats each step without effect', async () => {
+    const first = { fsid, name: 'a', address: peers[0] ?? '', peers };
+    await call(0, 'createCeph', first);
+    await call(0, 'createCeph', first);
+    await expect(call(0, 'createCeph', { ...first, fsid: randomUUID() })).rejects.toMatchObject({ code: 'CONFLICT' });
+    const disk = await selectDisk(0);
+    const stale = { fsid, disk: { ...disk, fingerprint: '0'.repeat(32) } };
+    await expect(call(0, 'createOsd', stale)).rejects.toMatchObject({ code: 'DISK_CHANGED' });
+    const osd = await call(0, 'createOsd', { fsid, disk });
+    await addHost(1, 'b');
+    await addHost(2, 'c');
+    await call(0, 'configureCeph', { fsid, peers, monitors: peers.slice(0, 3) });
+    await change({ kind: 'createPool' });
+    await writeFile(join(root, 'data'), data);
+    await rbd('import', join(root, 'data'), 'vms/disk');
+    expect(await call(0, 'createOsd', { fsid, disk })).toEqual(osd);
+    await call(1, 'addCephMonitor', { fsid });
+    await change({ kind: 'createPool' });
+    await waitUntilClean();
+    const state = await read();
+    expect(state.pool).toMatchObject({ copies: 3, minCopies: 2, isFull: false });
+    expect(state.monitors.filter(({ isInQuorum }) => isInQuorum)).toHaveLength(3);
+    expect(state.osds).toMatchObject(['a', 'b', 'c'].map((host) => ({ host, diskId: 'disk-1', isUp: true })));
+    expect(await call(0, 'checkCephStop', { fsid, host: 'c' })).toEqual({ isSafe: true });
+    await expectData();
+  });
+
+  it('accepts only encrypted connections', async () => {
+    const { monitors, user, secret } = await call(0, 'readCephConnection', { fsid });
+    const options = ['--conf', '/dev/null', '-m', monitors.join(), '--id', user, '--keyfile', '-', 'ls', 'vms'];
+    const list = (...more: string[]) =>
+      run('rbd', [...options, '--client-mount-timeout=5', ...more], { input: secret });
+    expect(await list()).toBe('disk\n');
+    await expect(list('--ms-mon-client-mode=crc')).rejects.toThrow();
+  });
+
+  it('stores maintenance flags and the released reserve in Ceph', async () => {
+    await change({ kind: 'setMaintenance', host: 'b', isOn: true });
+    await change({ kind: 'setReserve', isReleased: true });
+    expect(await read()).toMatchObject({ maintenanceHosts: ['b'], ratios: RELEASED_RATIOS });
+    await change({ kind: 'setMaintenance', host: 'b', isOn: false });
+    await change({ kind: 'setReserve', isReleased: false });
+    expect(await read()).toMatchObject({ maintenanceHosts: [], ratios: { full: 0.95 } });
+  });
+
+  it('deletes a working disk only after another disk has its data', async () => {
+    const uuid = await findOsd('b');
+    expect(await change({ kind: 'finishRemoval', uuid })).toBe(false);
+    await change({ kind: 'startRemoval', uuid });
+    expect(await change({ kind: 'finishRemoval', uuid })).toBe(false);
+    await change({ kind: 'cancelRemoval', uuid });
+    await waitUntilClean();
+    await call(1, 'createOsd', { fsid, disk: await selectDisk(1) });
+    await change({ kind: 'startRemoval', uuid });
+    await expect.poll(() => change({ kind: 'finishRemoval', uuid }), POLL).toBe(true);
+    await call(1, 'cleanUpCeph', { fsid, mayLeave: true });
+    const { membership } = await call(1, 'readCephMembership', {});
+    expect(membership).toMatchObject({ hasMonitor: true, osds: [{ diskId: 'disk-2' }] });
+    await waitUntilClean();
+    const { osds, checks } = await read();
+    expect(osds.map(({ host, isUp }) => [host, isUp])).toEqual(['a', 'c', 'b'].map((host) => [host, true]));
+    expect(checks.map(({ code }) => code)).not.toContain('OSD_FLAGS');
+    await expectData();
+  });
+
+  it('replaces a dead host without that host, which deletes its daemons when it returns', async () => {
+    const uuid = await findOsd('c');
+    await hosts[2]?.powerOff();
+    await expect.poll(read, POLL).toMatchObject({ data: { degraded: 64, inactive: 0 } });
+    expect(await call(0, 'checkCephStop', { fsid, host: 'b' })).toEqual({ isSafe: false });
+    expect(await change({ kind: 'removeMonitor', name: 'b' })).toBe(false);
+    await expectData();
+    await change({ kind: 'startRemoval', uuid });
+    expect(await change({ kind: 'finishRemoval', uuid })).toBe(false);
+    await addHost(3, 'c');
+    await expect.poll(() => change({ kind: 'finishRemoval', uuid }), POLL).toBe(true);
+    await waitUntilClean();
+    await hosts[2]?.powerOn();
+    await call(2, 'cleanUpCeph', { fsid, mayLeave: true });
+    expect(await call(2, 'readCephMembership', {})).toEqual({ membership: null });
+    expect((await read()).monitors).toContainEqual({ name: 'c', address: peers[3], isInQuorum: true });
+    await expectData();
+  });
+});

@@ -1,0 +1,149 @@
+/** The files that make a host a member of the Ceph cluster, and the interface that runs its daemons. */
+import { mkdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { AppError } from '@quorate/core/errors/app-error';
+import { CEPH_MONITOR_PORT, type CephPreflight } from '@quorate/core/hosts/ceph';
+import type { DiskSelection } from '@quorate/core/hosts/disks';
+import { MONITOR_MEMORY_BYTES } from '@quorate/core/storage/memory';
+import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
+import { z } from 'zod';
+
+const MemberSchema = z.object({
+  v: z.literal(1),
+  fsid: z.uuid(),
+  name: z.string(),
+  address: z.ipv4(),
+  monitors: z.array(z.ipv4()),
+  peers: z.array(z.ipv4()),
+  /** `founding` is the first monitor of a new cluster, and `joining` any other monitor before its first quorum. */
+  monitor: z.enum(['none', 'founding', 'joining', 'joined']),
+  /** An OSD is recorded before its disk is erased. It is complete before it first starts, so others have no data. */
+  osds: z.array(z.object({ uuid: z.uuid(), diskId: z.string(), id: z.number().nullable(), isComplete: z.boolean() })),
+});
+export type Member = z.infer<typeof MemberSchema>;
+
+/** `name` is also the name of the daemon's directory. Only an OSD has a `uuid`. */
+export type Daemon = { readonly name: string; readonly command: readonly string[]; readonly uuid?: string };
+export type OsdDisk = { readonly path: string; readonly sizeBytes: number };
+
+/** Runs Ceph's daemons as systemd units on an installed host, or as child processes in the lab. */
+export type CephRuntime = {
+  readonly dir: string;
+  /** Further lines for the section `global` of ceph.conf. */
+  readonly settings: readonly string[];
+  /** The user that owns the daemons' files, or null for the current user. */
+  readonly user: string | null;
+  readonly memoryBytes: number;
+  readonly inspect: () => Promise<
+    Pick<CephPreflight, 'problem' | 'isInstalled' | 'version' | 'isClockSynchronized' | 'addresses'>
+  >;
+  /** Starts a daemon unless it is running, and again after every exit and boot. */
+  readonly enable: (daemon: Daemon) => Promise<void>;
+  /** Stops a daemon permanently, and waits until it has exited. */
+  readonly disable: (daemon: Daemon) => Promise<void>;
+  /** Lets only the member's peers reach Ceph's ports. Null removes the filter. */
+  readonly filter: (member: Pick<Member, 'address' | 'peers'> | null) => Promise<void>;
+  /** Throws `NOT_FOUND`. */
+  readonly findDisk: (id: string) => Promise<OsdDisk>;
+  /** Checks and erases a disk like `withErasedDisks`, and throws the same errors. */
+  readonly withErasedDisk: (
+    selection: DiskSelection,
+    steps: { readonly beforeErase: (disk: OsdDisk) => Promise<void>; readonly use: (disk: OsdDisk) => Promise<void> },
+  ) => Promise<void>;
+};
+
+export const getConfigPath = ({ dir }: Pick<CephRuntime, 'dir'>): string => join(dir, 'ceph.conf');
+export const getAdminKeyringPath = ({ dir }: CephRuntime): string => join(dir, 'admin.keyring');
+export const getMemberPath = ({ dir }: CephRuntime): string => join(dir, 'member.json');
+export const toMonitorAddress = (address: string): string => `[v2:${address}:${CEPH_MONITOR_PORT}]`;
+/** The prefix keeps a host from taking the name of another CRUSH bucket, such as `default`. */
+export const BUCKET_PREFIX = 'host-';
+export const renderKeyring = (entity: string, key: string): string => `[${entity}]\n\tkey = ${key}\n`;
+
+/** Returns the options that all of Ceph's daemons get, also when they create their data. */
+export const getDaemonOptions = (runtime: CephRuntime, id: string): string[] => [
+  ...['--conf', getConfigPath(runtime), '--id', id],
+  ...(runtime.user === null ? [] : ['--setuser', runtime.user, '--setgroup', runtime.user]),
+];
+
+export const describeDaemon = (runtime: CephRuntime, kind: 'mon' | 'mgr', { name }: Member): Daemon => ({
+  name: kind,
+  command: [`ceph-${kind}`, '--foreground', ...getDaemonOptions(runtime, name)],
+});
+
+export const describeOsd = (runtime: CephRuntime, { uuid, id }: Member['osds'][number]): Daemon => {
+  const name = `osd-${uuid}`;
+  const options = [...getDaemonOptions(runtime, `${id}`), '--osd-data', join(runtime.dir, name)];
+  return { name, uuid, command: ['ceph-osd', '--foreground', ...options] };
+};
+
+const MESSENGER_MODES = ['cluster', 'service', 'client', 'mon_cluster', 'mon_service', 'mon_client'];
+
+/** Only version 2 of Ceph's protocol can encrypt, so version 1 is disabled. */
+const renderConfig = (runtime: CephRuntime, { fsid, name, address, monitors }: Member): string =>
+  [
+    '# Quorate manages this file, and overwrites changes. Change other settings with "ceph config set".',
+    '[global]',
+    `fsid = ${fsid}`,
+    `mon_host = ${monitors.map(toMonitorAddress).join(',')}`,
+    'ms_bind_msgr1 = false',
+    ...MESSENGER_MODES.map((mode) => `ms_${mode}_mode = secure`),
+    'auth_allow_insecure_global_id_reclaim = false',
+    'osd_pool_default_pg_autoscale_mode = off',
+    'admin_socket =',
+    'log_to_file = false',
+    'mon_cluster_log_to_file = false',
+    ...runtime.settings,
+    '[client]',
+    `keyring = ${getAdminKeyringPath(runtime)}`,
+    '[mon]',
+    `mon_data = ${runtime.dir}/mon`,
+    `public_addrv = ${toMonitorAddress(address)}`,
+    `mon_memory_target = ${MONITOR_MEMORY_BYTES / 2}`,
+    'mgr_initial_modules =',
+    '[mgr]',
+    `mgr_data = ${runtime.dir}/mgr`,
+    `public_addr = ${address}`,
+    '[osd]',
+    `public_addr = ${address}`,
+    `cluster_addr = ${address}`,
+    `crush_location = root=default host=${BUCKET_PREFIX}${name}`,
+    'osd_fast_shutdown_notify_mon = true',
+    'osd_mclock_profile = high_client_ops',
+    '',
+  ].join('\n');
+
+/** Returns null if the host is not a member. */
+export const readMember = async (runtime: CephRuntime): Promise<Member | null> => {
+  const text = await readFileIfExists(getMemberPath(runtime));
+  return text === null ? null : MemberSchema.parse(JSON.parse(text));
+};
+
+/** Like `readMember`, but throws `CONFLICT` if the host belongs to another cluster. */
+export const findMember = async (runtime: CephRuntime, fsid: string): Promise<Member | null> => {
+  const member = await readMember(runtime);
+  if (member === null || member.fsid === fsid) return member;
+  throw new AppError('CONFLICT', { message: `the host belongs to another Ceph cluster (${member.fsid})` });
+};
+
+/** Like `findMember`, but throws `NOT_FOUND` if the host is not a member. */
+export const requireMember = async (runtime: CephRuntime, fsid: string): Promise<Member> => {
+  const member = await findMember(runtime, fsid);
+  if (member !== null) return member;
+  throw new AppError('NOT_FOUND', { message: 'the host does not run replicated storage' });
+};
+
+/** Writes a file that everyone may read, unless it has this content. Returns true if the file has changed. */
+export const writeIfChanged = async (path: string, text: string): Promise<boolean> => {
+  if ((await readFileIfExists(path)) === text) return false;
+  await writeFileAtomic(path, text, { mode: 0o644 });
+  return true;
+};
+
+/** Stores the member's record after the configuration that is derived from it, and returns the record. */
+export const saveMember = async (runtime: CephRuntime, member: Member): Promise<Member> => {
+  await mkdir(runtime.dir, { recursive: true, mode: 0o755 });
+  await writeIfChanged(getConfigPath(runtime), renderConfig(runtime, member));
+  await writeIfChanged(getMemberPath(runtime), `${JSON.stringify(member)}\n`);
+  return member;
+};

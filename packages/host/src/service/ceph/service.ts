@@ -1,0 +1,135 @@
+/** The host service's operations on the Ceph cluster of the replicated storage. See DESIGN.md. */
+import { mkdir, readFile, rm } from 'node:fs/promises';
+import { AppError } from '@quorate/core/errors/app-error';
+import type { CephCallInput, CephMembership, cephCalls } from '@quorate/core/hosts/ceph';
+import { getReservedMemory } from '@quorate/core/storage/memory';
+import { removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
+import { createMutex, shareNextRun } from '@quorate/kit/mutex';
+import { freeBytes, measureFsync, nearestDirectory } from '../../disk';
+import { listConnections } from '../../open-connections';
+import type { HostHandlers } from '../context';
+import { run } from '../disks/programs';
+import { applyChange, isSafeToStop, readConnection } from './changes';
+import {
+  type CephRuntime,
+  findMember,
+  getAdminKeyringPath,
+  getMemberPath,
+  type Member,
+  readMember,
+  renderKeyring,
+  requireMember,
+  saveMember,
+} from './local';
+import { addMonitor, deleteRemovedMonitor, foundCluster } from './monitor';
+import { createOsd, deleteRemovedOsds } from './osds';
+import { readState } from './state';
+
+/** The monitor's port, and Ceph's default range for the other daemons. */
+export const CEPH_PORTS = { monitor: 3_300, first: 6_800, last: 7_568 };
+
+export const createCeph = (runtime: CephRuntime, signal: AbortSignal) => {
+  const ownChanges = createMutex();
+  // The removal of another host's disk must not wait while this host creates a daemon.
+  const clusterChanges = createMutex();
+  const change = <T>(fsid: string, work: (member: Member) => Promise<T>): Promise<T> =>
+    ownChanges(async () => work(await requireMember(runtime, fsid)), signal);
+  const read = <T>(fsid: string, work: () => Promise<T>): Promise<T> => requireMember(runtime, fsid).then(work);
+  const readSharedState = shareNextRun(() => readState(runtime));
+  const observe = async (): Promise<CephMembership | null> => describeMembership(runtime, await readMember(runtime));
+  const done = () => ({});
+
+  const handlers: HostHandlers<keyof typeof cephCalls> = {
+    preflightCeph: async () => {
+      const dir = await nearestDirectory(runtime.dir);
+      return {
+        ...(await runtime.inspect()),
+        membership: await observe(),
+        memoryBytes: runtime.memoryBytes,
+        syncLatencyMs: (await measureFsync(dir, { signal })).p99Ms,
+        freeBytes: await freeBytes(dir),
+        nowMs: Date.now(),
+      };
+    },
+    readCephMembership: async () => ({ membership: await observe() }),
+    createCeph: (input) => ownChanges(() => createCluster(runtime, input, signal), signal).then(done),
+    readCephAdminKey: ({ fsid }) => read(fsid, async () => ({ adminKey: await readAdminKey(runtime) })),
+    joinCeph: (input) => ownChanges(() => joinCluster(runtime, input), signal).then(done),
+    configureCeph: (input) => change(input.fsid, (member) => configure(runtime, member, input)).then(done),
+    addCephMonitor: ({ fsid }) => change(fsid, (member) => addMonitor(runtime, member, signal)).then(done),
+    createOsd: ({ fsid, disk }) => change(fsid, (member) => createOsd(runtime, { member, selection: disk }, signal)),
+    cleanUpCeph: ({ fsid, mayLeave }) => change(fsid, (member) => cleanUp(runtime, member, mayLeave)).then(done),
+    readCeph: ({ fsid }) => read(fsid, readSharedState),
+    changeCeph: (input) =>
+      read(input.fsid, async () => ({
+        isApplied: await clusterChanges(() => applyChange(runtime, input.change), signal),
+      })),
+    checkCephStop: ({ fsid, host }) => read(fsid, async () => ({ isSafe: await isSafeToStop(runtime, host) })),
+    readCephConnection: ({ fsid }) => read(fsid, () => readConnection(runtime)),
+  };
+  return { handlers, observe };
+};
+
+const describeMembership = ({ memoryBytes }: CephRuntime, member: Member | null): CephMembership | null =>
+  member && {
+    fsid: member.fsid,
+    address: member.address,
+    hasMonitor: member.monitor !== 'none',
+    isMonitorIncomplete: member.monitor === 'founding' || member.monitor === 'joining',
+    osds: member.osds.map(({ uuid, diskId, isComplete }) => ({ uuid, diskId, isComplete })),
+    reservedMemoryBytes: getReservedMemory(memoryBytes, member.osds.length),
+  };
+
+const readAdminKey = async (runtime: CephRuntime): Promise<string> =>
+  /key = (\S+)/.exec(await readFile(getAdminKeyringPath(runtime), 'utf8'))?.[1] ?? '';
+
+/** The key and the packet filter precede the record, so every member has both. */
+const addMember = async (runtime: CephRuntime, member: Omit<Member, 'v' | 'osds'>, adminKey: string) => {
+  const { problem, addresses } = await runtime.inspect();
+  if (problem !== null) throw new AppError('UNSUPPORTED', { message: problem });
+  if (!addresses.some(({ address }) => address === member.address))
+    throw new AppError('INVALID_INPUT', { message: `the host does not have the address ${member.address}` });
+  await mkdir(runtime.dir, { recursive: true, mode: 0o755 });
+  await writeFileAtomic(getAdminKeyringPath(runtime), renderKeyring('client.admin', adminKey));
+  await runtime.filter(member);
+  return saveMember(runtime, { v: 1, ...member, osds: [] });
+};
+
+const createCluster = async (runtime: CephRuntime, input: CephCallInput<'createCeph'>, signal: AbortSignal) => {
+  const member =
+    (await findMember(runtime, input.fsid)) ??
+    (await addMember(
+      runtime,
+      { ...input, monitors: [input.address], monitor: 'founding' },
+      (await run('ceph-authtool', ['--gen-print-key'])).trim(),
+    ));
+  // Any other member belongs to a cluster that exists already.
+  if (member.monitor === 'founding') await foundCluster(runtime, member, signal);
+};
+
+const joinCluster = async (runtime: CephRuntime, { adminKey, ...input }: CephCallInput<'joinCeph'>) => {
+  const member = await findMember(runtime, input.fsid);
+  await (member ? configure(runtime, member, input) : addMember(runtime, { ...input, monitor: 'none' }, adminKey));
+};
+
+/** A restored cluster may not know a node that still runs VMs, so a connected peer keeps its access. */
+const configure = async (runtime: CephRuntime, member: Member, input: CephCallInput<'configureCeph'>) => {
+  const isCephPort = (port: number) =>
+    port === CEPH_PORTS.monitor || (port >= CEPH_PORTS.first && port <= CEPH_PORTS.last);
+  const former = member.peers.filter((address) => !input.peers.includes(address));
+  const connections =
+    former.length === 0 ? [] : (await listConnections()).filter(({ local }) => isCephPort(local.port));
+  const connected = former.filter((address) => connections.some(({ remote }) => remote.address === address));
+  const monitors = input.monitors?.toSorted() ?? member.monitors;
+  const changed = { ...member, monitors, peers: [...new Set([...input.peers, ...connected, ...monitors])].sort() };
+  await runtime.filter(changed);
+  await saveMember(runtime, changed);
+};
+
+const cleanUp = async (runtime: CephRuntime, before: Member, mayLeave: boolean): Promise<void> => {
+  const member = await deleteRemovedMonitor(runtime, await deleteRemovedOsds(runtime, before));
+  if (!mayLeave || member.monitor !== 'none' || member.osds.length > 0) return;
+  await runtime.filter(null);
+  await removeFile(getMemberPath(runtime));
+  await rm(runtime.dir, { recursive: true, force: true });
+};

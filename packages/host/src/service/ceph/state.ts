@@ -1,0 +1,179 @@
+/** Reads the state of the Ceph cluster. Each schema lists the fields that Quorate uses of a command's output. */
+import { CEPH_POOL, type CephState, type Osd } from '@quorate/core/hosts/ceph';
+import { z } from 'zod';
+import { type Command, parseOutput, requireSuccess, runCommands, sendCommands } from './commands';
+import { BUCKET_PREFIX, type CephRuntime } from './local';
+
+/** Quorate's own entries in the monitors' key-value store. Both end with the UUID of an OSD. */
+export const DISK_KEY_PREFIX = 'quorate/disks/';
+export const REMOVAL_KEY_PREFIX = 'quorate/removals/';
+/** Ends with the number of an OSD. The value is its UUID, which Ceph forgets when it marks the OSD as destroyed. */
+export const DESTROYED_KEY_PREFIX = 'quorate/destroyed/';
+const StoredDiskSchema = z.object({ host: z.string(), diskId: z.string(), sizeBytes: z.number() });
+export type StoredDisk = z.infer<typeof StoredDiskSchema>;
+
+const QuorumSchema = z.object({
+  quorum_names: z.array(z.string()),
+  monmap: z.object({ mons: z.array(z.object({ name: z.string(), addr: z.string() })) }),
+});
+const OsdMapSchema = z.object({
+  fsid: z.string(),
+  nearfull_ratio: z.number(),
+  backfillfull_ratio: z.number(),
+  full_ratio: z.number(),
+  crush_node_flags: z.record(z.string(), z.array(z.string())),
+  osds: z.array(
+    z.object({
+      osd: z.number(),
+      uuid: z.string(),
+      up: z.number(),
+      in: z.number(),
+      up_from: z.number(),
+      state: z.array(z.string()),
+    }),
+  ),
+  pools: z.array(
+    z.object({
+      pool_name: z.string(),
+      size: z.number(),
+      min_size: z.number(),
+      flags_names: z.string(),
+      pg_num_target: z.number(),
+      application_metadata: z.record(z.string(), z.unknown()),
+    }),
+  ),
+});
+const CheckSchema = z.object({ severity: z.string(), summary: z.object({ message: z.string() }) });
+const StatusSchema = z.object({
+  health: z.object({ checks: z.record(z.string(), CheckSchema) }),
+  pgmap: z.object({
+    num_pgs: z.number(),
+    pgs_by_state: z.array(z.object({ state_name: z.string(), count: z.number() })),
+    num_objects: z.number(),
+    degraded_objects: z.number().default(0),
+    misplaced_objects: z.number().default(0),
+    recovering_objects_per_sec: z.number().default(0),
+  }),
+});
+const MetadataSchema = z.array(z.object({ id: z.number(), ceph_version_short: z.string().optional() }));
+const OsdUsageSchema = z.object({ nodes: z.array(z.object({ id: z.number(), kb: z.number(), kb_used: z.number() })) });
+const PoolUsageSchema = z.object({
+  pools: z.array(z.object({ name: z.string(), stats: z.object({ stored: z.number(), bytes_used: z.number() }) })),
+});
+
+const QUORUM: Command = { prefix: 'quorum_status' };
+const OSD_MAP: Command = { prefix: 'osd dump' };
+const KEYS: Command = { prefix: 'config-key dump', key: 'quorate/' };
+const MONITOR_COMMANDS = [QUORUM, OSD_MAP, KEYS, { prefix: 'status' }, { prefix: 'osd metadata' }, { prefix: 'df' }];
+
+const toMonitors = (output: Buffer | undefined): CephState['monitors'] => {
+  const { monmap, quorum_names: quorum } = parseOutput(QuorumSchema, output);
+  return monmap.mons.map(({ name, addr }) => ({
+    name,
+    address: addr.replace(/:.*/, ''),
+    isInQuorum: quorum.includes(name),
+  }));
+};
+
+const toOsds = (map: z.infer<typeof OsdMapSchema>, keysOutput: Buffer | undefined) => {
+  const keys = parseOutput(z.record(z.string(), z.string()), keysOutput);
+  return map.osds.map(({ osd, ...flags }): Omit<Osd, 'usedBytes' | 'version'> & { isDestroyed: boolean } => {
+    const isDestroyed = flags.state.includes('destroyed');
+    const uuid = (isDestroyed ? keys[`${DESTROYED_KEY_PREFIX}${osd}`] : undefined) ?? flags.uuid;
+    const stored = keys[`${DISK_KEY_PREFIX}${uuid}`];
+    return {
+      id: osd,
+      uuid,
+      ...(stored ? StoredDiskSchema.parse(JSON.parse(stored)) : { host: null, diskId: null, sizeBytes: 0 }),
+      hasStarted: flags.up_from > 0 || isDestroyed,
+      isDestroyed,
+      isUp: flags.up === 1,
+      isIn: flags.in === 1,
+      isRemoving: `${REMOVAL_KEY_PREFIX}${uuid}` in keys,
+    };
+  });
+};
+
+/** Reads the monitors and the OSDs, which needs no manager. Throws the errors of `runCommands`. */
+export const readMaps = async (runtime: CephRuntime) => {
+  const [quorum, osdMap, keys] = await runCommands(runtime, QUORUM, OSD_MAP, KEYS);
+  const map = parseOutput(OsdMapSchema, osdMap);
+  const pool = map.pools.find(({ pool_name: name }) => name === CEPH_POOL);
+  return { monitors: toMonitors(quorum), osds: toOsds(map, keys), placementGroups: pool?.pg_num_target ?? null };
+};
+
+/** Counts the placement groups by their states, such as `active+undersized+degraded`. */
+export const summarizeData = (map: z.infer<typeof StatusSchema>['pgmap'], copies: number): CephState['data'] => {
+  const count = (matches: (state: string) => boolean): number =>
+    map.pgs_by_state.reduce((sum, { state_name: state, count: groups }) => sum + (matches(state) ? groups : 0), 0);
+  // A stale state is the last one that an OSD reported before it failed.
+  const isUnknown = (state: string): boolean => /unknown|stale/.test(state);
+  const isActive = (state: string): boolean => state.split('+').includes('active');
+  return {
+    placementGroups: map.num_pgs,
+    clean: count((state) => isActive(state) && /clean/.test(state) && !/remapped|stale|undersized/.test(state)),
+    degraded: count((state) => /degraded|undersized/.test(state)),
+    inactive: count((state) => !isActive(state) && !isUnknown(state)),
+    unknown: count(isUnknown),
+    recovering: count((state) => /recover|backfill/.test(state)),
+    objectCopies: map.num_objects * copies,
+    pendingCopies: map.degraded_objects + map.misplaced_objects,
+    recoveredPerSecond: map.recovering_objects_per_sec,
+  };
+};
+
+/** Implements `readCeph`. Throws the errors of `runCommands`. */
+export const readState = async (runtime: CephRuntime): Promise<CephState> => {
+  // The monitors keep serving a failed manager's last values. Only a response of the manager shows that they are current.
+  const commands = [...MONITOR_COMMANDS, { prefix: 'osd df', toManager: true } as const];
+  const results = await sendCommands(runtime, commands, { timeoutSeconds: 5 });
+  const [quorum, osdMap, keys, statusOutput, metadata, poolUsage] = MONITOR_COMMANDS.map((command, index) =>
+    requireSuccess(command, results[index]),
+  );
+  const managerResult = results.at(-1);
+  const usage = managerResult?.code === 0 ? parseOutput(OsdUsageSchema, managerResult.output).nodes : null;
+  const map = parseOutput(OsdMapSchema, osdMap);
+  const status = parseOutput(StatusSchema, statusOutput);
+  const versions = parseOutput(MetadataSchema, metadata);
+  const osds = toOsds(map, keys).map(({ isDestroyed: _, ...osd }) => {
+    const used = osd.isUp ? usage?.find(({ id, kb }) => id === osd.id && kb > 0) : undefined;
+    const version = versions.find(({ id }) => id === osd.id)?.ceph_version_short ?? null;
+    return { ...osd, usedBytes: used ? used.kb_used * 1_024 : null, version };
+  });
+  const pool = map.pools.find((entry) => entry.pool_name === CEPH_POOL && 'rbd' in entry.application_metadata);
+  const stats = usage && parseOutput(PoolUsageSchema, poolUsage).pools.find(({ name }) => name === CEPH_POOL)?.stats;
+  // While Ceph waits for an OSD, it overstates `stored`, and `bytes_used` still includes the copy on that OSD.
+  const isWaiting = osds.some(({ isUp, isIn }) => isIn && !isUp);
+  return {
+    fsid: map.fsid,
+    monitors: toMonitors(quorum),
+    osds,
+    maintenanceHosts: Object.entries(map.crush_node_flags).flatMap(([bucket, flags]) =>
+      bucket.startsWith(BUCKET_PREFIX) && flags.includes('noout') ? [bucket.slice(BUCKET_PREFIX.length)] : [],
+    ),
+    pool: pool
+      ? {
+          copies: pool.size,
+          minCopies: pool.min_size,
+          isFull: pool.flags_names.split(',').includes('full'),
+          storedBytes: stats ? Math.round(isWaiting ? stats.bytes_used / pool.size : stats.stored) : null,
+        }
+      : null,
+    data: usage && summarizeData(status.pgmap, pool?.size ?? 0),
+    ratios: {
+      nearFull: round(map.nearfull_ratio),
+      backfillFull: round(map.backfillfull_ratio),
+      full: round(map.full_ratio),
+    },
+    checks: Object.entries(status.health.checks)
+      .slice(0, 128)
+      .map(([code, { severity, summary }]) => ({
+        code,
+        isError: severity === 'HEALTH_ERR',
+        message: summary.message.slice(0, 256),
+      })),
+  };
+};
+
+/** Ceph stores the ratios with single precision. */
+const round = (ratio: number): number => Math.round(ratio * 1_000) / 1_000;
