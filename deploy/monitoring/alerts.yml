@@ -117,6 +117,34 @@ groups:
         annotations:
           summary: "A mirror has no redundancy"
           description: 'Run "quorate status" to see the mirror, and "quorate host disk replace" to repair it.'
+      - alert: QuorateStorageUnavailable
+        expr: max(quorate_health_check_status{code=~"STORAGE_DATA_UNAVAILABLE|STORAGE_FULL|STORAGE_NOT_RESPONDING"}) == 1
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "Replicated storage is unavailable or full, or its state is unknown"
+          description: 'Run "quorate storage status" to see what is at risk and what to do.'
+      - alert: QuorateStorageDegraded
+        expr: max(quorate_health_check_status{code=~"STORAGE_DISK_DOWN|STORAGE_MONITOR_DOWN|STORAGE_CEPH_WARNING"}) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "A disk or a monitor of replicated storage is down, or Ceph reports a problem"
+          description: 'Run "quorate storage status" to see what is at risk and what to do.'
+      - alert: QuorateStorageLacksCopies
+        expr: max(quorate_health_check_status{code="STORAGE_DEGRADED"}) == 1
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "Data in replicated storage has had fewer than three copies for an hour"
+          description: 'Run "quorate storage status" to see what is at risk and what to do.'
+      - alert: QuorateStorageNearlyFull
+        expr: max(quorate_health_check_status{code=~"STORAGE_NEARLY_FULL|STORAGE_RESERVE_RELEASED"}) == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "Replicated storage is low on space"
+          description: 'Run "quorate storage status" to see what is at risk and what to do.'
       - alert: QuorateHostNfsNotMounted
         expr: max(quorate_health_check_status{code="HOST_NFS_NOT_MOUNTED"}) == 1
         for: 5m

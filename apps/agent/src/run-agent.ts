@@ -22,6 +22,7 @@ import { createDialer, type Membership } from './dialer';
 import { createDispatcher } from './dispatcher';
 import { getForwardingFacts } from './networks/forward-ports';
 import { startServices } from './services';
+import { watchStorageMemory } from './storage-memory';
 
 type BaseContext = Omit<AgentContext, 'callReplica' | 'channels' | 'getHost' | 'handle' | 'isRemoved' | 'serve'>;
 
@@ -75,10 +76,17 @@ export const startAgent = async (
     config,
     proxySettings,
   );
+  const getStorageFacts = await watchStorageMemory(context, hostServiceDir);
   let everyMs = config.heartbeat;
   const sendHeartbeat = async (loopSignal: AbortSignal): Promise<void> => {
     const addresses = (await localIpv4Networks()).slice(0, MAX_NODE_ADDRESSES);
-    const facts = { ...hostFacts, ...getServiceFacts(), addresses, ...(await getForwardingFacts(config)) };
+    const facts = {
+      ...hostFacts,
+      ...getServiceFacts(),
+      ...getStorageFacts(),
+      addresses,
+      ...(await getForwardingFacts(config)),
+    };
     try {
       ({ everyMs } = await callReplica(nodeRequests.heartbeat, { facts }, loopSignal));
     } catch (error) {

@@ -28,6 +28,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, CommandLoader>>>> 
     ha: async () => (await import('./commands/ha')).haCommand,
     image: async () => (await import('./commands/image')).imageCommand,
     pool: async () => (await import('./commands/pool')).poolCommand,
+    storage: async () => (await import('./commands/storage')).storageCommand,
     network: async () => (await import('./commands/network')).networkCommand,
     'security-group': async () => (await import('./commands/security-group')).securityGroupCommand,
     project: async () => (await import('./commands/project')).projectCommand,

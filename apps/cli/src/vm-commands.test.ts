@@ -309,3 +309,27 @@ describe('notices about the backups in storage pools', () => {
     expect(await outputOf('node token create')).toContain('name of a deleted node');
   });
 });
+
+describe('the default storage pool', () => {
+  it('is left to the cluster by "vm create", as is high availability', async () => {
+    const { quorate, services } = await connect();
+    const create = vi.spyOn(services.vms, 'create');
+    for (const options of ['', ' --ha', ' --no-ha']) await quorate(`vm create app --no-wait${options}`);
+    expect(create.mock.calls.map(([{ spec }]) => [spec.pool, spec.ha])).toEqual([
+      [undefined, undefined],
+      [undefined, true],
+      [undefined, false],
+    ]);
+  });
+
+  it('is changed by "pool set" only on request', async () => {
+    const { quorate, services } = await connect(fakeVms(true), ADMIN_TOKEN);
+    const update = vi.spyOn(services.pools, 'update');
+    for (const options of ['--node n1', '--default', '--no-default']) await quorate(`pool set shared ${options}`);
+    expect(update.mock.calls.map(([{ spec }]) => spec)).toEqual([
+      { nodes: ['n1'] },
+      { default: true },
+      { default: false },
+    ]);
+  });
+});

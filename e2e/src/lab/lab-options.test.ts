@@ -3,11 +3,16 @@ import { evenCountWarning, parseLabOptions } from './lab-options';
 
 describe('lab options', () => {
   it('returns a null replica count if none is given', () => {
-    expect(parseLabOptions([])).toEqual({ replicas: null, fresh: false, help: false });
+    expect(parseLabOptions([])).toEqual({ replicas: null, fresh: false, ceph: false, help: false });
   });
 
-  it('parses --replicas and --fresh', () => {
-    expect(parseLabOptions(['--replicas', '5', '--fresh'])).toEqual({ replicas: 5, fresh: true, help: false });
+  it('parses --replicas, --fresh and --ceph', () => {
+    expect(parseLabOptions(['--replicas', '5', '--fresh', '--ceph'])).toEqual({
+      replicas: 5,
+      fresh: true,
+      ceph: true,
+      help: false,
+    });
   });
 
   it.each(['0', '8', '3.5', 'three', '-1', ''])('rejects %j as a replica count', (text) => {

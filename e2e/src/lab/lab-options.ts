@@ -3,7 +3,12 @@
 import { parseArgs } from 'node:util';
 import { LabError } from './lab-error';
 
-export type LabOptions = { readonly replicas: number | null; readonly fresh: boolean; readonly help: boolean };
+export type LabOptions = {
+  readonly replicas: number | null;
+  readonly fresh: boolean;
+  readonly ceph: boolean;
+  readonly help: boolean;
+};
 
 /** The number of replicas in a new lab if `--replicas` is not given. */
 export const DEFAULT_REPLICAS = 3;
@@ -17,6 +22,8 @@ Run a local Quorate cluster (the lab), with real processes and real etcd.
   --replicas N   number of replicas, from 1 to ${MAX_REPLICAS} (default: the same as last time, or ${DEFAULT_REPLICAS} on the first run).
                  Use an odd number: 3 replicas tolerate 1 failure, and 5 tolerate 2. A higher number adds replicas to the cluster.
   --fresh        delete the existing lab data and create a new cluster
+  --ceph         give each replica two files as disks, so that you can enable replicated storage. Ceph must be installed.
+                 VMs get only port forwards. After you have enabled the storage, the lab always starts with this option.
   --help         show this help
 
 Data is stored in .quorate/lab and is kept between runs. Press Ctrl-C to shut down gracefully, or twice to stop immediately.
@@ -31,6 +38,7 @@ export const parseLabOptions = (args: readonly string[]): LabOptions => {
   return {
     replicas: values.replicas === undefined ? null : parseCount(values.replicas),
     fresh: values.fresh,
+    ceph: values.ceph,
     help: values.help,
   };
 };
@@ -42,6 +50,7 @@ const readFlags = (args: readonly string[]) => {
       options: {
         replicas: { type: 'string' },
         fresh: { type: 'boolean', default: false },
+        ceph: { type: 'boolean', default: false },
         help: { type: 'boolean', short: 'h', default: false },
       },
     }).values;

@@ -14,6 +14,7 @@ import { describeExit } from '../harness/replica-process';
 import { cutPower, hasQemu } from '../harness/vm-processes';
 import { bringUp } from './bring-up';
 import { buildDashboard } from './build-dashboard';
+import { CEPH_DIR, hasCephCluster, type LabCeph, requireCeph, startLabCeph } from './lab-ceph';
 import { LabError } from './lab-error';
 import { DEFAULT_REPLICAS, evenCountWarning, type LabOptions, MAX_REPLICAS } from './lab-options';
 import {
@@ -43,31 +44,40 @@ export const runLab = async (options: LabOptions): Promise<number> => {
   const dir = path.join(repoRoot(), '.quorate/lab');
   const progress = createProgress((text) => process.stdout.write(text), { color: process.stdout.isTTY === true });
   if (!options.fresh) requireSupportedLabData(dir, MAX_REPLICAS);
+  const usesCeph = options.ceph || (!options.fresh && hasCephCluster(dir, MAX_REPLICAS));
+  if (usesCeph) await requireCeph();
   const holder = lockLab(dir);
   if (holder !== null)
     throw new LabError(
       `another lab is already running (pid ${holder}). Stop it with Ctrl-C in its terminal or with "kill ${holder}".`,
     );
+  let ceph: LabCeph | null = null;
   try {
     if (options.fresh) await cutPower(dir);
     const state = planState(options, dir);
+    if (usesCeph) {
+      ceph = await startLabCeph(dir, state.desired);
+      progress.warn('networks', "VMs get only port forwards, because the lab's overlay networks cannot reach Ceph");
+    }
     const cluster = await createCluster({
       dir,
       count: state.desired,
       block: 0,
       wholeLoopback: await hasWholeLoopback(),
-      overlay: checkOverlaySupport(progress),
+      overlay: !usesCeph && checkOverlaySupport(progress),
       resume: true,
       deathSignal: 'SIGTERM',
       config: { hasAutomaticBackups: true },
+      ...(ceph && { getDaemonEnv: ceph.getDaemonEnv }),
     });
     await waitForFreePorts(cluster, progress).catch(async (error: unknown) => {
       await cluster.networks?.close();
       throw error;
     });
     await prepareNetworks(cluster, progress);
-    return await runUntilStopped({ cluster, state, dir, progress });
+    return await runUntilStopped({ cluster, ceph, state, dir, progress });
   } finally {
+    await ceph?.close();
     unlockLab(dir);
   }
 };
@@ -78,6 +88,7 @@ const planState = (options: LabOptions, dir: string): LabState => {
     for (const name of [
       'lab.json',
       'networks',
+      CEPH_DIR,
       SHARED_POOL,
       ...Array.from({ length: MAX_REPLICAS }, (_, index) => `quorate-${index}`),
     ])
@@ -115,13 +126,14 @@ const waitForFreePorts = async (cluster: Cluster, progress: Progress): Promise<v
 
 type LabContext = {
   readonly cluster: Cluster;
+  readonly ceph: LabCeph | null;
   readonly state: LabState;
   readonly dir: string;
   readonly progress: Progress;
 };
 
-const runUntilStopped = async ({ cluster, state, dir, progress }: LabContext): Promise<number> => {
-  const stopping = onStopSignals(progress, cluster);
+const runUntilStopped = async ({ cluster, ceph, state, dir, progress }: LabContext): Promise<number> => {
+  const stopping = onStopSignals(progress, { cluster, ceph });
   const warning = evenCountWarning(state.desired);
   progress.print(
     `Quorate lab: ${state.desired} ${state.desired === 1 ? 'replica' : 'replicas'} in ${path.relative(process.cwd(), dir) || dir}${warning ? `\n${warning}` : ''}\n`,
@@ -135,7 +147,7 @@ const runUntilStopped = async ({ cluster, state, dir, progress }: LabContext): P
   );
   const up = Promise.all([clusterReady, dashboardBuilt, noticePrinted]).then(async () => {
     const status = await cluster.status(cluster.replica(0));
-    progress.print(formatLabSummary(cluster, { status, seconds: progress.elapsedSeconds() }));
+    progress.print(formatLabSummary(cluster, { status, seconds: progress.elapsedSeconds(), hasCeph: ceph !== null }));
   });
   const failure = await Promise.race([up, stopping.requested]).then(
     () => null,
@@ -184,14 +196,14 @@ const describeFailure = (failure: unknown, cluster: Cluster): string => {
 /** Installs the signal handlers. The first signal resolves `requested`. The second kills everything and exits. */
 const onStopSignals = (
   progress: Progress,
-  cluster: Cluster,
+  lab: Pick<LabContext, 'cluster' | 'ceph'>,
 ): { readonly requested: Promise<void>; readonly isRequested: () => boolean } => {
   let isRequested = false;
   const requested = new Promise<void>((resolve) => {
     const onSignal = () => {
       if (isRequested) {
         progress.print('stopping immediately');
-        void stopImmediately(cluster).then(() => process.exit(1));
+        void stopImmediately(lab).then(() => process.exit(1));
         return;
       }
       isRequested = true;
@@ -202,9 +214,10 @@ const onStopSignals = (
   return { requested, isRequested: () => isRequested };
 };
 
-const stopImmediately = async (cluster: Cluster): Promise<void> => {
+const stopImmediately = async ({ cluster, ceph }: Pick<LabContext, 'cluster' | 'ceph'>): Promise<void> => {
   await Promise.all(cluster.replicas.map((replica) => replica.killAll()));
   await cluster.close({ keepFiles: true });
+  await ceph?.close();
   unlockLab(cluster.dir);
 };
 

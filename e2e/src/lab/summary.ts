@@ -10,7 +10,7 @@ import { labCommandDir } from './lab-command';
 /** Formats the message that is printed when the lab is ready: URLs, credentials and commands to try. */
 export const formatLabSummary = (
   cluster: Cluster,
-  options: { readonly status: ClusterStatus; readonly seconds: number },
+  options: { readonly status: ClusterStatus; readonly seconds: number; readonly hasCeph: boolean },
 ): string => {
   const { status } = options;
   const victim = cluster.replicas.at(-1) ?? cluster.replica(0);
@@ -33,6 +33,9 @@ export const formatLabSummary = (
     ...(cluster.networks === null ? [] : [row('Try VM networks', 'see docs/getting-started/network-tour.md')]),
     row('Set up the CLI', `export PATH="$PWD/${relativePath(labCommandDir(cluster))}:$PATH"`),
     row('Show the status', 'quorate status'),
+    ...(options.hasCeph
+      ? [row('Replicated storage', 'quorate storage enable, or the Storage page. Select disk-1 of three hosts.')]
+      : []),
     row('Simulate a failure', `quorate cluster simulate --down ${victim.name}`),
     row(
       'Call the REST API',

@@ -15,7 +15,7 @@ const setUp = () => {
   writeFileSync(join(dir, 'systemctl'), `#!/bin/sh\necho "systemctl $*" >> ${log}\n`, { mode: 0o755 });
   writeFileSync(
     join(dir, 'systemd-run'),
-    `#!/bin/sh\necho "systemd-run $1" >> ${log}\n[ "$1" = --no-block ] || exec sleep 600\n`,
+    `#!/bin/sh\necho "$*" > ${log}.arguments\necho "systemd-run $1" >> ${log}\n[ "$1" = --no-block ] || exec sleep 600\n`,
     { mode: 0o755 },
   );
   const agent = new AbortController();
@@ -44,6 +44,7 @@ const setUp = () => {
     agent,
     start,
     calls: () => (existsSync(log) ? readFileSync(log, 'utf8').split('\n').slice(0, -1) : []),
+    readArguments: () => readFileSync(`${log}.arguments`, 'utf8'),
     startVm: () =>
       launcher.launch({
         spec,
@@ -57,6 +58,15 @@ const setUp = () => {
     startHelper: () => launcher.helper({ name: 'guard', file: '/bin/sh', args: [], cwd: dir, logPath: log }),
   };
 };
+
+it("orders a VM after Ceph's units, so that the VM stops first when the host shuts down", async () => {
+  const host = setUp();
+  const starting = host.startVm();
+  await expect.poll(host.calls).toHaveLength(1);
+  host.start.abort(new Error('stopping'));
+  await expect(starting).rejects.toThrow('stopping');
+  expect(host.readArguments()).toMatch(/--property=After=[^=]* quorate-ceph\.target /);
+});
 
 describe('a start that waits for systemd', () => {
   it.each(['agent', 'start'] as const)('removes the unit of a VM when the %s signal aborts', async (aborted) => {

@@ -104,7 +104,8 @@ const filesByNeed = {
   age: /stock-age\.test/,
   acme: /(drills\/|forms-)acme\.e2e/,
   shells: /completion\.test/,
-  ceph: /(ceph|rbd)[^/]*\.(e2e|drill)/,
+  // The hosts of the installation drill have their own Ceph.
+  ceph: /(ceph|rbd)[^/]*\.(e2e|drill)|drills\/replicated-storage\.e2e/,
   debianGuest: /(real-guests|guest-access|vlans|seed-guest)\.(e2e|drill)/,
   debianKernel: /debian-kernel\.drill/,
   guestfs: /file-restore\.drill/,

@@ -8,6 +8,7 @@ import { errorChain } from '@quorate/core/errors/app-error';
 import { withTimeout } from '@quorate/kit/abort';
 import { runLoop } from '@quorate/kit/loop';
 import type { VmContext } from './deps';
+import { findPoolOutage } from './lost-pools';
 import { type ManagedVm, STOPPED_FOR_SHUTDOWN } from './managed-vm';
 import { launch } from './power';
 import { findIncompleteDisks } from './restore-disks';
@@ -34,7 +35,8 @@ export const isAwaitingRestart = ({ activeRun, context, record: { run, migration
 
 /**
  * Starts the loop, and returns the function that wakes it. Failed starts are retried for ten minutes, because a file
- * server or a bridge may come up later than the host. A VM that needs the backup of its instant restore waits without a
+ * server or a bridge may come up later than the host. That time starts again while the VM's storage does not respond,
+ * because replicated storage needs other hosts. A VM that needs the backup of its instant restore waits without a
  * limit, and does not delay the other VMs.
  */
 export const startRestartLoop = (context: VmContext, listVms: () => readonly ManagedVm[]): (() => void) => {
@@ -62,7 +64,7 @@ export const startRestartLoop = (context: VmContext, listVms: () => readonly Man
     for (const vm of asked) {
       const wait = findWait(vm, { turns, silentMs: clock.monotonic() - lastResponseAtMs, others: listVms() });
       if (wait === null && failedSinceMs.has(vm) && !isRetryDue) continue;
-      const sinceMs = failedSinceMs.get(vm) ?? roundAtMs;
+      const sinceMs = findPoolOutage(vm) === undefined ? (failedSinceMs.get(vm) ?? roundAtMs) : roundAtMs;
       const attempt = async (lockSignal: AbortSignal): Promise<void> => {
         // Another operation may have started or stopped the VM in the meantime.
         if (!isAwaitingRestart(vm)) return;

@@ -1,6 +1,7 @@
 // Implements `quorate node`, which manages the hosts that run VMs.
 
 import { type Node, nodeKind, RemoveNodeOutputSchema, SetNodeTrustInputSchema } from '@quorate/core/api/nodes';
+import { getUsableMemoryBytes } from '@quorate/core/compute/node';
 import { REVOKE_EXPORT_NOTICE } from '@quorate/core/text/pool-access';
 import type { Session } from '../session';
 import { count, formatBytes, formatTimestamp } from '../view/format';
@@ -46,7 +47,7 @@ const formatNodes = (nodes: readonly Node[], { terminal }: Session): string => {
       { title: 'CPUS', cell: ({ status: { used, cpus } }) => `${used.cpus} of ${cpus}`, align: 'right' },
       {
         title: 'MEMORY',
-        cell: ({ status: { used, memoryBytes } }) => `${formatBytes(used.memoryBytes)} of ${formatBytes(memoryBytes)}`,
+        cell: ({ status }) => `${formatBytes(status.used.memoryBytes)} of ${formatBytes(getUsableMemoryBytes(status))}`,
         align: 'right',
       },
       {
@@ -84,6 +85,7 @@ const formatNode = (node: Node, nowMs: number): string => {
     ['Unmanaged VMs', status.unmanagedVms ? `${status.unmanagedVms} (run "quorate vm unmanaged list")` : null],
     ['CPUs', `${status.cpus} (${status.arch})`],
     ['Memory', formatBytes(status.memoryBytes)],
+    ['Reserved for Ceph', status.storageMemoryBytes ? formatBytes(status.storageMemoryBytes) : null],
     ['Free memory', formatFreeBytes(status.freeMemoryBytes)],
     ['Free disk', formatFreeBytes(status.freeDiskBytes)],
     [

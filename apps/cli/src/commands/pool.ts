@@ -31,13 +31,14 @@ import { followTask } from './vm-task';
 
 type PoolNode = Pool['status']['nodes'][number];
 type CephOptions = { readonly monitor?: string[]; readonly cephUser?: string; readonly cephKeyFile?: string };
-type SetOptions = CephOptions & { readonly node?: string[] };
+type SetOptions = CephOptions & { readonly node?: string[]; readonly default?: boolean };
 type CreateOptions = CephOptions & {
   readonly node: string[];
   readonly type: PoolType;
   readonly path?: string;
   readonly cephPool?: string;
   readonly shared?: boolean;
+  readonly default?: boolean;
 };
 
 const NAME_ARGUMENT = ['<pool>', 'name of the storage pool'] as const;
@@ -46,6 +47,10 @@ const OWNER_KINDS = { vm: 'VM', image: 'image' } as const;
 
 const collect = (value: string, before: string[] | undefined): string[] => [...(before ?? []), value];
 const NODE_OPTION = ['--node <node>', 'node that uses the pool; repeat the option for each node', collect] as const;
+const DEFAULT_OPTION = [
+  '--default',
+  'use the pool for new VMs that name no pool; if the pool is shared, those VMs also default to high availability',
+] as const;
 
 const withCephOptions = (command: Command): Command =>
   command
@@ -124,12 +129,17 @@ const formatPools = (pools: readonly Pool[], session: Session): string => {
     return 'No storage pools found, because the cluster has no nodes. To add a node, run "quorate node token create".\n';
   const formatShared = ({ spec, status: { supportsLocks } }: Pool): string =>
     spec.shared ? `yes${supportsLocks === false ? ', no file locking' : ''}` : 'no';
+  const defaultColumn = {
+    title: 'DEFAULT',
+    cell: ({ pool }: { readonly pool: Pool }) => (pool.spec.default ? 'yes' : 'no'),
+  };
   return formatTable<(typeof rows)[number]>(
     [
       { title: 'NAME', cell: ({ pool }) => pool.metadata.fullName },
       { title: 'NODE', cell: ({ poolNode }) => poolNode.node },
       { title: 'PATH', cell: ({ pool }) => formatPath(pool), extra: 1 },
       { title: 'SHARED', cell: ({ pool }) => formatShared(pool) },
+      ...(pools.some(({ spec }) => spec.default) ? [defaultColumn] : []),
       { title: 'FREE', cell: ({ poolNode }) => formatSize(poolNode.freeBytes), align: 'right' },
       { title: 'VOLUMES', cell: ({ poolNode }) => String(poolNode.volumes ?? '-'), align: 'right' },
       { title: 'LAST SCAN', cell: ({ pool }) => formatLastScan(pool, session), extra: 2 },
@@ -161,6 +171,7 @@ const formatPool = (pool: Pool, session: Session): string =>
     ['Name', pool.metadata.fullName],
     ...getLabelLines(pool),
     ...getLocationLines(pool),
+    ['Default', pool.spec.default ? 'yes (new VMs use this pool unless they name another)' : null],
     ...pool.status.nodes.map(
       (poolNode) =>
         [
@@ -273,13 +284,14 @@ const createCommand: CommandFactory = (run) =>
       '--shared',
       'mark the pool as shared; its directory must be on storage that all of its nodes mount, such as NFS',
     )
+    .option(...DEFAULT_OPTION)
     .action(
       run(async (session, options: CreateOptions, [name = '']) => {
         const { type, node: nodes, shared = false } = options;
         const path = requirePoolPath(options);
         const { monitors = [], user = '', secret = '' } = (await readCephOptions(session, options)) ?? {};
         const settings = POOL_TYPES[type].settingsField === 'ceph' && { ceph: { monitors, user, secret } };
-        const spec = { nodes, type, path, shared, ...settings };
+        const spec = { nodes, type, path, shared, default: options.default, ...settings };
         const pool = await createResource(session, poolKind, { metadata: { name }, spec });
         printResult(session, pool, () => formatPool(pool, session));
       }),
@@ -289,19 +301,22 @@ const setCommand: CommandFactory = (run) =>
   withCephOptions(
     defineCommand(
       'set',
-      'Replace the list of nodes in a storage pool, or change its Ceph monitors, user or key. Quorate tests the pool again. Requires the admin role.',
+      'Replace the list of nodes in a storage pool, or change its Ceph monitors, user or key. Quorate tests the pool again. You can also make the pool the default for new VMs. Requires the admin role.',
       [
         'quorate pool set nas --node n1 --node n2 --node n3',
+        'quorate pool set nas --default',
         'quorate pool set ceph --ceph-user quorate2 --ceph-key-file new.key',
       ],
     ),
   )
     .argument(...NAME_ARGUMENT)
     .option(...NODE_OPTION)
+    .option(...DEFAULT_OPTION)
+    .option('--no-default', 'stop using the pool for new VMs that name no pool')
     .action(
       run(async (session, { node: nodes, ...options }: SetOptions, [name = '']) => {
         const ceph = await readCephOptions(session, options);
-        const pool = await updateResource(session, poolKind, { name, spec: { nodes, ceph } });
+        const pool = await updateResource(session, poolKind, { name, spec: { nodes, ceph, default: options.default } });
         printResult(session, pool, () => formatPool(pool, session));
       }),
     );

@@ -147,6 +147,8 @@ const describeProblem = (problem: KitProblem): string => {
       return 'The cluster CA has changed since this kit was created. Create a new kit with "quorate recovery-kit create --to FILE".';
     case 'older-key':
       return 'The cluster key has changed since this kit was created. Create a new kit with "quorate recovery-kit create --to FILE".';
+    case 'older-storage':
+      return 'Replicated storage was enabled after this kit was created. Create a new kit with "quorate recovery-kit create --to FILE".';
     default:
       return assertNever(problem);
   }

@@ -66,7 +66,7 @@ and later resumes can briefly write to a disk in a directory pool. See "VM high 
 To disable high availability, stop the VM and run "quorate vm set NAME --no-ha".
 `;
 
-const warnAboutHa = ({ terminal, isJson }: Session, { ha }: HardwareOptions): void => {
+const warnAboutHa = ({ terminal, isJson }: Session, { ha }: { readonly ha?: boolean | undefined }): void => {
   if (ha && !isJson) terminal.err(HA_WARNING);
 };
 
@@ -153,8 +153,9 @@ export const vmCreateCommand: CommandFactory = (run) =>
     )
     .option(
       '--pool <pool>',
-      'storage pool for the disk (default: "local"; with --ha, the shared pool that has the most free space)',
+      'storage pool for the disk (default: the default pool, with high availability if it is shared; otherwise "local", or with --ha the shared pool that has the most free space)',
     )
+    .option('--no-ha', 'create the VM without high availability, even in a shared default pool')
     .option('--label <key=value>', 'label of the VM; can be repeated', collect)
     .option('--description <text>', 'description of the VM')
     .option('--no-start', 'create the VM without starting it')
@@ -185,17 +186,21 @@ export const vmCreateCommand: CommandFactory = (run) =>
           cloudInit: await readCloudInit(session, options),
         };
         const input = validateInput(vmKind.createSchema, { metadata, spec }, 'vm create');
+        let { ha } = options;
         await runTask(session, {
           wait,
           request: (api, callOptions) => api.vms.create.mutate(input, callOptions),
           formatSuccess: (task) =>
             getResource(session, vmKind, name).then(
-              (vm) => formatCreatedVm(vm, { start, hasKeys: options.sshKey !== undefined }),
+              (vm) => {
+                ha ||= vm.spec.ha;
+                return formatCreatedVm(vm, { start, hasKeys: options.sshKey !== undefined });
+              },
               // The VM exists, so a failed read must not make the command fail.
               () => `Created VM ${name} on node ${task.node}. For details, run "quorate vm show ${name}".`,
             ),
         });
-        warnAboutHa(session, options);
+        warnAboutHa(session, { ha });
       }),
     );
 

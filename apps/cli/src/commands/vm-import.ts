@@ -133,7 +133,7 @@ export const vmImportCommand: CommandFactory = (run) =>
       )
       .option('--keep-macs', 'keep the exported MAC addresses')
       .option('--node <node>', 'node to create the VM on (default: chosen by the scheduler)')
-      .option('--pool <pool>', 'storage pool for the disks (default: "local")')
+      .option('--pool <pool>', 'storage pool for the disks (default: the default pool, or "local")')
       .option('--configuration <id>', 'deployment option of the export (default: the option that the export prefers)')
       .option('--cpus <n>', 'number of vCPUs')
       .option('--memory <size>', 'amount of memory, such as 512M or 4G')

@@ -116,6 +116,7 @@ const BY_ARGUMENT: Readonly<Record<string, CandidateKind>> = {
   queue: 'queues',
   schedule: 'schedules',
   backup: 'snapshots',
+  vms: 'vms',
   ...Object.fromEntries(Object.values(RESOURCE_KINDS).map((kind) => [getKindWord(kind), kind.plural])),
 };
 const BY_NOUN: Readonly<Record<string, CandidateKind>> = {

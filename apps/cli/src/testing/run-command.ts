@@ -21,6 +21,8 @@ export type CommandOptions = {
   readonly env?: Environment;
   /** The reply to every prompt. If it is undefined, the terminal is not interactive. */
   readonly answer?: string;
+  /** The replies to the first prompts, in order. `answer` is the reply to all later prompts. */
+  readonly firstAnswers?: readonly string[];
   /** The content of standard input. */
   readonly input?: string;
   readonly raw?: Terminal['raw'];
@@ -68,7 +70,7 @@ export const runCommand = async (args: readonly string[], options: CommandOption
     columns: options.columns ?? null,
     prompt: async (question) => {
       questions.push(question);
-      return options.answer ?? '';
+      return options.firstAnswers?.[questions.length - 1] ?? options.answer ?? '';
     },
     promptSecret: async (question) => {
       questions.push(question);

@@ -23,12 +23,12 @@ export type Impact = (typeof IMPACTS)[number];
 const VERBS: Readonly<Record<Impact, string>> = {
   'read-only': `actions active activity browse bundle changes check completion database deleted diff download events explain export export-password failover-safe find get history hosts list logs members metrics
     inventory plan reboot-safe report schema show simulate ssh-config status top topology updates verify version volumes wait watch whoami`,
-  changes: `accept add adopt approve attach clone confirm console copy cordon check-updates create enable end enqueue fetch finish grant import label login logout mount-nfs mute password port-forward promote
-    prune put recovery-codes rename renew resize resume retry run scan set set-rules ssh start test transfer trust uncordon undelete unlock unmute unset upload use`,
-  interrupts: `abort cancel connect-lan defrag demote deny detach disable drain install-updates migrate move pause rebalance reboot
+  changes: `accept acknowledge add adopt approve attach clone confirm console copy cordon check-updates create enable end enqueue fetch finish grant import keep-disk label login logout mount-nfs mute password port-forward promote
+    prune put recovery-codes release-reserve rename renew resize restore-reserve resume retry run scan set set-rules ssh start test transfer trust uncordon undelete unlock unmute unset upload use`,
+  interrupts: `abort cancel connect-lan defrag demote deny detach disable drain install-updates migrate move move-vms pause rebalance reboot
     change-password reset-password restart rotate shutdown stop suspend take-over unlink unmount-nfs untrust`,
   forces: `confirm-off poweroff reset`,
-  destroys: `apply create-pool delete delete-pool discard rebuild remove replace restore restore-records revert revoke undo undo-records wipe`,
+  destroys: `add-disk apply create-pool delete delete-pool discard rebuild remove remove-disk remove-host replace replace-disk restore restore-records revert revoke undo undo-records wipe`,
 };
 
 const IMPACT_BY_VERB: ReadonlyMap<string, Impact> = new Map(
@@ -104,7 +104,7 @@ export const SYNONYMS: readonly Synonyms[] = [
   },
   { typed: ['host'], impact: 'read-only', meant: ['node'] },
   { typed: ['firewall', 'sg', 'acl'], impact: 'read-only', meant: ['security-group'] },
-  { typed: ['storage'], impact: 'read-only', meant: ['pool'] },
+  { typed: ['ceph'], impact: 'read-only', meant: ['storage'] },
   { typed: ['replica', 'replicas'], impact: 'read-only', meant: ['member'] },
   { typed: ['context', 'contexts'], impact: 'read-only', meant: ['config'] },
 ];

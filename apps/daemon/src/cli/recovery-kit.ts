@@ -3,7 +3,7 @@
 import { mkdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { RecoveryKitContent } from '@quorate/core/recovery/kit';
+import type { KitStorage, RecoveryKitContent } from '@quorate/core/recovery/kit';
 import { formatTime } from '@quorate/core/text/format';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { checkKit } from '@quorate/pki/recovery-kit';
@@ -12,6 +12,8 @@ import { decryptKitFile, type PassphraseOptions, withPassphraseOptions } from '.
 import { runCommand } from './print-error';
 
 type OpenOptions = PassphraseOptions & { readonly to?: string; readonly json?: boolean };
+
+const CEPH_KEY_FILE = 'ceph-client.key';
 
 export const recoveryKitCommand = (): Command => {
   const command = new Command('recovery-kit').description(
@@ -27,7 +29,7 @@ export const recoveryKitCommand = (): Command => {
     )
       .option(
         '--to <dir>',
-        'also extract cluster-ca.crt, cluster-ca.key and cluster.key to this directory (mode 0600; existing files are never overwritten)',
+        'also extract cluster-ca.crt, cluster-ca.key, cluster.key and, with replicated storage, ceph-client.key to this directory (mode 0600; existing files are never overwritten)',
       )
       .option('--json', 'print the result as JSON')
       .addHelpText(
@@ -59,10 +61,13 @@ const open = async (file: string, options: OpenOptions): Promise<void> => {
     createdAt: content.createdAt,
     createdBy: content.createdBy,
     replicas: content.replicas,
+    storage: content.storage && omitKey(content.storage),
     written,
   };
   process.stdout.write(options.json ? `${JSON.stringify(summary)}\n` : formatSummary(summary));
 };
+
+const omitKey = ({ key: _, ...storage }: KitStorage): Omit<KitStorage, 'key'> => storage;
 
 type KitSummary = {
   readonly clusterId: string;
@@ -74,8 +79,17 @@ type KitSummary = {
   readonly createdAt: string;
   readonly createdBy: string;
   readonly replicas: RecoveryKitContent['replicas'];
+  readonly storage: Omit<KitStorage, 'key'> | undefined;
   readonly written: readonly string[];
 };
+
+const formatStorage = ({ fsid, storagePool, cephPool, monitors, user }: Omit<KitStorage, 'key'>): string => `
+The kit also contains the client key of the replicated storage (Ceph cluster ${fsid}).
+If a restored cluster lacks this storage, run "quorate storage attach --pool ${storagePool}".
+To use the VM disks from a cluster that does not manage the storage hosts, extract ${CEPH_KEY_FILE} with --to and run:
+  quorate pool create ${storagePool} --type rbd --node NODE --ceph-pool ${cephPool} --monitor ${monitors.join(',')} --ceph-user ${user} --ceph-key-file ${CEPH_KEY_FILE}
+Ceph accepts connections only from the addresses of the original cluster's nodes.
+`;
 
 const formatSummary = (summary: KitSummary): string => {
   const rows = [
@@ -91,11 +105,11 @@ const formatSummary = (summary: KitSummary): string => {
     ]),
     ...summary.written.map((file) => ['written', file]),
   ];
-  return `${rows.map(([name = '', value = '']) => `${name.padEnd(13)} ${value}`).join('\n')}\n\nThe recovery kit is valid: the CA key matches the CA certificate, and the cluster key is intact.\n`;
+  return `${rows.map(([name = '', value = '']) => `${name.padEnd(13)} ${value}`).join('\n')}\n\nThe recovery kit is valid: the CA key matches the CA certificate, and the cluster key is intact.\n${summary.storage ? formatStorage(summary.storage) : ''}`;
 };
 
 /**
- * Writes the CA certificate, CA key and cluster key to a directory.
+ * Writes the CA certificate, CA key, cluster key and Ceph client key to a directory.
  * @throws AppError `CONFLICT`, before anything is written, if one of the files exists.
  */
 const writeFiles = async (directory: string, content: RecoveryKitContent): Promise<readonly string[]> => {
@@ -103,6 +117,7 @@ const writeFiles = async (directory: string, content: RecoveryKitContent): Promi
     ['cluster-ca.crt', content.caCert],
     ['cluster-ca.key', content.caKey],
     ['cluster.key', `${content.clusterKey.trim()}\n`],
+    ...(content.storage ? [[CEPH_KEY_FILE, `${content.storage.key}\n`] as const] : []),
   ];
   await mkdir(directory, { recursive: true, mode: 0o700 });
   for (const [name] of texts)

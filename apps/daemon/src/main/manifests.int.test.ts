@@ -2,9 +2,12 @@
 
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
+import { mkdir } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
 import { killQemusUnder } from '@quorate/agent/testing/test-node';
+import type { Pool } from '@quorate/core/api/pools';
 import type { AuditEntry } from '@quorate/core/audit/entry';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -417,6 +420,49 @@ describe.skipIf(installedQemu === null)('manifests', () => {
     });
     expect(await countAuditEntries('images.create', 'corrupt')).toBe(1);
     await expect(getVm('blocked')).rejects.toThrow();
+  });
+
+  it('gives the only default pool and HA to new VMs, and leaves existing VMs unchanged', EXTENDED, async () => {
+    const getPath = (name: string) => join(replica.poolsDir, name);
+    const getSpec = (name: string, spec = {}) => ({ path: getPath(name), nodes: ['r0'], shared: true, ...spec });
+    const pool = (name: string, spec = {}) => toDocument('StoragePool', name, getSpec(name, spec));
+    const listDefaults = async () =>
+      ((await replica.call('query', 'pools.list', {})) as { items: Pool[] }).items.flatMap(({ metadata, spec }) =>
+        spec.default ? metadata.name : [],
+      );
+    const getStorage = async (name: string) => {
+      const { ha, disks } = (await getVm(name)).spec;
+      return { ha, pool: disks[0]?.pool };
+    };
+    for (const name of ['a', 'b', 'c', 'd']) await mkdir(getPath(name));
+    await admin.apply([vm('old')]);
+
+    const mixed = vm('mixed', { disks: [{}, { slot: 2, pool: 'local' }] });
+    const vms = [vm('old'), vm('new'), vm('plain', { ha: false }), mixed];
+    const documents = [...vms, pool('a', { default: true }), pool('b', { default: false })];
+    expect(await admin.apply(documents)).not.toContainEqual(expect.stringContaining('VM old'));
+    expect(await Promise.all(['old', 'new', 'plain', 'mixed'].map(getStorage))).toEqual([
+      { pool: 'local', ha: false },
+      { pool: 'a', ha: true },
+      { pool: 'a', ha: false },
+      { pool: 'a', ha: false },
+    ]);
+    expect(await admin.apply(documents)).toEqual([]);
+
+    expect(await admin.listProblems([pool('a', { default: true }), pool('b', { default: true })])).toEqual([
+      '0 spec.default INVALID_INPUT',
+      '1 spec.default INVALID_INPUT',
+    ]);
+    expect(await admin.apply([...vms, pool('a'), pool('b', { default: true })])).toEqual(['update StoragePool b']);
+    expect(await listDefaults()).toEqual(['b']);
+    await Promise.all(
+      ['c', 'd'].map((name) => mutate('pools.create', toCreateInput(name, getSpec(name, { default: true })))),
+    );
+    expect(await listDefaults()).toEqual([expect.stringMatching(/^[cd]$/)]);
+    await admin.apply([pool('c', { default: false }), pool('d', { default: false })]);
+    expect(await listDefaults()).toEqual([]);
+    expect(await admin.apply(vms)).toEqual([]);
+    await admin.apply([...vms, ...['a', 'b', 'c', 'd'].map((name) => pool(name))], DELETE);
   });
 
   it('creates nothing twice if every round is interrupted after its first change', EXTENDED, async () => {

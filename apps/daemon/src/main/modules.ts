@@ -19,7 +19,8 @@ import { imagesUsingFile } from '../modules/compute/definitions/pool';
 import { createProjectsStore } from '../modules/compute/definitions/project';
 import { startComputeModule } from '../modules/compute/module';
 import { openDataModule, startDataModule } from '../modules/data/module';
-import { createHostsReplicaApi, startHostsModule } from '../modules/hosts/module';
+import { createKitStorageReader } from '../modules/hosts/kit-storage';
+import { createHostsReplicaApi, type StoragePort, startHostsModule } from '../modules/hosts/module';
 import { startJobsModule } from '../modules/jobs/module';
 import { startManifestsModule } from '../modules/manifests/module';
 import { startPlatform } from '../platform/module';
@@ -63,6 +64,7 @@ export const openModules = (context: ReplicaContext, deps: OpenDeps) => {
     canServeInstaller: () => canServePackage(context.programDir),
     mayRestart: () => requireRestartable(paths, systemClock.now()),
     isRestoring: (): boolean => backup.restore.isSwitching(),
+    kitStorage: createKitStorageReader(context),
   });
   const backup = openBackupModule(context, {
     cluster,
@@ -134,10 +136,18 @@ export const startModules = (
   const backup = startBackupModule(context, modules.backup, {
     queue,
     validateRecord,
+    readKitProblem: async (signal) => (await modules.cluster.certs.kits.state(signal)).problem,
     listVmsRestoringFrom: (location, signal) => listVmsRestoringFrom(context.resources, location, signal),
   });
   const parsing = startParsing(context);
+  // The hosts module starts last, and these functions are only called for requests.
+  const storageGuards: StoragePort = {
+    findBlockers: (...args) => hosts.storageGuards.findBlockers(...args),
+    requireNoStorage: (...args) => hosts.storageGuards.requireNoStorage(...args),
+    readPool: (signal) => hosts.storageGuards.readPool(signal),
+  };
   const compute = startComputeModule(context, {
+    storageGuards,
     parsing,
     startRepositoryThread,
     jobs,
@@ -153,6 +163,7 @@ export const startModules = (
     moduleMetrics: async (): Promise<string> =>
       (await Promise.all([compute.metricsText(), hosts.metricsText(), platform.metricsText()])).join(''),
     listHostedVms: compute.listHostedVms,
+    storageGuards,
   });
   const hosts = startHostsModule(context, { cluster: modules.cluster, compute, queue });
   const platform = startPlatform(context, {

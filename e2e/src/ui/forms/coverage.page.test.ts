@@ -55,6 +55,7 @@ const EXCEPTIONS = {
   'hosts/ReplaceDiskDialog': NEEDS_HOST_SERVICE,
   'hosts/WipeDisksDialog': NEEDS_HOST_SERVICE,
   'metrics/PeriodForm': 'It only sets the time range in the URL.',
+  'replicated-storage/SelectDisksStep': NEEDS_HOST_SERVICE,
 };
 
 /** The components from which other components build their forms. */

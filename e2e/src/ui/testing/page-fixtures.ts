@@ -9,7 +9,12 @@
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { type Browser, expect } from '@playwright/test';
-import type { FakeReplica, FakeReplicaOptions, startFakeReplica } from '@quorate/daemon/fake-replica';
+import type {
+  FakeReplica,
+  FakeReplicaOptions,
+  FakeReplicatedStorage,
+  startFakeReplica,
+} from '@quorate/daemon/fake-replica';
 import { type BrowserSession, openSession } from '../../harness/browser';
 import { type HttpRequest, type HttpResponse, sendHttpRequest } from '../../harness/http';
 import { childEnv, executable, repoRoot } from '../../harness/paths';
@@ -17,6 +22,8 @@ import { type CommandResult, runCommand } from '../../harness/run-command';
 import { createDashboardPage } from '../../pages/dashboard-page';
 import { createSignInPage } from '../../pages/sign-in-page';
 import { test as base } from './browser-fixtures';
+
+export type TestStorage = FakeReplicatedStorage;
 
 export type TestReplica = FakeReplica & {
   /** Sends a REST API request, with the administrator's token unless the request specifies another token. */

@@ -23,6 +23,7 @@ export const HOST_STEPS = {
   reboot: 'rebooting',
   verify: 'verifying the host',
   return: 'returning VMs',
+  recover: 'waiting for replicated storage',
 } as const;
 export type HostStep = keyof typeof HOST_STEPS;
 export const HostStepSchema = z.enum(Object.keys(HOST_STEPS) as [HostStep, ...HostStep[]]);

@@ -75,6 +75,13 @@ const PoolNodesSchema = z
   .max(MAX_POOL_NODES)
   .refine((nodes) => new Set(nodes).size === nodes.length, 'must not contain duplicate nodes');
 
+const IsDefaultSchema = z
+  .boolean()
+  .optional()
+  .describe(
+    'Whether new VMs use this pool unless they name another. If the pool is shared, those VMs also default to high availability. The previous default pool loses this setting.',
+  );
+
 const NewPoolSpecSchema = z.strictObject({
   type: PoolLocationSchema.shape.type.default('dir').describe('A directory, or RBD images in a Ceph cluster.'),
   path: z
@@ -91,6 +98,7 @@ const NewPoolSpecSchema = z.strictObject({
     .describe(
       'Whether all nodes mount the same shared directory at this path. Quorate verifies this setting by writing a test file. An RBD pool is always shared.',
     ),
+  default: IsDefaultSchema,
 });
 
 export const poolKind = defineKind({
@@ -118,6 +126,7 @@ export const poolKind = defineKind({
     nodes: PoolNodesSchema.optional().describe(
       'The complete new list of nodes for the pool. Quorate tests the pool on these nodes again.',
     ),
+    default: IsDefaultSchema,
   }),
   responseSpec: z.object({
     type: PoolLocationSchema.shape.type,
@@ -127,6 +136,8 @@ export const poolKind = defineKind({
     /** Absent for the pool `local`, which exists on every node. */
     nodes: z.array(z.string()).optional(),
     shared: z.boolean(),
+    /** True for the default pool, and absent for all other pools. */
+    default: z.boolean().optional(),
   }),
   status: {
     /** The ID of the Ceph cluster of an RBD pool. */

@@ -38,7 +38,7 @@ export const RecoveryKitStateSchema = z.object({
       generation: z.number().int(),
     })
     .nullable(),
-  /** Null if the latest kit contains the cluster's current CA and key. */
+  /** Null if the latest kit contains the cluster's current CA and key, and the key of its replicated storage. */
   problem: z.enum(KIT_PROBLEMS).nullable(),
 });
 export type RecoveryKitState = z.infer<typeof RecoveryKitStateSchema>;

@@ -10,9 +10,9 @@ export const SafetyInputSchema = z.object({
 export type SafetyInput = z.output<typeof SafetyInputSchema>;
 
 const DownReasonSchema = z
-  .enum(['ha-disabled', 'local-disks', 'no-target', 'no-quorum', 'ha-suspended'])
+  .enum(['ha-disabled', 'local-disks', 'no-target', 'no-quorum', 'no-storage', 'ha-suspended'])
   .describe(
-    '`local-disks` means that HA is disabled and requires a shared pool. `no-target` means that no other node can run the HA VM.',
+    '`local-disks` means that HA is disabled and requires a shared pool. `no-target` means that no other node can run the HA VM. `no-storage` means that replicated storage stops, which also affects VMs on other hosts.',
   );
 export type DownReason = z.infer<typeof DownReasonSchema>;
 

@@ -103,7 +103,7 @@ export const VmRequestSpecSchema = z
     ),
     diskSize: DiskSchema.shape.size.describe('Size of the system disk, such as `20GiB`.'),
     pool: ComputeNameSchema.optional().describe(
-      'Storage pool for the disk. Default: `local`. For an HA VM, the default is the shared pool with the most free space.',
+      'Storage pool for the disk. Default: the default pool if the VM can use it. Otherwise `local`, or for an HA VM the shared pool with the most free space.',
     ),
     disks: z
       .array(DiskSchema)
@@ -130,7 +130,12 @@ export const VmRequestSpecSchema = z
       .max(MAX_SPREAD_VMS)
       .optional()
       .describe('Names of VMs that should not share a node with this VM.'),
-    ha: z.boolean().optional().describe('Restart the VM on another node if its node fails. Requires a shared pool.'),
+    ha: z
+      .boolean()
+      .optional()
+      .describe(
+        'Restart the VM on another node if its node fails. Requires a shared pool. Default: true for a new VM that names no pool and gets a shared default pool.',
+      ),
     powerState: z
       .enum(['running', 'stopped'])
       .optional()

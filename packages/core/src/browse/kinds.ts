@@ -216,6 +216,7 @@ const KINDS = {
   // A restored operation would reboot hosts again.
   'hosts/operation': { category: 'internal', restored: 'always-deleted' },
   'hosts/replacements': { rejection: CLUSTER_STATE_REASON },
+  'hosts/storage': { rejection: 'refers to a running Ceph cluster; run "quorate storage attach" instead' },
   'hosts/lock': { category: 'internal', restored: 'always-deleted' },
 
   schedules: { rejection: null },

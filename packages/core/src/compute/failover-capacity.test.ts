@@ -17,6 +17,15 @@ it('spreads the VMs of a failed node over the other nodes, and reports the VMs t
   expect(estimate({ b: 5, c: 5 })('a', vms)).toEqual([]);
 });
 
+it('does not count the memory that is reserved for Ceph', () => {
+  const findUnplaced = (gib: number, storageGib: number) =>
+    createFailoverEstimator(buildCluster([buildNode('b', { storageMemoryBytes: storageGib * GIB })]))('a', [
+      buildVm('db', gib),
+    ]);
+  expect(findUnplaced(5.5, 2)).toEqual([]);
+  expect(findUnplaced(6, 2)).toEqual(['db']);
+});
+
 it('uses the same spare memory for the failure of each node', () => {
   const findUnplaced = estimate({ c: 4 });
   expect([findUnplaced('a', [buildVm('db', 4)]), findUnplaced('b', [buildVm('web', 4)])]).toEqual([[], []]);

@@ -12,6 +12,10 @@ export const cidrContains = (cidr: string, address: string): boolean =>
 /** Returns the block that contains only this address. */
 export const toHostCidr = (address: string): string => `${address}/${isIpv6(address) ? 128 : 32}`;
 
+/** Returns the block of an IPv4 address with a prefix length, such as 10.0.0.0/24 for 10.0.0.5/24. */
+export const toNetworkCidr = (cidr: string): string =>
+  `${ipaddr.IPv4.networkAddressFromCIDR(cidr)}/${ipaddr.parseCIDR(cidr)[1]}`;
+
 /** Returns true if the text is a CIDR block whose host bits are zero, such as 10.0.0.0/24 but not 10.0.0.5/24. */
 export const isNetworkCidr = (text: string): boolean => {
   if (!ipaddr.isValidCIDR(text)) return false;

@@ -23,6 +23,8 @@ export const NodeFactsSchema = z.object({
   agentId: ShortTextSchema.regex(/^[\w-]+$/).optional(),
   cpus: z.number().int().min(0),
   memoryBytes: z.number().min(0),
+  /** The part of `memoryBytes` that is reserved for the host's Ceph daemons. Absent until the host service has responded. */
+  storageMemoryBytes: z.number().min(0).optional(),
   /** The CPU architecture as Node.js names it, such as x64 or arm64. */
   arch: ShortTextSchema,
   /** QEMU's accelerator. `tcg` is software emulation, which is many times slower than KVM. */
@@ -55,6 +57,12 @@ export const NodeFactsSchema = z.object({
   haUnsafePools: z.array(ShortTextSchema).max(MAX_LOST_POOLS).optional(),
 });
 export type NodeFacts = z.infer<typeof NodeFactsSchema>;
+
+/** Returns the bytes of a node's memory that are not reserved for Ceph. */
+export const getUsableMemoryBytes = ({
+  memoryBytes,
+  storageMemoryBytes = 0,
+}: Pick<NodeFacts, 'memoryBytes' | 'storageMemoryBytes'>): number => Math.max(0, memoryBytes - storageMemoryBytes);
 
 /**
  * - `not-ready`: the node has missed two heartbeats.

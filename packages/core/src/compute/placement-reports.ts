@@ -22,7 +22,7 @@ const VmFailureOutcomeSchema = z.object({
   ha: z.boolean(),
   /** The node on which the VM would restart, or null if the VM would stay stopped. */
   restartsOn: z.string().nullable(),
-  /** Why an HA VM would stay stopped, or null. */
+  /** Why an HA VM would stay stopped, or why any VM would lose its storage. Otherwise null. */
   problem: z.string().nullable(),
 });
 export type VmFailureOutcome = z.infer<typeof VmFailureOutcomeSchema>;

@@ -231,3 +231,11 @@ describe('a VM with a security group', () => {
     expect(placeVm({ ...db, nics: [{ ...bridged, antiSpoofing: true }] }, cluster)).toBe('n2');
   });
 });
+
+it('subtracts the memory of Ceph before it applies the overcommit ratio', () => {
+  const node = buildNode('a', { storageMemoryBytes: 3.5 * GIB });
+  const cluster = { ...buildCluster([node]), overcommit: { memory: 2, cpu: 0 } };
+  const evaluate = (gib: number) => evaluateNodes({ vm: buildVm('web', gib) }, cluster);
+  expect(evaluate(8)).toMatchObject([{ rejections: [], memoryShare: 8 / 4.5 }]);
+  expect(evaluate(9)).toMatchObject([{ rejections: [{ message: expect.stringContaining('has 8192 MiB') }] }]);
+});

@@ -11,7 +11,7 @@ import { type CapableNode, findMissingCapabilities, hasCapability } from './capa
 import type { ClusterLoad, NodeLoad, PlacementVm } from './cluster-load';
 import { findDeviceReason } from './devices';
 import { findForwardConflict } from './network';
-import type { NodeFacts, NodeState } from './node';
+import { getUsableMemoryBytes, type NodeFacts, type NodeState } from './node';
 import { hasAntiAffinity } from './placement-rules';
 import { type GroupDefinition, requiresFirewall } from './security-groups';
 import { getOwnedVolumes, type NetworkConfig, type PoolLocation, type VmSpec } from './vm';
@@ -22,6 +22,7 @@ export type PlacementNode = CapableNode & {
   readonly name: string;
   readonly state: NodeState;
   readonly memoryBytes: number;
+  readonly storageMemoryBytes?: NodeFacts['storageMemoryBytes'];
   readonly cpus: number;
   readonly qemuVersion: string | null;
   readonly accel?: NodeFacts['accel'];
@@ -59,7 +60,7 @@ export type NodeEvaluation = {
   readonly unmetPreferences: readonly string[];
   /** Why the VM would not get KVM on the node, or null if it would or does not use KVM. */
   readonly kvmProblem: keyof typeof KVM_PROBLEMS | null;
-  /** The share of the node's physical memory that is allocated, including the VM. */
+  /** The share of the node's memory that is allocated, including the VM. The memory of Ceph does not count. */
   readonly memoryShare: number;
   /** The number of other VMs on the node. */
   readonly vmCount: number;
@@ -140,14 +141,14 @@ export const evaluateNode = (vm: PlacementVm, node: PlacementNode, cluster: Plac
   const freeCpus = Math.max(0, getAllocatableCpus(node, cluster) - allocatedCpus);
   if (vm.cpus > freeCpus) reject(`${name} has ${freeCpus} unallocated vCPUs, but the VM requires ${vm.cpus}`);
 
-  const memoryShare = (allocatedBytes + vm.memoryBytes) / Math.max(1, node.memoryBytes);
+  const memoryShare = (allocatedBytes + vm.memoryBytes) / Math.max(1, getUsableMemoryBytes(node));
   const vmCount = load.vms.size - (existing === undefined ? 0 : 1);
   return { node: name, rejections, unmetPreferences, kvmProblem: findKvmProblem(vm, node), memoryShare, vmCount };
 };
 
 /** Returns the memory that all running VMs of a node may have together, in bytes. */
-export const getAllocatableBytes = ({ memoryBytes }: PlacementNode, { overcommit }: PlacementCluster): number =>
-  (memoryBytes - Math.min(HOST_RESERVED_BYTES, memoryBytes / 4)) * overcommit.memory;
+export const getAllocatableBytes = (node: PlacementNode, { overcommit }: PlacementCluster): number =>
+  Math.max(0, getUsableMemoryBytes(node) - Math.min(HOST_RESERVED_BYTES, node.memoryBytes / 4)) * overcommit.memory;
 
 const getAllocatableCpus = ({ cpus }: PlacementNode, { overcommit }: PlacementCluster): number =>
   overcommit.cpu > 0 ? Math.floor(cpus * overcommit.cpu) : Number.POSITIVE_INFINITY;

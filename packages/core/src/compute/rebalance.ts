@@ -4,7 +4,7 @@
  */
 
 import { createClusterLoad, type PlacementVm } from './cluster-load';
-import { isInService } from './node';
+import { getUsableMemoryBytes, isInService } from './node';
 import {
   compareDrawbacks,
   evaluateNode,
@@ -44,7 +44,7 @@ export const planRebalance = (cluster: PlacementCluster, options: RebalanceOptio
 };
 
 const getMemoryShare = ({ load }: PlacementCluster, node: PlacementNode): number =>
-  load.on(node.name).memoryBytes / Math.max(1, node.memoryBytes);
+  load.on(node.name).memoryBytes / Math.max(1, getUsableMemoryBytes(node));
 
 const toPercent = (share: number): number => Math.round(share * 100);
 

@@ -112,6 +112,12 @@ export const EVENT_TYPES = [
   'host.replacement-started',
   'host.replacement-canceled',
   'host.replaced',
+  'storage.enabled',
+  'storage.attached',
+  'storage.disk-added',
+  'storage.disk-removed',
+  'storage.monitor-added',
+  'storage.monitor-removed',
 ] as const;
 export const EventTypeSchema = z.enum(EVENT_TYPES);
 export type EventType = z.infer<typeof EventTypeSchema>;

@@ -96,11 +96,15 @@ export const backupMessages = {
   RECOVERY_KIT_OUTDATED: ({ problem }) => ({
     severity: 'warning',
     title: 'The latest recovery kit is out of date.',
-    impact: 'If all hosts are lost, the kit cannot be used to restore new backups.',
-    evidence:
-      problem === 'older-ca'
-        ? 'the cluster CA was rotated after the kit was created'
-        : 'the cluster key was rotated after the kit was created',
+    impact:
+      problem === 'older-storage'
+        ? 'The kit does not contain the key that gives access to the VM disks in the replicated storage.'
+        : 'If all hosts are lost, the kit cannot be used to restore new backups.',
+    evidence: {
+      'older-ca': 'the cluster CA was rotated after the kit was created',
+      'older-key': 'the cluster key was rotated after the kit was created',
+      'older-storage': 'replicated storage was enabled after the kit was created',
+    }[problem],
     remedy:
       'Create a new recovery kit on the Certificates page or with "quorate recovery-kit create". Store it separately from the backups.',
     subject: null,

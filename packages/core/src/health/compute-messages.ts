@@ -7,6 +7,7 @@ import { NFS_MOUNT_OPTIONS } from '../compute/pool-file-system';
 import { formatBytes, formatTime, pluralize } from '../text/format';
 import { HA_STATE_TEXTS } from '../text/ha-states';
 import type { HealthCheck } from './health-check';
+import type { ReplicatedStorageFacts } from './replicated-storage-messages';
 
 /** The VM states that need an operator, with their descriptions. */
 export const FAILED_VM_STATES = {
@@ -57,7 +58,7 @@ export type HostFacts = {
 };
 
 /** The facts of each check are a non-empty list in a stable order. */
-export type ComputeFacts = NetworkFacts & HostFacts & VmFacts;
+export type ComputeFacts = NetworkFacts & HostFacts & ReplicatedStorageFacts & VmFacts;
 
 type VmFacts = {
   VM_FAILED: readonly { readonly vm: string; readonly node: string; readonly state: keyof typeof FAILED_VM_STATES }[];

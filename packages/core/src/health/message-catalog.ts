@@ -21,6 +21,7 @@ import { hostMessages } from './host-messages';
 import { networkMessages } from './network-messages';
 import { pendingMessages } from './pending-messages';
 import { describeLocalEtcdDown, describeNoQuorum, describeSlowReplicas } from './quorum-messages';
+import { replicatedStorageMessages } from './replicated-storage-messages';
 import { settingsMessages } from './settings-messages';
 import { suspensionMessages } from './suspension-messages';
 import { timeMessages } from './time-messages';
@@ -366,6 +367,7 @@ const catalog: { readonly [Code in HealthCheckCode]: Entry<Code> } = {
   ...computeMessages,
   ...networkMessages,
   ...hostMessages,
+  ...replicatedStorageMessages,
   ...timeMessages,
   ...diskMessages,
   ...pendingMessages,

@@ -78,6 +78,7 @@ export const BUILT_IN_KINDS = {
   'backup.site-upload': { ...CLUSTER_BACKUP, isLong: true, afterRestore: 'continue' },
   'backup.site-restore': { ...CLUSTER_BACKUP, isLong: true, command: 'quorate site restore', isDestructive: true },
   'host.network': { ...MAINTENANCE, role: 'admin', command: 'quorate host network', isDestructive: true },
+  'host.storage': { ...MAINTENANCE, role: 'admin', command: 'quorate storage', isDestructive: true },
   'storage-pool.scan': COMPUTE,
   'image.import': { ...IN_PROJECT, isLong: true, command: 'quorate image create', afterRestore: 'continue' },
   'image.fetch': { ...COMPUTE, isLong: true, command: 'quorate image fetch', afterRestore: 'continue' },

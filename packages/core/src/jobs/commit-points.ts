@@ -25,6 +25,7 @@ export const COMMIT_POINTS = {
   'backup.site-upload': 'nothing-to-undo',
   'backup.site-restore': 'commit',
   'host.network': 'commit',
+  'host.storage': 'commit',
   'storage-pool.scan': 'nothing-to-undo',
   'image.import': 'commit',
   'image.fetch': 'commit',

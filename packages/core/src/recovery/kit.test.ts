@@ -18,6 +18,14 @@ describe('findKitProblem', () => {
     expect(findKitProblem(KEYS, { ...KEYS, clusterKeyId: 'ffff' })).toBe('older-key');
   });
 
+  it('requires the key of the current replicated storage', () => {
+    const withStorage = { ...KEYS, storageFsid: 'a' };
+    expect(findKitProblem(KEYS, withStorage)).toBe('older-storage');
+    expect(findKitProblem({ ...KEYS, storageFsid: 'b' }, withStorage)).toBe('older-storage');
+    expect(findKitProblem(withStorage, withStorage)).toBeNull();
+    expect(findKitProblem(withStorage, KEYS)).toBeNull();
+  });
+
   it('does not compare the cluster key on a replica that does not have it', () => {
     expect(findKitProblem(KEYS, { ...KEYS, clusterKeyId: null })).toBeNull();
   });

@@ -27,6 +27,17 @@ export const RecoveryKitSchema = KitSummarySchema.extend({
 });
 export type RecoveryKit = z.infer<typeof RecoveryKitSchema>;
 
+/** How to connect to the replicated storage. `key` is the cephx key of `user`, who may access only `cephPool`. */
+const KitStorageSchema = z.object({
+  fsid: z.string(),
+  storagePool: z.string(),
+  cephPool: z.string(),
+  monitors: z.array(z.string()),
+  user: z.string(),
+  key: z.string(),
+});
+export type KitStorage = z.infer<typeof KitStorageSchema>;
+
 /** The decrypted content of a kit. Certificates and keys have the same format as in a voter's `ca/` directory. */
 export const RecoveryKitContentSchema = KitSummarySchema.extend({
   v: z.literal(1),
@@ -48,6 +59,8 @@ export const RecoveryKitContentSchema = KitSummarySchema.extend({
       publicUrl: z.string().nullable(),
     }),
   ),
+  /** Absent if the cluster has no replicated storage. */
+  storage: KitStorageSchema.optional(),
 });
 export type RecoveryKitContent = z.infer<typeof RecoveryKitContentSchema>;
 
@@ -55,14 +68,18 @@ export type RecoveryKitContent = z.infer<typeof RecoveryKitContentSchema>;
 export const kitFileName = ({ clusterId, createdAt }: Pick<RecoveryKit, 'clusterId' | 'createdAt'>): string =>
   `quorate-recovery-kit-${clusterId}-${createdAt.slice(0, 10).replaceAll('-', '')}.age`;
 
-/** Identifies the CA and the cluster key that a kit contains. */
-export type KitKeys = { readonly caFingerprint: string; readonly clusterKeyId: string };
+/** Identifies the CA, the cluster key and the Ceph cluster whose keys a kit contains. */
+export type KitKeys = {
+  readonly caFingerprint: string;
+  readonly clusterKeyId: string;
+  readonly storageFsid?: string | undefined;
+};
 
 /**
  * `never`: no kit was created. `older-ca` and `older-key`: the kit predates a rotation of the CA or the cluster key,
- * and cannot be used for newer backups.
+ * and cannot be used for newer backups. `older-storage`: the kit predates the replicated storage.
  */
-export const KIT_PROBLEMS = ['never', 'older-ca', 'older-key'] as const;
+export const KIT_PROBLEMS = ['never', 'older-ca', 'older-key', 'older-storage'] as const;
 export type KitProblem = (typeof KIT_PROBLEMS)[number];
 
 /**
@@ -71,9 +88,10 @@ export type KitProblem = (typeof KIT_PROBLEMS)[number];
  */
 export const findKitProblem = (
   latestKit: KitKeys | null,
-  current: { readonly caFingerprint: string; readonly clusterKeyId: string | null },
+  current: Omit<KitKeys, 'clusterKeyId'> & { readonly clusterKeyId: string | null },
 ): KitProblem | null => {
   if (latestKit === null) return 'never';
   if (latestKit.caFingerprint !== current.caFingerprint) return 'older-ca';
-  return current.clusterKeyId !== null && latestKit.clusterKeyId !== current.clusterKeyId ? 'older-key' : null;
+  if (current.clusterKeyId !== null && latestKit.clusterKeyId !== current.clusterKeyId) return 'older-key';
+  return current.storageFsid !== undefined && latestKit.storageFsid !== current.storageFsid ? 'older-storage' : null;
 };

@@ -47,6 +47,15 @@ const toStatus = (members = THREE_VOTERS, ...severities: HealthCheck['severity']
 });
 
 describe('assessSafety', () => {
+  it('reports that the VMs of all hosts stay down if a host takes their storage with it', () => {
+    const report = assess([vm('here', { criticalHosts: ['a'] }), vm('remote', { node: 'b', criticalHosts: ['a'] })]);
+    expect(report.vms).toMatchObject({ withoutFailover: 2, unprotected: 2 });
+    expect(report.hosts.slice(0, 2)).toMatchObject([
+      { name: 'a', restartCount: 0, staysDown: [{ reason: 'no-storage' }, { name: 'remote', reason: 'no-storage' }] },
+      { name: 'b', restartCount: 1, downCount: 0 },
+    ]);
+  });
+
   it('reports which VMs restart, and why the others stay down', () => {
     const report = assess([
       vm('local', { ha: false, hasSharedDisks: false }),

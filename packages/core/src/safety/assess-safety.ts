@@ -14,6 +14,8 @@ export type PredictedVm = {
   readonly isRunning: boolean;
   readonly ha: boolean;
   readonly hasSharedDisks: boolean;
+  /** The hosts whose failure would make the VM's replicated storage unavailable. */
+  readonly criticalHosts?: readonly string[] | undefined;
   /** The result of `findOutage`. */
   readonly outage: OutageReason | null;
   /** For a running HA VM. `node` and `problem` are null if the prediction is only an estimate. */
@@ -56,7 +58,8 @@ export const assessSafety = (facts: SafetyFacts, scope: SafetyScope): SafetyRepo
   const hosts = listHosts(facts);
   const canLoseQuorum = hosts.some(({ quorum }) => quorum === 'lost');
   // A loss of quorum also stops the HA VMs of the other hosts.
-  const staysDown = (vm: PredictedVm): boolean => vm.isRunning && (canLoseQuorum || toStrandedVm(vm, false) !== null);
+  const staysDown = (vm: PredictedVm): boolean =>
+    vm.isRunning && (canLoseQuorum || Boolean(vm.criticalHosts?.length) || toStrandedVm(vm, false) !== null);
   const backedUp = new Set(facts.coverage.filter(({ gap }) => gap === null).map(({ name }) => name));
   const vms = facts.vms.filter(({ project }) => scope.includesProject(project));
   const running = vms.filter(({ isRunning }) => isRunning);
@@ -117,16 +120,22 @@ const describeFailures = (hosts: readonly Host[], running: readonly PredictedVm[
   for (const vm of running) vmsByHost.get(vm.node)?.push(vm);
   const isArmed = ({ ha, failover }: PredictedVm) => ha && !(failover?.kind === 'suspended' && failover.isDisarmed);
   const haCount = running.filter(isArmed).length;
+  const atRisk = running.filter(({ criticalHosts }) => criticalHosts?.length);
   const describe = (host: Host): HostFailure => {
-    const vms = vmsByHost.get(host.name) ?? [];
+    const hosted = vmsByHost.get(host.name) ?? [];
+    const hanging = new Set(atRisk.filter(({ criticalHosts }) => criticalHosts?.includes(host.name)));
+    const vms = hosted.filter((vm) => !hanging.has(vm));
     const losesQuorum = host.quorum === 'lost';
-    const staysDown = vms.flatMap((vm) => toStrandedVm(vm, losesQuorum) ?? []);
+    const staysDown = [
+      ...[...hanging].map(({ name }): StrandedVm => ({ name, reason: 'no-storage', detail: null })),
+      ...vms.flatMap((vm) => toStrandedVm(vm, losesQuorum) ?? []),
+    ];
     // An HA VM that stays down is unexpected, so it must not be hidden behind the VMs without HA.
     staysDown.sort((a, b) => Number(b.reason.startsWith('no-')) - Number(a.reason.startsWith('no-')));
     const restarts = vms.flatMap(({ name, ha, failover }) =>
       ha && !losesQuorum && failover?.kind === 'restart' ? [{ name, on: failover.node }] : [],
     );
-    const fencedCount = losesQuorum ? haCount - vms.filter(isArmed).length : 0;
+    const fencedCount = losesQuorum ? haCount - hosted.filter(isArmed).length : 0;
     return { ...host, restartCount: restarts.length, restarts, downCount: staysDown.length, staysDown, fencedCount };
   };
   const limit = only === undefined ? MAX_VMS_PER_LIST.allHosts : MAX_VMS_PER_LIST.oneHost;

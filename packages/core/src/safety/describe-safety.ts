@@ -17,6 +17,7 @@ export const DOWN_REASONS = {
   'local-disks': 'HA is disabled, and the disks are not in a shared pool',
   'no-target': 'no other host can run the VM',
   'no-quorum': 'HA requires quorum',
+  'no-storage': 'replicated storage would be unavailable',
   'ha-suspended': 'HA is suspended',
 } as const satisfies Record<DownReason, string>;
 

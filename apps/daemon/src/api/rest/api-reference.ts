@@ -171,6 +171,7 @@ const MANIFEST_BODY =
   '{"documents":[{"apiVersion":"quorate/v1","kind":"Network","metadata":{"name":"backend"},"spec":{}}]}';
 const VM_ID = '0b5e7c1a-3d2f-4a6b-8c9d-1e2f3a4b5c6d';
 const DISK_SELECTION = '{"id":"S4EWNX0R1","fingerprint":"6d0c1f4b9a2e47d3b85f0c7e1a9d2b64"}';
+const STORAGE_DISK = `{"host":"n1",${DISK_SELECTION.slice(1)}`;
 const HEX_ID = '8e9e05c52164694d';
 
 /** Example request bodies by procedure, except those that `buildResourceBody` derives. */
@@ -180,6 +181,15 @@ const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
   'hostDisks.wipe': `{"disks":[${DISK_SELECTION}],"destroy":["lvm"]}`,
   'hostDisks.replace': `{"disk":${DISK_SELECTION}}`,
   'hostDisks.mountNfs': '{"pool":"nas","source":"nas:/srv/vms"}',
+  'storage.plan': '{"disks":[{"host":"n1","id":"S4EWNX0R1"}]}',
+  'storage.enable': `{"disks":[${['n1', 'n2', 'n3'].map((host) => STORAGE_DISK.replace('n1', host))}]}`,
+  'storage.addDisks': `{"disks":[${STORAGE_DISK}]}`,
+  'storage.removeDisk': '{"osd":2}',
+  'storage.keepDisk': '{"osd":2}',
+  'storage.removeHost': '{"name":"n3"}',
+  'storage.attach': '{"pool":"replicated"}',
+  'storage.setReserve': '{"isReleased":true}',
+  'storage.acknowledgeRelease': '{"version":"18.2.7"}',
   'vms.simulateFailure': '{"nodes":["n1"]}',
   'cluster.setMember': '{"leadership":"preferred"}',
   'cluster.beginMaintenance': '{"for":"2h","reason":"memory upgrade"}',

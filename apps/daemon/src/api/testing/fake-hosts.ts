@@ -10,6 +10,7 @@ import { fakeClusterShutdown } from './fake-cluster-shutdown';
 import { fakeHostDisks } from './fake-host-disks';
 import { fakeHostNetworks } from './fake-host-networks';
 import { fakeHostReplacements } from './fake-host-replacements';
+import { fakeReplicatedStorage } from './fake-replicated-storage';
 
 const PACKAGES: PackageUpdate[] = [
   { name: 'linux-image-amd64', installedVersion: '6.12.48-1', newVersion: '6.12.57-1', isSecurity: true },
@@ -82,6 +83,7 @@ export const fakeHostServices = () =>
     clusterShutdown: fakeClusterShutdown(),
     hostNetworks: fakeHostNetworks(),
     hostReplacements: fakeHostReplacements(),
+    storage: fakeReplicatedStorage(),
     hosts: {
       list: async () => ({ items: ['quorate-0', 'quorate-1', 'quorate-2'].map(getHost), lock: null }),
       get: async (name) => getHost(name),

@@ -11,7 +11,6 @@ import { createReplicaRecordRestoreService } from './record-restore/service';
 import { startRecoveryService } from './recovery/service';
 import { startRestoreService } from './restore/service';
 import type { SnapshotContext } from './snapshots/context';
-import type { BucketUsers } from './snapshots/edit-policy';
 import { createSnapshotBeforeUpgrade, takeBeforeRestore } from './snapshots/safety-snapshots';
 import { startSnapshotService } from './snapshots/service';
 import { readVerifiedKindCounts } from './snapshots/snapshot-dir';
@@ -57,19 +56,21 @@ export type BackupModule = ReturnType<typeof openBackupModule>;
 export type BackupReplicaApi = BackupModule['replicaApi'];
 
 /** `validateRecord` includes the record kinds of higher modules, so `main` passes it in. */
-type StartDeps = Pick<SnapshotContext, 'validateRecord'> & Pick<JobsModule, 'queue'> & BucketUsers;
+type StartDeps = Pick<SnapshotContext, 'validateRecord'> &
+  Pick<JobsModule, 'queue'> &
+  Parameters<typeof startSnapshotService>[2];
 
 /** Starts the snapshot loops, and returns the module's job kinds and API services. */
 export const startBackupModule = (
   context: BackupContext,
   { recovery, restore }: BackupModule,
-  { validateRecord: formProblemOf, queue, listVmsRestoringFrom }: StartDeps,
+  { validateRecord: formProblemOf, queue, listVmsRestoringFrom, readKitProblem }: StartDeps,
 ) => {
   restore.review.start();
   const snapshots = startSnapshotService(
     { ...context, validateRecord: formProblemOf, isRestoring: restore.isInProgress },
     queue,
-    { listVmsRestoringFrom },
+    { listVmsRestoringFrom, readKitProblem },
   );
   const { backups, backupPolicy } = snapshots;
   const { browse, withSnapshot } = createBackupBrowser({

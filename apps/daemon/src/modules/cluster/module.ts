@@ -78,6 +78,7 @@ type ClusterDeps = Pick<JoinDeps, 'canServeInstaller' | 'wakeMembership'> & {
   readonly wakeObserver: () => void;
   /** Whether a restore is replacing the cluster's data. This is a callback because backup is a higher module. */
   readonly isRestoring: () => boolean;
+  readonly kitStorage: Parameters<typeof createCertificatesService>[1]['kitStorage'];
   readonly loadHistoryProgram: Parameters<typeof startHistoryService>[1];
 };
 
@@ -96,6 +97,7 @@ export const openClusterModule = (context: ClusterContext, deps: ClusterDeps) =>
   const certs = createCertificatesService(context, {
     isRestoring: deps.isRestoring,
     isUpgrading: upgrades.mayRestartReplicas,
+    kitStorage: deps.kitStorage,
   });
   const maintenance = createMaintenanceService(context, {
     appendAudit: (record, write) => auditLog.append(record, undefined, write),
@@ -207,6 +209,7 @@ type StartDeps = Pick<ClusterDeps, 'host' | 'isStopping'> &
     /** Returns the Prometheus metrics of higher modules. */
     readonly moduleMetrics: () => Promise<string>;
     readonly listHostedVms: HostChecksDeps['listHostedVms'];
+    readonly storageGuards: HostChecksDeps['storageGuards'];
   };
 
 /** Starts the module's background loops, and returns its job kinds and API services. */
@@ -217,9 +220,12 @@ export const startClusterModule = (context: ClusterContext, cluster: ClusterModu
   const upgrade = cluster.upgrades.start(deps.upgradeSnapshots);
   maintenance.startAutoDefragment(deps.queue.enqueueInternal);
   const votes = () => reportDependableQuorum(observer.feed.get().members);
-  const { rebootSafe, requireNoHaVms } = createHostChecks(context, { ...deps, ...cluster.duties });
-  const removeMember: typeof membership.removeMember = (input, actor, signal) =>
-    requireNoHaVms(input.id, signal).then(() => membership.removeMember(input, actor, signal));
+  const { rebootSafe, requireNoHaVms, requireNoStorage } = createHostChecks(context, { ...deps, ...cluster.duties });
+  const removeMember: typeof membership.removeMember = async (input, actor, signal) => {
+    await requireNoStorage(input.id, signal);
+    await requireNoHaVms(input.id, signal);
+    return membership.removeMember(input, actor, signal);
+  };
   const rebuildMember: typeof corruption.rebuild = (input, mutation) =>
     requireNoHaVms(input.id, mutation.signal, { isFenced: true }).then(() => corruption.rebuild(input, mutation));
   corruption.startAutoRebuild(rebuildMember);

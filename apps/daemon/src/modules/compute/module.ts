@@ -21,7 +21,7 @@ import { startComputeHistory } from './history/service';
 import { withVmBindings } from './job-bindings';
 import { startLoadBalancersService } from './load-balancers/service';
 import { startNetworksService } from './networks/service';
-import { createNodesApi } from './node-operations/api';
+import { createNodesApi, type NodesApi } from './node-operations/api';
 import { watchDepartures } from './node-operations/departed-replicas';
 import { createNodeReplacement } from './node-operations/replacement';
 import { createNodeCache, type NodesService, startNodesService } from './nodes/service';
@@ -39,6 +39,7 @@ import { startSiteService } from './site/service';
 import { createSshKeysService } from './ssh-keys/service';
 import { type StartRepositoryThread, withThisReplica } from './trusted-hosts/links';
 import { startVmsService } from './vms/service';
+import type { VmsServiceDeps } from './vms/state/deps';
 import { startStoringPlacementKey } from './vms/state/placement-key';
 
 type ComputeContext = ContextOf<
@@ -66,12 +67,17 @@ type ComputeDeps = {
   readonly snapshots: SnapshotService;
   readonly parsing: Parsing;
   readonly startRepositoryThread: StartRepositoryThread;
+  /** These come from the hosts module, which is a higher one. */
+  readonly storageGuards: {
+    readonly readPool: VmsServiceDeps['readReplicatedPool'];
+    readonly requireNoStorage: (node: string, signal: AbortSignal, options: { isForced: boolean }) => Promise<void>;
+  };
 };
 
 /** Starts the VM service and the services that it depends on. */
 const startVmServices = (
   context: ComputeContext,
-  { jobs: { fencing, queue }, cluster, data, snapshots, parsing, startRepositoryThread }: ComputeDeps,
+  { jobs: { fencing, queue }, cluster, data, snapshots, parsing, startRepositoryThread, storageGuards }: ComputeDeps,
 ) => {
   const nodes = startNodesService(context, {
     verifyToken: cluster.join.verifyNodeToken,
@@ -116,6 +122,7 @@ const startVmServices = (
     networks,
     files: data.files.internalApi,
     backups: backups.forVms,
+    readReplicatedPool: storageGuards.readPool,
     mayGrantClaims: guardUndoneRecoveries(context, links),
     reportUnmanaged: (facts) => health.publish({ VM_UNMANAGED: facts }),
     queue,
@@ -209,7 +216,7 @@ export const startComputeModule = (context: ComputeContext, deps: ComputeDeps) =
       images: pools.images,
       loadBalancers: loadBalancers.api,
       networks,
-      nodes: nodesApi,
+      nodes: withStorageGuard(nodesApi, deps.storageGuards),
       pools: pools.pools,
       projects,
       safety: createSafetyService({ predictFailovers: vms.predictFailovers, readCoverage: policies.readCoverage }),
@@ -252,6 +259,15 @@ const startNodeOperations = (context: ComputeContext, { nodes, pools, networks, 
     describeNodeNetwork: networks.describeNodeNetwork,
   });
 };
+
+/** A user cannot delete a node that replicated storage needs. */
+const withStorageGuard = (nodes: NodesApi, { requireNoStorage }: ComputeDeps['storageGuards']): NodesApi => ({
+  ...nodes,
+  delete: async (input, mutation) => {
+    await requireNoStorage(input.name, mutation.signal, { isForced: input.force === true });
+    return nodes.delete(input, mutation);
+  },
+});
 
 /** The guard starts when a node connects, so that a cluster without nodes does not follow its own status. */
 const guardUndoneRecoveries = (context: ComputeContext, links: NodesService['links']) => {

@@ -7,6 +7,7 @@ import type { JobsModule } from '../jobs/module';
 import { createHostCalls, relayHostCall } from './definitions/calls';
 import { joinHosts, type ListClusterHosts } from './definitions/cluster-hosts';
 import { createHostLock } from './definitions/lock';
+import { createStorageGuards, type StorageGuards } from './definitions/storage-guards';
 import { startHostDisks } from './disks/service';
 import { startInventory } from './inventory/service';
 import { createHostNetworksService } from './network/service';
@@ -16,13 +17,16 @@ import type { ReplacementContext } from './replacement/deps';
 import { startHostReplacements } from './replacement/service';
 import type { ShutdownContext } from './shutdown/deps';
 import { startShutdownService } from './shutdown/service';
+import type { StorageContext } from './storage/deps';
+import { type HostStorage, startHostStorage } from './storage/service';
 
 type HostsContext = ContextOf<
   typeof createHostCalls | typeof createHostLock | typeof startHostDisks | typeof startInventory
 > &
   OperationsContext &
   ShutdownContext &
-  ReplacementContext;
+  ReplacementContext &
+  StorageContext;
 type HostsDeps = {
   readonly cluster: ClusterModule;
   readonly compute: ComputeModule;
@@ -36,6 +40,9 @@ export const createHostsReplicaApi = (context: HostsContext) => ({
 });
 export type HostsReplicaApi = ReturnType<typeof createHostsReplicaApi>;
 
+/** What lower modules need to know about replicated storage. */
+export type StoragePort = Pick<StorageGuards, 'findBlockers' | 'requireNoStorage'> & Pick<HostStorage, 'readPool'>;
+
 /** Starts the module's background loops, and returns its API services. */
 export const startHostsModule = (context: HostsContext, { cluster, compute, queue }: HostsDeps) => {
   const { links, listNodes, pools, publishProblems } = compute.forHosts;
@@ -46,9 +53,13 @@ export const startHostsModule = (context: HostsContext, { cluster, compute, queu
     return joinHosts(context.observer.feed.get().members, nodes);
   };
   const inventory = startInventory(context, { calls, listHosts, lock, publishProblems });
-  const operationsDeps = { ...context, calls, compute, duties: cluster.duties, inventory, listHosts, lock };
   const { readRecords, refresh } = inventory;
-  const disks = startHostDisks(context, { calls, listHosts, pools, publishProblems, readRecords, refresh });
+  const disksDeps = { calls, listHosts, pools, publishProblems, readRecords, refresh };
+  const disks = startHostDisks(context, disksDeps);
+  const storage = startHostStorage(context, { ...disksDeps, links, lock, queue });
+  const storageGuards = createStorageGuards({ listHosts, readRecords, storage });
+  const shared = { calls, compute, inventory, listHosts, storageGuards };
+  const operationsDeps = { ...context, ...shared, duties: cluster.duties, lock, storage };
   const networks = createHostNetworksService({
     ...operationsDeps,
     ha: compute.haSuspension,
@@ -58,16 +69,18 @@ export const startHostsModule = (context: HostsContext, { cluster, compute, queu
     readRecords,
     refresh,
   });
-  const replacementDeps = { calls, cluster, compute, inventory, listHosts, networks: networks.api, queue };
+  const replacementDeps = { ...shared, cluster, networks: networks.api, queue };
   const replacements = startHostReplacements(context, replacementDeps);
   return {
-    jobKinds: [networks.kind, replacements.kind],
-    metricsText: disks.metricsText,
+    jobKinds: [networks.kind, replacements.kind, storage.kind],
+    metricsText: async () => (await disks.metricsText()) + (await storage.metricsText()),
+    storageGuards: { ...storageGuards, readPool: storage.readPool },
     services: {
       hostDisks: disks.api,
       hostNetworks: networks.api,
       hostReplacements: replacements.api,
       hosts: inventory.api,
+      storage: storage.api,
       hostOperations: startHostOperations(operationsDeps),
       clusterShutdown: startShutdownService(context, {
         calls,

@@ -1,6 +1,7 @@
 import { createDecoder, type RecordDecoders } from '../../platform/store/record-decoders';
 import { HostLockRecordSchema } from './definitions/lock';
 import { HostRecordSchema } from './definitions/reports';
+import { StorageRecordSchema } from './definitions/storage';
 import { OperationRecordSchema } from './operations/store';
 import { ReplacementRecordSchema } from './replacement/store';
 
@@ -10,4 +11,5 @@ export const hostsRecords = {
   'hosts/operation': createDecoder(OperationRecordSchema),
   'hosts/replacements': createDecoder(ReplacementRecordSchema),
   'hosts/reports': createDecoder(HostRecordSchema),
+  'hosts/storage': createDecoder(StorageRecordSchema),
 } satisfies RecordDecoders;

@@ -4,6 +4,7 @@ import { hostNetworksRouter } from './network/router';
 import { hostOperationsRouter } from './operations/router';
 import { hostReplacementsRouter } from './replacement/router';
 import { clusterShutdownRouter } from './shutdown/router';
+import { storageRouter } from './storage/router';
 
 /** The hosts module's tRPC routers, keyed by their name in the API. */
 export const hostsRoutes = {
@@ -13,4 +14,5 @@ export const hostsRoutes = {
   hosts: hostsRouter,
   hostOperations: hostOperationsRouter,
   clusterShutdown: clusterShutdownRouter,
+  storage: storageRouter,
 };

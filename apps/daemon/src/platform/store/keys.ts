@@ -83,6 +83,8 @@ export const keys = {
   hostOperation: `${ROOT}/hosts/operation`,
   /** Exists while a host is in maintenance or is being changed. */
   hostLock: `${ROOT}/hosts/lock`,
+  /** Names the Ceph cluster of the replicated storage. */
+  hostStorage: `${ROOT}/hosts/storage`,
   /** The latest rotation of the cluster key. */
   keyRotation: `${ROOT}/cluster-key-rotation`,
   /** The prefix of users, sessions and tokens. Every replica watches and caches it (`modules/access`). */

@@ -5,15 +5,21 @@ import { LoadingBoundary } from '../../components/lazy-dialog';
 import { lazyPoolCharts } from '../../features/metrics/lazy-pool-charts';
 import { PoolView } from '../../features/nodes/pool-view';
 import { PoolsPanel } from '../../features/nodes/pools-panel';
+import { StorageSection } from '../../features/replicated-storage/storage-section';
 import { AppFrame } from '../app-frame';
 
-/** The list of storage pools, or one pool if the URL has `?name=`. */
+/** The storage pools and replicated storage, or one pool if the URL has `?name=`. */
 export const StorageRoute = () => {
   const name = useSearchParams().get('name');
   if (!name)
     return (
       <AppFrame title="Storage" description="A storage pool is a directory or a Ceph pool that holds VM disks.">
-        {() => <PoolsPanel />}
+        {({ currentUser }) => (
+          <>
+            <PoolsPanel />
+            {currentUser.role === 'admin' && <StorageSection />}
+          </>
+        )}
       </AppFrame>
     );
   const charts = (node: string | undefined) => (

@@ -25,6 +25,12 @@ const PROBLEM_DESCRIPTIONS = {
     message:
       'The cluster key was rotated after the last recovery kit was created. Create a new kit for current backups, and keep the old kit for older backups.',
   },
+  'older-storage': {
+    tone: 'warning',
+    label: 'Lacks the storage key',
+    message:
+      'Replicated storage was enabled after the last recovery kit was created. Create a new kit, which also contains the key for that storage.',
+  },
 } as const satisfies Record<NonNullable<RecoveryKitState['problem']>, KitDescription>;
 
 /** Describes whether the most recent recovery kit matches the current CA and cluster key. */

@@ -2,6 +2,7 @@
 
 import type { Node } from '@quorate/core/api/nodes';
 import type { Member } from '@quorate/core/cluster/member';
+import { getUsableMemoryBytes } from '@quorate/core/compute/node';
 import { Code, ENABLE_NODE_COMMAND, Meter } from '../../components/compute-components';
 import { MemberPhaseLabel } from '../../components/member-phase-label';
 import { NETWORK_MODES } from '../../components/network-display';
@@ -115,9 +116,12 @@ export const MemoryUsage = ({ host: { name, node }, load }: UsageProps) => {
       )}
       {node && (
         <span className={`pt-1 ${NOTE_CLASSES}`}>
-          {formatBytes(node.status.used.memoryBytes)} of {formatBytes(node.status.memoryBytes)} allocated
+          {formatBytes(node.status.used.memoryBytes)} of {formatBytes(getUsableMemoryBytes(node.status))} allocated
         </span>
       )}
+      {node?.status.storageMemoryBytes ? (
+        <span className={NOTE_CLASSES}>{formatBytes(node.status.storageMemoryBytes)} reserved for Ceph</span>
+      ) : null}
     </>
   );
 };

@@ -23,7 +23,7 @@ import { Panel } from '../../ui/panel';
 import { StatusLabel } from '../../ui/status-label';
 import { DeletePoolDialog, PoolDialog } from './pool-dialogs';
 
-type PoolAction = 'scan' | 'edit' | 'delete';
+type PoolAction = 'scan' | 'toggle-default' | 'edit' | 'delete';
 type OpenDialog =
   | { readonly action: 'edit'; readonly pool: Pool | null }
   | { readonly action: 'delete'; readonly pool: Pool };
@@ -42,10 +42,16 @@ export const PoolsPanel = ({ name: selected }: { readonly name?: string }) => {
     run: (name: string, idempotency) => api.pools.scan.mutate({ name }, idempotency),
     onSuccess: (task) => setScanTask(task),
   });
+  const setDefault = useComputeMutation({
+    run: (input: { name: string; spec: { default: boolean } }, idempotency) =>
+      api.pools.update.mutate(input, idempotency),
+  });
   const pools = query.data?.items.filter(({ metadata }) => (selected ?? metadata.name) === metadata.name) ?? [];
   const onClose = (): void => setOpenDialog(null);
   const handleAction = (pool: Pool, action: PoolAction): void => {
     if (action === 'scan') scan.mutate(pool.metadata.name);
+    else if (action === 'toggle-default')
+      setDefault.mutate({ name: pool.metadata.name, spec: { default: !pool.spec.default } });
     else setOpenDialog({ action, pool });
   };
   const createButton = (
@@ -70,6 +76,7 @@ export const PoolsPanel = ({ name: selected }: { readonly name?: string }) => {
         />
       )}
       <ComputeFailure failure={scan.failure} errorTitle={`Failed to scan storage pool ${scan.variables}`} />
+      <ComputeFailure failure={setDefault.failure} errorTitle="Failed to change the default storage pool" />
       <Panel title={selected ? 'Settings and state' : 'Storage pools'} actions={!selected && createButton} flush>
         <ListState query={query} subject="The storage pools" isEmpty={pools.length === 0}>
           <DataTable
@@ -100,12 +107,13 @@ const ScanResultNotice = ({ pool, volumes, discovered, missing, skippedNodes }: 
 const COLUMNS: readonly Column<Pool>[] = [
   {
     header: 'Name',
-    cell: ({ metadata: { name }, spec: { path } }) => (
+    cell: ({ metadata: { name }, spec: { path, default: isDefault } }) => (
       <>
         <ClusterLink href={`/storage?name=${name}`}>{name}</ClusterLink>
         <span className={`block min-w-32 text-xs wrap-anywhere text-soft ${path ? 'font-mono' : ''}`}>
           {path ?? "in each node's data directory"}
         </span>
+        {isDefault && <StatusLabel tone="info">Default for new VMs</StatusLabel>}
       </>
     ),
     sortValue: ({ metadata }) => metadata.name,
@@ -145,6 +153,11 @@ const PoolMenu = ({ pool, onAction }: { readonly pool: Pool; readonly onAction: 
         actions={[
           { label: 'Scan', disabledReason: disabledReasonFor('operator'), onSelect: () => onAction('scan') },
           { label: 'Edit…', disabledReason: editDisabledReason, onSelect: () => onAction('edit') },
+          {
+            label: pool.spec.default ? 'Stop using as default' : 'Use as default for new VMs',
+            disabledReason: editDisabledReason,
+            onSelect: () => onAction('toggle-default'),
+          },
           labels.getAction(pool.metadata),
           yaml.getAction(name),
           {

@@ -28,8 +28,8 @@ const listSteps = ({ voters, nodes, hasSharedPool, firstVm, isRestartable, isBac
   {
     title: 'Create a shared storage pool',
     isDone: hasSharedPool,
-    text: 'With NFS or Ceph, every node can open the same disks.',
-    link: { label: 'Create a shared pool', href: '/storage?new=1' },
+    text: 'Replicate the disks of three hosts, or connect NFS or Ceph.',
+    link: { label: 'Set up replicated storage', href: '/storage?enable=1' },
   },
   {
     title: 'Run a VM with HA',

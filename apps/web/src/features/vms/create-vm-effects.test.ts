@@ -8,6 +8,7 @@ import {
   predictBackupPolicies,
   predictLoadBalancers,
   predictSecurityGroups,
+  withHaDefault,
 } from './create-vm-effects';
 
 const overlay = { network: { name: 'default', type: 'overlay' }, securityGroups: false } as const;
@@ -51,6 +52,21 @@ describe('the summary of a new VM', () => {
       'adds the VM to load balancer shop, and removes the VM from security group db',
     );
     expect(describeLabelEffects(resources, { ...change, after: { app: 'db', backup: 'daily' } })).toBeNull();
+  });
+
+  it('turns on high availability for a shared default pool, unless the user has chosen otherwise', () => {
+    const local = { metadata: { name: 'local' }, spec: { shared: false } };
+    const pools = [local, { metadata: { name: 'nas' }, spec: { shared: true, default: true, nodes: ['n1'] } }];
+    const draft = { ha: null, node: '', pool: '', disks: [] };
+    const getHa = (changes: object) => withHaDefault({ ...draft, ...changes }, pools).ha;
+    expect(getHa({})).toBe(true);
+    expect(getHa({ ha: false })).toBe(false);
+    expect(getHa({ disks: [{ image: '', sizeGib: '1', pool: 'local' }] })).toBe(false);
+    expect([getHa({ node: 'n2' }), getHa({ pool: 'nas' }), withHaDefault(draft, [local]).ha]).toEqual([
+      null,
+      null,
+      null,
+    ]);
   });
 
   it('explains what high availability lacks, with a remedy that the user can apply', () => {

@@ -99,7 +99,7 @@ type HaContext = {
   /** The pools that the project may use. */
   readonly pools: readonly {
     readonly metadata: { readonly name: string };
-    readonly spec: Pick<Pool['spec'], 'shared'>;
+    readonly spec: Pick<Pool['spec'], 'shared' | 'default' | 'nodes'>;
   }[];
   readonly isAdmin: boolean;
 };
@@ -116,6 +116,26 @@ export const findHaProblem = (draft: Pick<VmDraft, 'pool' | 'disks'>, { pools, i
   const local = [draft.pool, ...draft.disks.map(({ pool }) => pool)].find((pool) => pool && !shared.includes(pool));
   if (local === undefined) return null;
   return `High availability requires all disks to be in a shared pool, and ${local} is not shared. Choose ${formatList(shared, 'or')}.`;
+};
+
+/** Returns the default pool if the VM can use it. `pools` are those that the project may use. */
+export const findDefaultPool = <P extends HaContext['pools'][number]>(
+  { node, ha }: Pick<VmDraft, 'node' | 'ha'>,
+  pools: readonly P[],
+): P | undefined =>
+  pools.find(({ spec }) => spec.default && (spec.shared || !ha) && (node === '' || spec.nodes?.includes(node)));
+
+/**
+ * Returns the draft with the HA setting that the default pool implies, unless the user has chosen one. The request then
+ * states the setting, so that the VM gets what the form shows.
+ */
+export const withHaDefault = <Draft extends Pick<VmDraft, 'node' | 'ha' | 'pool' | 'disks'>>(
+  draft: Draft,
+  pools: HaContext['pools'],
+): Draft => {
+  const pool = draft.ha === null && draft.pool === '' ? findDefaultPool(draft, pools) : undefined;
+  if (pool === undefined) return draft;
+  return { ...draft, ha: pool.spec.shared && findHaProblem(draft, { pools, isAdmin: false }) === null };
 };
 
 const listNames = (resources: readonly Pick<Selecting<SecurityGroup>, 'metadata'>[]): string =>

@@ -67,7 +67,7 @@ export const toCreateCommand = (input: CreateVmInput, project: string | null): s
     ...option('require-anti-affinity', placement?.requiredAntiAffinity),
     ...option('prefer-anti-affinity', placement?.preferredAntiAffinity),
     ...option('anti-affinity', spec.spread),
-    ...(spec.ha ? ['--ha'] : []),
+    ...(spec.ha === undefined ? [] : [spec.ha ? '--ha' : '--no-ha']),
     ...(spec.powerState === 'stopped' ? ['--no-start'] : []),
     ...listSettingOptions(spec),
     ...option('user', cloudInit?.user),

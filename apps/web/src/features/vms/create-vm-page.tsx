@@ -42,7 +42,7 @@ import { SelectField } from '../../ui/select-field';
 import { Skeleton } from '../../ui/skeleton';
 import { BackupPolicyDialog } from './backup-policy-dialogs';
 import { CloudInitFileFields } from './cloud-init-dialog';
-import { findHaProblem } from './create-vm-effects';
+import { findHaProblem, withHaDefault } from './create-vm-effects';
 import { ProtectionSection } from './create-vm-protection';
 import { AccessSection, DisksSection, LabelsSection, PlacementSection, Section } from './create-vm-sections';
 import { CreateVmSummary } from './create-vm-summary';
@@ -164,12 +164,13 @@ const useCreateVmForm = ({ choices, existingNames, project }: FormProps) => {
   const { form, values } = useApiForm({
     schema: vmKind.createSchema,
     defaultValues: createInitialDraft(choices, existingNames, project),
-    toInput: (draft) => toCreateVmInput(draft, findImage(draft.image)),
+    toInput: (draft) => toCreateVmInput(withHaDefault(draft, haContext.pools), findImage(draft.image)),
     fields: FIELDS,
     messages: MESSAGES,
     check: ({ labels }) => ({ labels: validateLabelText(labels) }),
   });
-  return { form, draft: values, image: findImage(values.image), haProblem: getHaProblem(values) };
+  const draft = withHaDefault(values, haContext.pools);
+  return { form, draft, image: findImage(values.image), haProblem: getHaProblem(values) };
 };
 
 const useCreateVm = (onCreated: CreateVmProps['onCreated']) => {
@@ -223,8 +224,13 @@ const CreateVmForm = (props: FormProps) => {
           </Section>
           {supportsCloudInit(image) && <AccessSection />}
           <LabelsSection />
-          <ProtectionSection project={project} haProblem={haProblem} onCreatePolicy={() => setIsPolicyOpen(true)} />
-          <PlacementSection />
+          <ProtectionSection
+            project={project}
+            draft={draft}
+            haProblem={haProblem}
+            onCreatePolicy={() => setIsPolicyOpen(true)}
+          />
+          <PlacementSection draft={draft} />
           <div className="rounded-xl border border-line bg-surface p-4 shadow-panel">
             <AdvancedOptions>
               {supportsUserData(image) && <CloudInitFileFields />}

@@ -21,25 +21,27 @@ import { Button } from '../../ui/button';
 import { Checkbox } from '../../ui/checkbox';
 import { Skeleton } from '../../ui/skeleton';
 import { WarningText } from '../../ui/warning-text';
-import { describeLabelEffects, selects } from './create-vm-effects';
+import { describeLabelEffects, findDefaultPool, selects } from './create-vm-effects';
 import { Section } from './create-vm-sections';
 import { describeFencing } from './describe-vm';
 import type { VmDraft } from './vm-draft';
 
 type ProtectionProps = {
   readonly project: string;
+  /** The result of `withHaDefault`. */
+  readonly draft: VmDraft;
   /** Why the VM cannot have high availability, or null if it can or if the pools are not known. */
   readonly haProblem: string | null;
   readonly onCreatePolicy: () => void;
 };
 
-export const ProtectionSection = ({ project, haProblem, onCreatePolicy }: ProtectionProps) => {
+export const ProtectionSection = ({ project, draft, haProblem, onCreatePolicy }: ProtectionProps) => {
   const { disabledReasonFor } = usePageContext();
   const query = useVmBackupPolicies();
   const policies = query.data?.items.filter(({ metadata }) => metadata.project === project);
   return (
     <Section title="Protection">
-      <HaCheckbox problem={haProblem} />
+      <HaCheckbox draft={draft} problem={haProblem} />
       <div role="group" aria-label="Backup" className="flex flex-col gap-3 border-t border-line pt-3">
         <ReadFailure error={query.error} subject="The backup policies" hasStaleData={policies !== undefined} />
         {query.isPending && <Skeleton className="h-9" />}
@@ -64,12 +66,13 @@ export const ProtectionSection = ({ project, haProblem, onCreatePolicy }: Protec
   );
 };
 
-const HaCheckbox = ({ problem }: { readonly problem: string | null }) => {
-  const { watch, setValue } = useFormContext<VmDraft>();
-  const [ha, poolName] = watch(['ha', 'pool']);
+const HaCheckbox = ({ draft, problem }: { readonly draft: VmDraft; readonly problem: string | null }) => {
+  const { setValue } = useFormContext<VmDraft>();
+  const ha = draft.ha ?? false;
   const shared = useAllowedPools().filter(({ spec }) => spec.shared);
-  // Without a choice, the replica may pick any shared pool, so the text can describe only a single one.
-  const pool = findResource(shared, poolName) ?? (shared.length === 1 ? shared[0] : undefined);
+  // Without a choice or a default, the replica may pick any shared pool, so the text can describe only a single one.
+  const pool =
+    findResource(shared, draft.pool) ?? findDefaultPool(draft, shared) ?? (shared.length === 1 ? shared[0] : undefined);
   const description =
     ha && pool !== undefined
       ? describeFencing(pool)

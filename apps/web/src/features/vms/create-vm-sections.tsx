@@ -12,6 +12,7 @@ import { useAllowedPools, useSavedSshKeys } from '../../lib/compute-queries';
 import { Button } from '../../ui/button';
 import { IconButton } from '../../ui/icon-button';
 import { Panel } from '../../ui/panel';
+import { findDefaultPool } from './create-vm-effects';
 import type { LabeledChoice } from './image-choices';
 import type { VmDraft } from './vm-draft';
 import { PlacementFields } from './vm-fields';
@@ -146,15 +147,16 @@ export const AccessSection = () => {
   );
 };
 
-export const PlacementSection = () => {
-  const { control, watch } = useFormContext<VmDraft>();
+/** `draft` is the result of `withHaDefault`. */
+export const PlacementSection = ({ draft }: { readonly draft: VmDraft }) => {
+  const { control } = useFormContext<VmDraft>();
+  const defaultPool = findDefaultPool(draft, useAllowedPools());
+  const fallbackLabel = draft.ha
+    ? 'Automatic (shared pool with the most free space)'
+    : "Default (the node's local pool)";
   return (
     <Section title="Placement">
-      <PlacementFields
-        defaultPoolLabel={
-          watch('ha') ? 'Automatic (shared pool with the most free space)' : "Default (the node's local pool)"
-        }
-      />
+      <PlacementFields defaultPoolLabel={defaultPool ? `Default (${defaultPool.metadata.name})` : fallbackLabel} />
       <details>
         <summary className="w-fit rounded-sm font-medium text-accent select-none">Placement rules</summary>
         <p className="my-3 text-xs text-soft">

@@ -60,7 +60,7 @@ export const CreateVmSummary = ({ draft, image, project, haProblem }: SummaryPro
         <Row name="Networks">{draft.nics.map(({ network }) => network).join(', ') || 'None'}</Row>
         <Row name="Node">{draft.node || 'Automatic'}</Row>
         <Row name="HA">
-          {draft.ha && haProblem !== null ? <WarningText>Not possible</WarningText> : formatSwitch(draft.ha)}
+          {draft.ha && haProblem !== null ? <WarningText>Not possible</WarningText> : formatSwitch(draft.ha ?? false)}
         </Row>
       </dl>
       <dl className="flex flex-col gap-3 border-t border-line pt-3">

@@ -89,7 +89,8 @@ export type VmDraft = SettingDrafts &
     /** One selector per line. */
     readonly placement: Readonly<Record<keyof PlacementRulesInput, string>>;
     readonly spread: string;
-    readonly ha: boolean;
+    /** Null until the user has chosen. See `withHaDefault`. */
+    readonly ha: boolean | null;
     readonly start: boolean;
   };
 
@@ -152,7 +153,7 @@ export const createInitialDraft = (
     preferredAntiAffinity: '',
   },
   spread: '',
-  ha: false,
+  ha: null,
   start: true,
 });
 
@@ -261,7 +262,7 @@ export const toCreateVmInput = (draft: VmDraft, image: ImageChoice | undefined):
     ...(nics.some(({ forwards }) => forwards.length > 0) && { forwardSsh: false }),
     ...toPlacementRequest(draft.placement),
     ...(spread.length > 0 && { spread }),
-    ...(ha && { ha }),
+    ...(ha !== null && { ha }),
     ...(!start && { powerState: 'stopped' }),
     ...toSettingRequests(draft),
     ...(supportsCloudInit(image)

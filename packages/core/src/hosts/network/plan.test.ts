@@ -171,3 +171,23 @@ it('reports a bond that has lost a port, until the cable is back', () => {
   expect(find('no-carrier')).toEqual(['eno2, a port of bond0, has no link']);
   expect(find('up')).toEqual([]);
 });
+
+describe('the address of replicated storage', () => {
+  const planOnStorageHost = (config: ReturnType<typeof toConfig> | null, host = report) =>
+    planNetworkChange(config ?? toConfig(), {
+      ...{ self: { name: 'n1', address: '10.0.0.11' }, report: host, peers: [peer], virtualIps: [] },
+      storageAddress: '10.0.0.11',
+    });
+
+  it.each([{ addresses: ['10.0.0.50/24'] }, { dhcp: true }])('cannot be replaced by %j', (fields) => {
+    expect(() => planOnStorageHost(toConfig(nic('eno1', fields)))).toThrow('the address of its replicated storage');
+  });
+
+  it('can move to a bridge, also with its DHCP lease, and does not prevent other changes', () => {
+    const addresses = ['10.0.0.11/24'];
+    const leased = { ...report, links: [exampleLink('eno1', { addresses, dynamicAddresses: addresses, dhcpIaid: 7 })] };
+    for (const host of [report, leased])
+      expect(planOnStorageHost(planLanBridge(host, 'br0', 'eno1'), host).changes).toHaveLength(2);
+    expect(planOnStorageHost(toConfig(nic('eno2', { addresses: ['10.20.0.11/24'] }))).changes).toHaveLength(1);
+  });
+});

@@ -1,10 +1,12 @@
 /** Plans a network change of one host: its preview, and the probes that must pass. */
 import { z } from 'zod';
 import { cidrContains, LINK_LOCAL_CIDR } from '../../compute/ip-ranges';
+import { AppError } from '../../errors/app-error';
 import {
   DEFAULT_MTU,
   findInterface,
   getEffectiveMtu,
+  getPorts,
   type HostInterface,
   type HostNetworkConfig,
   HostNetworkConfigSchema,
@@ -57,13 +59,16 @@ type PlanInput = {
   readonly report: HostNetworkReport;
   readonly peers: readonly NetworkPeer[];
   readonly virtualIps: readonly string[];
+  /** The address of the host's Ceph daemons, if it runs replicated storage. */
+  readonly storageAddress?: string | undefined;
 };
 
-/** @throws AppError like `requireValidNetwork`, also for an address that the cluster already uses. */
+/** @throws AppError like `requireValidNetwork`, also for an address that the cluster already uses or still needs. */
 export const planNetworkChange = (config: HostNetworkConfig, input: PlanInput): NetworkPlan => {
   const { report } = input;
   requireValidNetwork(config, report);
   rejectProblems(findAddressConflicts(config, input));
+  requireStorageAddress(config, input);
   const before = renderNetworkFiles(report.config, report.links);
   const after = renderNetworkFiles(config, report.links);
   const files = [...new Set([...Object.keys(after), ...Object.keys(before)])]
@@ -141,6 +146,24 @@ const findAddressConflicts = (config: HostNetworkConfig, { report, peers, virtua
       const owner = peers.find((peer) => peer.address === address || listAddresses(peer.links).includes(address));
       return owner === undefined ? [] : [`${address} is an address of ${owner.name}`];
     });
+};
+
+/** Ceph identifies a monitor by its address, and the trial of a change would not notice its loss. */
+const requireStorageAddress = (config: HostNetworkConfig, { report, self, storageAddress }: PlanInput): void => {
+  const includesAddress = (cidrs: readonly string[]) =>
+    cidrs.some((cidr) => withoutPrefixLength(cidr) === storageAddress);
+  const link = report.links.find(({ addresses }) => includesAddress(addresses));
+  if (link === undefined || !listChangedInterfaces(report, config).includes(link.name)) return;
+  // A bridge takes over the DHCP lease of its port.
+  const keepsLease = (entry: HostInterface): boolean =>
+    entry.dhcp && includesAddress(link.dynamicAddresses) && [entry.name, ...getPorts(entry)].includes(link.name);
+  if (config.interfaces.some((entry) => includesAddress(entry.addresses) || keepsLease(entry))) return;
+  const message = `${self.name} would lose ${storageAddress}, the address of its replicated storage`;
+  throw new AppError('HOST_NETWORK_INVALID', {
+    message,
+    hint: `Keep the address on any interface. To change it, run "quorate storage remove-host ${self.name}", wait until the data has moved, change the address, and add the disks again. That requires three other storage hosts.`,
+    data: { problems: [message] },
+  });
 };
 
 const describeChange = (

@@ -21,6 +21,7 @@ import { fakeLoadBalancers } from '../fake-load-balancers';
 import { fakeNetworks } from '../fake-networks';
 import { fakeNodes } from '../fake-nodes';
 import { listFakeHostedVms } from '../fake-placement';
+import type { fakeReplicatedStorage } from '../fake-replicated-storage';
 import { fakeSafety } from '../fake-safety';
 import { fakeServices } from '../fake-services';
 import { fakeBackupRepositories, fakeImages, fakePools, fakeVmBackups } from '../fake-storage';
@@ -55,6 +56,9 @@ export type FakeReplica = {
   readonly faults: () => readonly string[];
   readonly close: () => Promise<void>;
 };
+
+/** `services.storage`, with the functions that set its state. */
+export type FakeReplicatedStorage = ReturnType<typeof fakeReplicatedStorage>;
 
 export type FakeReplicaOptions = {
   /** The directory of the exported dashboard. */

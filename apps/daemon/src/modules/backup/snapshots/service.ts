@@ -10,7 +10,7 @@ import type { BackupStatus } from '@quorate/core/backup/reports';
 import { toRulesText } from '@quorate/core/backup/rules-text';
 import type { Verification } from '@quorate/core/backup/verification';
 import { checkSnapshotDir } from '@quorate/core/config/rules-backup';
-import { findKitProblem } from '@quorate/core/recovery/kit';
+import type { KitProblem } from '@quorate/core/recovery/kit';
 import { inspectStoredSnapshot } from '@quorate/etcd/stored-snapshot';
 import { isSameFileSystem } from '@quorate/host/disk';
 import { systemClock } from '@quorate/kit/clock';
@@ -53,11 +53,13 @@ const STOP_TIMEOUT_MS = 5_000;
 const POLICY_WATCH_RETRY_MS = 1_000;
 const RESTORE_POLL_MS = 500;
 
+type ReadKitProblem = (signal: AbortSignal) => Promise<KitProblem | null>;
+
 /** Creates the snapshot service and starts its periodic work. */
 export const startSnapshotService = (
   context: SnapshotContext,
   queue: Pick<JobQueue, 'enqueueFor' | 'enqueueInternal' | 'jobFactory'>,
-  bucketUsers: BucketUsers,
+  { readKitProblem, ...bucketUsers }: BucketUsers & { readonly readKitProblem: ReadKitProblem },
 ) => {
   const { backupPolicy: policy, clock } = context;
   const replica = context.self().name;
@@ -113,7 +115,7 @@ export const startSnapshotService = (
   ];
   const locker = createObjectLocker({ dataDir: context.paths.dataDir, clock });
   const vmBackupSettings = createVmBackupSettings(context, locker);
-  statusLoop = startStatusLoops(context, state);
+  statusLoop = startStatusLoops(context, state, readKitProblem);
   watchPolicy(context, { policies, state });
   const stop = runForEachDestination(context, { state, discard: deletedFiles.discard }, (destination) => {
     state.configureFollowUps(initialFollowUpStates(destination.backup));
@@ -309,7 +311,7 @@ const watchPolicy = (
 };
 
 /** Refreshes the cached backup status periodically. It runs on every replica, because each one serves health checks. */
-const startStatusLoops = (context: SnapshotContext, state: LocalBackupState): Loop => {
+const startStatusLoops = (context: SnapshotContext, state: LocalBackupState, readKitProblem: ReadKitProblem): Loop => {
   const deps = {
     store: context.stores.backups,
     getLineage: () => getLineage(context),
@@ -340,10 +342,7 @@ const startStatusLoops = (context: SnapshotContext, state: LocalBackupState): Lo
         status: computeStatus(states, snapshots, context.clock.now()),
         places: summarizeBackupRedundancy(states, snapshots),
         ...(await readContinuousStatus(context, signal)),
-        kit: findKitProblem(await context.stores.recoveryKits.get({ signal }), {
-          caFingerprint: context.ca().fingerprint,
-          clusterKeyId: context.clusterKey()?.keyId ?? null,
-        }),
+        kit: await readKitProblem(signal),
       });
       context.observer.rebuildStatus();
       if (context.observer.feed.get().members.some(({ isSelf, isLeader }) => isSelf && isLeader))

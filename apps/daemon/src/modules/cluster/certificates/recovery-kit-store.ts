@@ -12,6 +12,8 @@ export const RecoveryKitRecordSchema = z.object({
   createdBy: z.string(),
   caFingerprint: z.string(),
   clusterKeyId: z.string(),
+  /** The ID of the Ceph cluster whose client key the kit contains. */
+  storageFsid: z.string().optional(),
   generation: z.number().int(),
 });
 export type RecoveryKitRecord = z.infer<typeof RecoveryKitRecordSchema>;

@@ -63,6 +63,7 @@ const createService = (overrides: Partial<RecoveryKitDeps> = {}) =>
     files,
     keys: () => ({ caFingerprint: ca.fingerprint, clusterKeyId: clusterKey.key.keyId }),
     cluster: () => cluster,
+    storage: { readFsid: async () => undefined, readConnection: async () => undefined },
     encrypt: fastEncrypt,
     ...overrides,
   });
@@ -112,6 +113,16 @@ describe('a recovery kit', () => {
     expect(await problem({ caFingerprint: 'sha256:bb', clusterKeyId: clusterKey.key.keyId })).toBe('older-ca');
     expect(await problem({ caFingerprint: ca.fingerprint, clusterKeyId: 'ffff000011112222' })).toBe('older-key');
     expect(await problem({ caFingerprint: ca.fingerprint, clusterKeyId: null })).toBeNull();
+  });
+
+  it('is outdated until it contains the connection of the replicated storage', async () => {
+    const connection = { fsid: 'f', storagePool: 'ceph', cephPool: 'vms', monitors: ['10.0.0.1'], user: 'u', key: 'k' };
+    const service = createService({ storage: { readFsid: async () => 'f', readConnection: async () => connection } });
+    await createKit();
+    expect((await service.state(NEVER)).problem).toBe('older-storage');
+    const { text } = await createKit(service);
+    expect((await decryptKit(await parseKit(text, 'kit.age'), PASSPHRASE)).storage).toEqual(connection);
+    expect((await service.state(NEVER)).problem).toBeNull();
   });
 
   it('rejects a weak passphrase and gives the reason', async () => {

@@ -6,7 +6,7 @@ import { readFile } from 'node:fs/promises';
 import { checkPassword } from '@quorate/core/access/password';
 import type { RecoveryKitState } from '@quorate/core/api/recovery-kit';
 import { AppError } from '@quorate/core/errors/app-error';
-import { findKitProblem, type RecoveryKit, type RecoveryKitContent } from '@quorate/core/recovery/kit';
+import { findKitProblem, type KitStorage, type RecoveryKit, type RecoveryKitContent } from '@quorate/core/recovery/kit';
 import type { Clock } from '@quorate/kit/clock';
 import { type CaFiles, readClusterCa } from '@quorate/pki/ca-files';
 import { readFormerCas } from '@quorate/pki/ca-trust';
@@ -15,7 +15,16 @@ import { encryptKit } from '@quorate/pki/recovery-kit';
 import { deriveSnapshotKey } from '@quorate/pki/snapshot-keys';
 import type { RecoveryKitRecord, RecoveryKitStore } from './recovery-kit-store';
 
+/** Reads the replicated storage, which belongs to a higher module. Both functions return undefined if there is none. */
+export type KitStorageReader = {
+  /** Also works on a replica that does not have the cluster key. */
+  readonly readFsid: (signal: AbortSignal) => Promise<string | undefined>;
+  /** Throws `CLUSTER_KEY_MISSING`. */
+  readonly readConnection: (signal: AbortSignal) => Promise<KitStorage | undefined>;
+};
+
 export type RecoveryKitDeps = {
+  readonly storage: KitStorageReader;
   readonly store: RecoveryKitStore;
   readonly clock: Pick<Clock, 'now'>;
   readonly files: { readonly ca: CaFiles; readonly clusterKeyFile: string };
@@ -71,13 +80,15 @@ export const createRecoveryKitService = (deps: RecoveryKitDeps) => {
           hint: 'Use a passphrase of five or more randomly chosen words.',
         });
       const { clusterKeyId, content } = await readKitSources(deps);
+      const storage = await deps.storage.readConnection(signal);
       acquireSlot();
       try {
         const createdAtMs = clock.now();
         const createdAt = new Date(createdAtMs).toISOString();
-        const text = await encrypt({ ...content, createdAt, createdBy }, { passphrase });
+        const text = await encrypt({ ...content, storage, createdAt, createdBy }, { passphrase });
         const { clusterId, caFingerprint, generation } = content;
-        await store.put({ v: 1, createdAtMs, createdBy, caFingerprint, clusterKeyId, generation }, { signal });
+        const keys = { caFingerprint, clusterKeyId, storageFsid: storage?.fsid };
+        await store.put({ v: 1, createdAtMs, createdBy, ...keys, generation }, { signal });
         return { clusterId, caFingerprint, generation, createdAt, createdBy, text };
       } finally {
         isEncrypting = false;
@@ -86,7 +97,8 @@ export const createRecoveryKitService = (deps: RecoveryKitDeps) => {
 
     state: async (signal: AbortSignal): Promise<RecoveryKitState> => {
       const last = await store.get({ signal });
-      return { last: last === null ? null : toKitSummary(last), problem: findKitProblem(last, deps.keys()) };
+      const storageFsid = last === null ? undefined : await deps.storage.readFsid(signal);
+      return { last: last && toKitSummary(last), problem: findKitProblem(last, { ...deps.keys(), storageFsid }) };
     },
   };
 };

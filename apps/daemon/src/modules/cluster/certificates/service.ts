@@ -12,7 +12,7 @@ import { createAcmeService } from './acme/service';
 import { type CaRotationContext, createCaRotationService } from './ca-rotation-service';
 import { listCertificates } from './certificates';
 import { createKeyRotationService, type KeyRotationContext } from './key-rotation-service';
-import { createRecoveryKitService } from './recovery-kit';
+import { createRecoveryKitService, type KitStorageReader } from './recovery-kit';
 
 type CertificatesContext = CaRotationContext &
   AcmeLoopsContext &
@@ -25,10 +25,14 @@ type CertificatesServiceDeps = {
   readonly isRestoring: () => boolean;
   /** Returns whether an upgrade is restarting replicas. */
   readonly isUpgrading: UpgradeService['mayRestartReplicas'];
+  readonly kitStorage: KitStorageReader;
 };
 
 /** Creates the certificates service. The rotation loops do not run until `follow` is called. */
-export const createCertificatesService = (context: CertificatesContext, activityChecks: CertificatesServiceDeps) => {
+export const createCertificatesService = (
+  context: CertificatesContext,
+  { kitStorage, ...activityChecks }: CertificatesServiceDeps,
+) => {
   const { ca, clock, config, paths, observer } = context;
   const members = () => observer.feed.get().members;
   const clusterKey = createKeyRotationService(context);
@@ -56,6 +60,7 @@ export const createCertificatesService = (context: CertificatesContext, activity
       ),
     kits: createRecoveryKitService({
       store: context.stores.recoveryKits,
+      storage: kitStorage,
       clock,
       files: { ca: { certFile: paths.caCertFile, keyFile: paths.caKeyFile }, clusterKeyFile: paths.clusterKeyFile },
       keys: () => ({ caFingerprint: ca().fingerprint, clusterKeyId: context.clusterKey()?.keyId ?? null }),

@@ -8,11 +8,15 @@ const WEB = { name: 'web', ha: false, isStale: false };
 const DB = { name: 'db', ha: true, isStale: false };
 
 /** `vms` is null if the VMs cannot be read. */
-const createChecks = (vms: HostedVm[] | null, phase = 'ready') => {
+const createChecks = (vms: HostedVm[] | null, phase = 'ready', storageBlockers: string[] = []) => {
   const status = { members: [{ id: '1', name: 'r1', phase }], quorum: { hasQuorum: true } };
   return createHostChecks({ observer: { feed: { get: () => status } } } as never, {
     checkRestart: async () => SAFE,
     listHostedVms: async () => vms ?? Promise.reject(new Error('no quorum')),
+    storageGuards: {
+      findBlockers: async () => storageBlockers,
+      requireNoStorage: () => Promise.reject(new Error('has disks')),
+    },
   });
 };
 
@@ -30,6 +34,13 @@ describe('the reboot of a host', () => {
     expect(await createChecks(null).rebootSafe({ id: '1' }, signal)).toMatchObject({ isSafe: false });
   });
 
+  it('is unsafe while replicated storage needs the host', async () => {
+    const reasons = ['Replicated storage is still copying data.'];
+    const { rebootSafe } = createChecks([], 'ready', reasons);
+    expect(await rebootSafe({ id: '1' }, signal)).toMatchObject({ isSafe: false, reasons });
+    expect(await rebootSafe({ id: '1', daemonOnly: true }, signal)).toMatchObject({ isSafe: true });
+  });
+
   it('is not confused with a restart of the daemon', async () => {
     expect(await createChecks([DB]).rebootSafe({ id: '1', daemonOnly: true }, signal)).toMatchObject({ isSafe: true });
   });
@@ -39,6 +50,11 @@ it('rejects the removal of a replica only while it is up and runs HA VMs', async
   await expect(createChecks([DB]).requireNoHaVms('1', signal)).rejects.toMatchObject({ code: 'DOWNTIME_NOT_ALLOWED' });
   await expect(createChecks([WEB]).requireNoHaVms('1', signal)).resolves.toBeUndefined();
   await expect(createChecks([DB], 'unreachable').requireNoHaVms('1', signal)).resolves.toBeUndefined();
+});
+
+it('rejects the removal of a storage host only while its replica is up', async () => {
+  await expect(createChecks([]).requireNoStorage('1', signal)).rejects.toThrow('has disks');
+  await expect(createChecks([], 'unreachable').requireNoStorage('1', signal)).resolves.toBeUndefined();
 });
 
 it('rejects the rebuild of a fenced replica only while its node still runs HA VMs', async () => {

@@ -13,25 +13,45 @@ import type { DutiesService } from './service';
 export type HostChecksDeps = {
   /** Lists the VMs that may be running on the node with this name. Requires quorum. */
   readonly listHostedVms: (host: string, signal: AbortSignal) => Promise<readonly HostedVm[]>;
+  /** The checks of replicated storage, from the hosts module. They require quorum. */
+  readonly storageGuards: {
+    readonly findBlockers: (host: string, signal: AbortSignal) => Promise<readonly string[]>;
+    readonly requireNoStorage: (host: string, signal: AbortSignal) => Promise<void>;
+  };
 };
 
 /** The check must also respond without quorum. */
 const READ_TIMEOUT_MS = 3_000;
+const STORAGE_TIMEOUT_MS = 20_000;
 
 export const createHostChecks = (
   { observer }: Pick<ServiceContext, 'observer'>,
-  { listHostedVms, checkRestart }: HostChecksDeps & Pick<DutiesService, 'checkRestart'>,
+  { listHostedVms, checkRestart, storageGuards }: HostChecksDeps & Pick<DutiesService, 'checkRestart'>,
 ) => ({
   /**
-   * Checks whether a replica's host can be rebooted without losing quorum and without stopping a VM.
+   * Checks whether a replica's host can be rebooted without losing quorum, stopping a VM or endangering storage.
    * @throws AppError `MEMBER_NOT_FOUND`.
    */
   rebootSafe: async ({ daemonOnly, ...input }: RebootSafeInput, signal: AbortSignal): Promise<RebootSafety> => {
     const safety = await checkRestart(input, signal);
     if (daemonOnly || safety.member === null) return withHostedVms(safety, []);
     const vms = await listHostedVms(safety.member.name, withTimeout(signal, READ_TIMEOUT_MS)).catch(() => null);
+    const { name } = safety.member;
+    const findBlockers = () =>
+      storageGuards
+        .findBlockers(name, withTimeout(signal, STORAGE_TIMEOUT_MS))
+        .catch(() => [`It cannot be confirmed that replicated storage works without ${name}.`]);
+    const blockers = vms === null ? [] : await findBlockers();
     signal.throwIfAborted();
-    return withHostedVms(safety, vms);
+    return withHostedVms({ ...safety, reasons: [...safety.reasons, ...blockers] }, vms);
+  },
+
+  /** Guards the removal of a member. A member that is down must always be removable. Throws `STORAGE_AT_RISK`. */
+  requireNoStorage: async (id: string, signal: AbortSignal): Promise<void> => {
+    const { members, quorum } = observer.feed.get();
+    const member = members.find((candidate) => candidate.id === id);
+    if (member !== undefined && isUp(member) && quorum.hasQuorum)
+      await storageGuards.requireNoStorage(member.name, signal);
   },
 
   /**

@@ -46,7 +46,7 @@ export const prepareRedactPool = async (caller: Caller, signal: AbortSignal) => 
     return {
       ...pool,
       metadata: { ...metadata, createdBy: null },
-      spec: { type: spec.type, nodes: spec.nodes, shared: spec.shared },
+      spec: { type: spec.type, nodes: spec.nodes, shared: spec.shared, default: spec.default },
       status: {
         supportsLocks: status.supportsLocks,
         nodes: status.nodes.map((node) => ({ ...node, problem: null, volumes: null })),

@@ -27,6 +27,8 @@ const PoolRecordSchema = ClusterRecordSchema.extend({
   place: PoolLocationSchema,
   nodes: z.array(z.string()),
   isShared: z.boolean(),
+  /** True for at most one pool, which new VMs use unless they name another. */
+  isDefault: z.boolean().optional(),
   supportsLocks: z.boolean().nullable(),
   /** The NFS export that Quorate mounts at the pool's path on every node. Absent if the user mounts the directory. */
   nfsSource: z.string().optional(),
@@ -44,12 +46,13 @@ const PoolReportSchema = z.object({ unusableNodes: z.array(z.string()), unreacha
 export type PoolReport = z.infer<typeof PoolReportSchema>;
 
 /** The pool `local` has neither a path nor a list of nodes in its spec, because it exists on every node. */
-export const getPoolSpec = ({ place: { type, path }, nodes, isShared, ceph }: PoolRecord): Pool['spec'] => ({
+export const getPoolSpec = ({ place: { type, path }, nodes, isShared, isDefault, ceph }: PoolRecord): Pool['spec'] => ({
   type,
   ...(path !== null && { path }),
   ...(ceph && { ceph: { monitors: ceph.monitors, user: ceph.user } }),
   ...(path !== null && nodes.length > 0 && { nodes }),
   shared: isShared,
+  ...(isDefault && { default: true }),
 });
 
 export const poolResource: ResourceDefinition<PoolRecord, PoolReport, never> & { readonly kind: typeof poolKind } = {

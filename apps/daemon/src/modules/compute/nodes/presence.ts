@@ -207,6 +207,7 @@ const areFactsUnchanged = (recorded: NodeFacts, reported: NodeFacts): boolean =>
   Object.entries(reported).every(([key, value]) => isDeepStrictEqual(recorded[key as keyof NodeFacts], value));
 
 const getWriteIntervalMs = (recorded: NodeFacts, reported: NodeFacts): number =>
+  recorded.storageMemoryBytes === (reported.storageMemoryBytes ?? recorded.storageMemoryBytes) &&
   isDeepStrictEqual(recorded.lostPools, reported.lostPools) &&
   isDeepStrictEqual(recorded.nfsServers, reported.nfsServers) &&
   isDeepStrictEqual(recorded.haUnsafePools, reported.haUnsafePools)

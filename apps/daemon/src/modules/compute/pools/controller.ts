@@ -15,6 +15,8 @@ type Step<Request, Result> = (deps: PoolsDeps, request: Request, signal: AbortSi
 type CreateRequest = Pick<PoolRecord, 'place' | 'nodes' | 'isShared'> & { readonly settings: PoolSettings };
 /** `nodes` is the complete new list of nodes. */
 type NodesRequest = { readonly record: PoolRecord; readonly nodes: string[] };
+/** Limits the test of a changed RBD pool to one node, so that another node's fault does not block an automatic change. */
+export type TestScope = { readonly testedNode?: string | undefined };
 
 /** A step that tests a pool stores no record. It throws if the pool does not work, for example `POOL_UNUSABLE`. */
 export type PoolController = {
@@ -27,7 +29,7 @@ export type PoolController = {
   /** Tests a new pool on all of its nodes. */
   readonly create: Step<CreateRequest, TestedFields>;
   /** Tests a changed pool. `settings` has only the settings that change. */
-  readonly edit: Step<NodesRequest & { readonly settings: PoolSettings }, TestedFields>;
+  readonly edit: Step<NodesRequest & TestScope & { readonly settings: PoolSettings }, TestedFields>;
   /** Cleans up on the nodes that were removed from a pool, after the change was stored. */
   readonly releaseNodes: (deps: PoolsDeps, record: PoolRecord, nodes: readonly string[]) => Promise<unknown>;
   /** Throws unless a node can access the storage of an existing pool. The node keeps nothing. */

@@ -40,7 +40,7 @@ export type PoolsDeps = PoolsContext &
 
 /** A pool that has a record, or the built-in local pool. */
 export type KnownPool = Pick<PoolRecord, 'place' | 'nodes' | 'isShared' | 'supportsLocks' | 'ceph' | 'nfsSource'> &
-  Partial<Pick<PoolRecord, 'createdAt'>>;
+  Partial<Pick<PoolRecord, 'createdAt' | 'isDefault'>>;
 
 /** Returns the record of the built-in pool, which is not stored. `withCurrentNodes` adds its nodes. */
 export const getLocalPoolRecord = lazy(

@@ -14,13 +14,14 @@ import { findForeignSettings, POOL_TYPES } from '@quorate/core/compute/pool-type
 import { getOwnedVolumes } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Resource } from '../../../platform/resources/resource-store';
-import type { AuditedMutationContext } from '../../../platform/store/txn';
+import type { AuditedMutationContext, Txn } from '../../../platform/store/txn';
 import { getPoolSpec, type PoolRecord, poolResource, type ScanRecord, toScanId } from '../definitions/pool';
 import type { StoredVm } from '../definitions/vm';
 import { createBasicResourceService } from '../resources/service';
-import { type ResourceWriter, requireReadable } from '../resources/writer';
+import { type RecordWrite, type ResourceWriter, requireReadable } from '../resources/writer';
 import { buildVmJob, VM_JOB_RETRY } from '../vm-job';
 import { requireNoNewExposure, warnAboutExposedBackups } from './backup-exposure';
+import type { TestScope } from './controller';
 import { POOL_CONTROLLERS } from './controllers';
 import {
   findPool,
@@ -110,11 +111,11 @@ export const createPools = (deps: PoolsDeps) => {
     create: (input: CreatePoolInput, mutation: AuditedMutationContext, mount: ManagedMount = {}): Promise<Pool> =>
       create(writeDeps, { ...input, mount }, mutation).then(() => service.get(input.metadata.name, mutation.signal)),
     /**
-     * Changes the nodes or Ceph settings of a pool. Throws `IN_USE`, `STALE_EDIT`, `BACKUP_LOCATION_UNTRUSTED`, and the
-     * errors of the writer and of the pool's controller.
+     * Changes the nodes or Ceph settings of a pool, or whether it is the default. Throws `IN_USE`, `STALE_EDIT`,
+     * `BACKUP_LOCATION_UNTRUSTED`, and the errors of the writer and of the pool's controller.
      */
-    update: async (input: UpdatePoolInput, mutation: AuditedMutationContext) => {
-      await update(writeDeps, input, mutation);
+    update: async (input: UpdatePoolInput, mutation: AuditedMutationContext, scope: TestScope = {}) => {
+      await update({ ...writeDeps, ...scope }, input, mutation);
       const pool = await service.get(input.name, mutation.signal);
       const warnings = await warnAboutExposedBackups(deps, { pool: input.name }, mutation.signal);
       return { ...pool, ...(warnings.length > 0 && { warnings }) };
@@ -167,6 +168,27 @@ const requireNodes = async (deps: PoolsDeps, nodes: readonly string[], signal: A
     });
 };
 
+type DefaultChange = { readonly record: PoolRecord; readonly guard: Txn; readonly isDefault: boolean | undefined };
+
+/**
+ * Returns the write of a pool's record. If the pool becomes the default, the same transaction updates the previous
+ * default pool. `guard` must include the allocation guard, so that concurrent requests cannot leave two defaults.
+ */
+const withDefault = async (
+  { store }: PoolsDeps,
+  { record, guard, isDefault }: DefaultChange,
+  signal: AbortSignal,
+): Promise<RecordWrite<PoolRecord>> => {
+  if (!isDefault) return { ...guard, record: isDefault === undefined ? record : { ...record, isDefault: undefined } };
+  const pools = await store.pools.read(signal);
+  const previous = pools.all().filter(({ name, value }) => value.isDefault && name !== record.name);
+  return {
+    record: { ...record, isDefault },
+    compares: [...guard.compares, ...previous.map(({ name, modRevision }) => store.pools.unchanged(name, modRevision))],
+    then: [...guard.then, ...previous.map(({ value }) => store.pools.put({ ...value, isDefault: undefined }))],
+  };
+};
+
 const create = async (
   deps: WriteDeps,
   { metadata, spec, mount }: CreatePoolInput & { readonly mount: ManagedMount },
@@ -183,7 +205,10 @@ const create = async (
     await requireNoNewExposure(deps, pool, mutation.signal);
     const tested = await controller.create(deps, { ...pool, settings: { ceph } }, mutation.signal);
     isNew = true;
-    return { record: { ...fields, ...pool, ...mount, ...tested } };
+    const record = { ...fields, ...pool, ...mount, ...tested };
+    if (!spec.default) return { record };
+    const { allocationGuard: guard } = await deps.vms.inventory(mutation.signal);
+    return withDefault(deps, { record, guard, isDefault: true }, mutation.signal);
   });
   if (isNew) deps.events.record({ type: 'pool.created', subject: name, detail: controller.describe(value) });
 };
@@ -231,7 +256,7 @@ const requireUnused = async (deps: PoolsDeps, { name, nodes, keepsBackups }: Rem
 
 /** Validates an update, and tests the changed pool on its nodes. */
 const testUpdate = async (
-  deps: PoolsDeps,
+  deps: PoolsDeps & TestScope,
   { pool, spec }: { readonly pool: Resource<PoolRecord>; readonly spec: UpdatePoolInput['spec'] },
   signal: AbortSignal,
 ) => {
@@ -247,15 +272,25 @@ const testUpdate = async (
   await requireNodes(deps, nodes, signal);
   await requireUnused(deps, { name, nodes: removedNodes, keepsBackups: record.isShared }, signal);
   await requireNoNewExposure(deps, { ...record, nodes }, signal);
-  const tested = await POOL_CONTROLLERS[type].edit(deps, { record, nodes, settings: { ceph: spec.ceph } }, signal);
+  const request = { record, nodes, settings: { ceph: spec.ceph }, testedNode: deps.testedNode };
+  const tested = await POOL_CONTROLLERS[type].edit(deps, request, signal);
   return { metadata, removedNodes, fields: { ...tested, nodes } };
 };
 
-const update = async (deps: WriteDeps, input: UpdatePoolInput, mutation: AuditedMutationContext): Promise<void> => {
+const update = async (
+  deps: WriteDeps & TestScope,
+  input: UpdatePoolInput,
+  mutation: AuditedMutationContext,
+): Promise<void> => {
   const { name, spec } = input;
   const { signal } = mutation;
   let test: Awaited<ReturnType<typeof testUpdate>> | undefined;
   const { value } = await deps.writer.update(input, mutation, async (current) => {
+    // The default can change while the pool's storage or one of its nodes is down.
+    if (spec.default !== undefined && spec.nodes === undefined && spec.ceph === undefined) {
+      const { allocationGuard: guard } = await deps.vms.inventory(signal);
+      return withDefault(deps, { record: current.value, guard, isDefault: spec.default }, signal);
+    }
     // The test is slow. It stays valid after a conflict, for example with new labels, unless the spec has changed.
     test ??= await testUpdate(deps, { pool: current, spec }, signal);
     const { metadata, removedNodes, fields } = test;
@@ -266,7 +301,8 @@ const update = async (deps: WriteDeps, input: UpdatePoolInput, mutation: Audited
     const removal = { name, nodes: removedNodes, keepsBackups: current.value.isShared };
     const { compares, then } = await requireUnused(deps, removal, signal);
     const scans = removedNodes.map((node) => deps.store.scans.remove(toScanId({ pool: name, node })));
-    return { record: { ...current.value, ...fields }, compares, then: [...then, ...scans] };
+    const guard = { compares, then: [...then, ...scans] };
+    return withDefault(deps, { record: { ...current.value, ...fields }, guard, isDefault: spec.default }, signal);
   });
   if (test === undefined) return;
   const controller = POOL_CONTROLLERS[value.place.type];

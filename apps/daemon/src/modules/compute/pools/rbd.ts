@@ -148,10 +148,11 @@ export const RBD_CONTROLLER: PoolController = {
     supportsLocks: null,
     ...(await verifyRbdPool(deps, { place, nodes, changes: settings.ceph }, signal)),
   }),
-  edit: async (deps, { record: before, nodes, settings }, signal) => {
+  edit: async (deps, { record: before, nodes, settings, testedNode }, signal) => {
     // A node that is down must not prevent the replacement of a key. It fetches the new key when it returns.
     const connected = deps.links.connectedNodes();
-    const tested = nodes.filter((node) => connected.includes(node) || !before.nodes.includes(node));
+    const available = nodes.filter((node) => connected.includes(node) || !before.nodes.includes(node));
+    const tested = testedNode === undefined ? available : [testedNode];
     const request = { ...before, nodes: tested.length > 0 ? tested : nodes, changes: settings.ceph };
     return { supportsLocks: null, ...(await verifyRbdPool(deps, request, signal)) };
   },

@@ -31,6 +31,8 @@ export type Neighborhood = {
   readonly self: NetworkPeer;
   readonly peers: readonly NetworkPeer[];
   readonly witnesses: readonly NetworkPeer[];
+  /** The address of the host's Ceph daemons, if it runs replicated storage. */
+  readonly storageAddress?: string | undefined;
 };
 
 /** The replicas are always witnesses. A few nodes are enough to test the paths between nodes. */
@@ -62,7 +64,8 @@ export const readNeighborhood = async (
     };
   };
   const [self, peers] = await Promise.all([toPeer(findHost(hosts, name)), Promise.all(others.map(toPeer))]);
-  return { self, peers, witnesses: peers.filter((peer) => chosen.includes(peer.name)) };
+  const storageAddress = records.get(name)?.report?.ceph?.address;
+  return { self, peers, witnesses: peers.filter((peer) => chosen.includes(peer.name)), storageAddress };
 };
 
 export const chooseWitnesses = (hosts: readonly ClusterHost[]): string[] =>
@@ -85,7 +88,7 @@ export type NetworkChange =
 export const planChange = (
   { config: daemonConfig }: Pick<PeersDeps, 'config'>,
   change: NetworkChange,
-  { report, self, peers, witnesses }: Neighborhood & { readonly report: HostNetworkReport },
+  { report, self, peers, witnesses, storageAddress }: Neighborhood & { readonly report: HostNetworkReport },
 ): NetworkPlan | null => {
   if ('baseRevision' in change && change.baseRevision !== report.revision)
     throw new AppError('CONFLICT', {
@@ -96,7 +99,7 @@ export const planChange = (
   const virtualIps = getVirtualIpAddresses(daemonConfig.virtual_ip);
   if (config === null) return null;
   return {
-    ...planNetworkChange(config, { self, report, peers, virtualIps }),
+    ...planNetworkChange(config, { self, report, peers, virtualIps, storageAddress }),
     needsConfirmation: witnesses.length === 0,
   };
 };
@@ -109,8 +112,9 @@ const planLanConfig = (bridge: string, report: HostNetworkReport, self: NetworkP
   });
 };
 
-const findAddress = async (
-  { links }: PeersDeps,
+/** Returns the address at which the cluster reaches a host, or null if it is unknown. `url` is that of its replica. */
+export const findAddress = async (
+  { links }: Pick<PeersDeps, 'links'>,
   { host, url }: { readonly host: ClusterHost; readonly url: URL | null },
   callerSignal: AbortSignal,
 ): Promise<string | null> => {

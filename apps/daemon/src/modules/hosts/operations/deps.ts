@@ -7,6 +7,8 @@ import type { ComputeModule } from '../../compute/module';
 import type { HostCalls } from '../definitions/calls';
 import type { ListClusterHosts } from '../definitions/cluster-hosts';
 import type { HostLockStore } from '../definitions/lock';
+import type { StorageReader } from '../definitions/storage';
+import type { StorageGuards } from '../definitions/storage-guards';
 import type { Inventory } from '../inventory/service';
 
 export type OperationsContext = Pick<
@@ -21,6 +23,8 @@ export type OperationsDeps = OperationsContext & {
   readonly inventory: Pick<Inventory, 'readRecords' | 'refresh'>;
   readonly listHosts: ListClusterHosts;
   readonly lock: HostLockStore;
+  readonly storage: StorageReader;
+  readonly storageGuards: Pick<StorageGuards, 'findBlockers'>;
 };
 
 /** Returns the context for a change that an operation makes on behalf of its user. The user's request was audited. */

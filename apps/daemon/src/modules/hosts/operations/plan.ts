@@ -36,14 +36,18 @@ export const checkHost = async (
     compute.forHosts.listPools(signal),
   ]);
   const shared = new Set(pools.filter(({ isShared }) => isShared).map(({ place }) => place.name));
+  const inCeph = new Set(pools.filter(({ ceph }) => ceph !== undefined).map(({ place }) => place.name));
   const running = vms
     .all()
     .filter(({ value }) => value.desired === 'running' && value.lost === undefined)
     .map(({ name, value: { spec } }) => ({
       name,
       usesSharedPool: getAllDisks(spec).some(({ volume }) => shared.has(volume.pool.name)),
+      usesCeph: getAllDisks(spec).some(({ volume }) => inCeph.has(volume.pool.name)),
       isRestoring: spec.restore !== undefined,
     }));
+  const isInUse = running.some(({ usesCeph }) => usesCeph);
+  const storageBlockers = await deps.storageGuards.findBlockers(host.name, signal, { isInUse });
   const { members, healthChecks } = observer.feed.get();
   const view = {
     name: host.name,
@@ -55,7 +59,8 @@ export const checkHost = async (
     drain,
     vms: running,
   };
-  return { ...evaluateHostSafety(view), drain };
+  const { blockers, losesQuorum } = evaluateHostSafety(view);
+  return { blockers: [...blockers, ...storageBlockers], losesQuorum, drain };
 };
 
 /**
@@ -105,13 +110,16 @@ export const planOperation = async (
   return { kind, hosts };
 };
 
-/** Returns the names of the hosts that serve a storage pool, such as the monitors and OSDs of Ceph. */
+/** Returns the names of the hosts that serve a storage pool that Quorate does not run, such as an external Ceph. */
 const findStorageServers = async (
-  { resources }: OperationsDeps,
+  { resources, storage }: OperationsDeps,
   hosts: readonly ClusterHost[],
   signal: AbortSignal,
 ) => {
-  const pools = (await resources.of(poolResource).read(signal)).all().map(({ value }) => value);
+  const managedFsid = hosts.length > 1 ? (await storage.read(signal))?.record.fsid : undefined;
+  const pools = (await resources.of(poolResource).read(signal))
+    .all()
+    .flatMap(({ value }) => (managedFsid !== undefined && value.ceph?.fsid === managedFsid ? [] : [value]));
   const addresses = new Set(planPoolEndpoints(pools).flatMap((endpoints) => endpoints.hosts));
   return hosts
     .filter(({ node, member }) => listHostAddresses(node, member).some((address) => addresses.has(address)))

@@ -89,7 +89,7 @@ export const startHostOperations = (deps: OperationsDeps) => {
       update(id, mutation, (record) => {
         const { step } = record.visit;
         if (step === 'hold') return enter(record, 'verify');
-        if (record.kind === 'maintenance' && (step === 'verify' || step === 'return')) return record;
+        if (record.kind === 'maintenance' && ['verify', 'return', 'recover'].includes(step)) return record;
         throw new AppError('CONFLICT', {
           message: `no host is in maintenance, because the ${nameHostOperation(record)} is ${HOST_STEPS[step]}`,
           hint: 'To stop the operation, run "quorate host cancel".',

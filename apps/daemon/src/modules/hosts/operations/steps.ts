@@ -10,6 +10,7 @@ import type { ClusterHost } from '../definitions/cluster-hosts';
 import { actAs, type OperationsDeps } from './deps';
 import { checkHost } from './plan';
 import type { Step, StepInput, StepOutcome } from './step';
+import { findMissingDaemons, listWorkingDaemons, recover } from './storage-steps';
 import type { OperationRecord } from './store';
 import { drain, returnVms } from './vm-steps';
 
@@ -75,7 +76,8 @@ const probePools = async ({ compute }: OperationsDeps, { name: node }: ClusterHo
   return Promise.all(pools.map(probe));
 };
 
-const check: Step = async (deps, { record, visit, host, signal }) => {
+const check: Step = async (deps, input) => {
+  const { record, visit, host, signal } = input;
   const obstacle = findObstacle(record, await checkHost(deps, host, signal));
   if (obstacle !== null) return obstacle;
   const { member, node } = host;
@@ -87,6 +89,7 @@ const check: Step = async (deps, { record, visit, host, signal }) => {
     workingPools: (await probePools(deps, host, signal)).flatMap(({ name, problem }) =>
       problem === null ? [name] : [],
     ),
+    cephDaemons: await listWorkingDaemons(deps, input),
   };
   return { kind: 'continue', step: 'drain', changes: { before, drainRounds: 0 } };
 };
@@ -185,7 +188,7 @@ const findMissingState = (
 };
 
 const verify: Step = async (deps, input) => {
-  const problem = findMissingState(deps, input.host, input);
+  const problem = findMissingState(deps, input.host, input) ?? (await findMissingDaemons(deps, input));
   if (problem !== null) return { kind: 'wait', detail: problem };
   const pools = await probePools(deps, input.host, input.signal);
   const broken = pools.find((pool) => pool.problem !== null && input.visit.before?.workingPools.includes(pool.name));
@@ -219,7 +222,9 @@ const unmarkReplica = async ({ clock, duties }: OperationsDeps, { record, visit,
 const returnHost: Step = async (deps, input) => {
   const { record, visit, host, signal } = input;
   const { before } = visit;
-  const done = { kind: 'finish', state: 'done' } as const;
+  const done = before?.cephDaemons?.length
+    ? ({ kind: 'continue', step: 'recover' } as const)
+    : ({ kind: 'finish', state: 'done' } as const);
   if (before === null) return done;
   const { nodes } = deps.compute.services;
   const context = actAs(record.startedBy, signal);
@@ -253,4 +258,5 @@ export const STEPS: Readonly<Record<HostStep, { readonly run: Step; readonly tim
   reboot: { run: reboot, timeoutMs: 30 * MINUTE_MS },
   verify: { run: verify, timeoutMs: 10 * MINUTE_MS },
   return: { run: returnHost, timeoutMs: 24 * HOUR_MS },
+  recover: { run: recover, timeoutMs: Number.POSITIVE_INFINITY },
 };

@@ -33,6 +33,8 @@ const VisitSchema = z.object({
       maintenance: z.object({ until: z.string(), reason: z.string() }).nullable(),
       accel: z.string().nullable(),
       workingPools: z.array(z.string()),
+      /** The host's daemons of replicated storage that were up, such as "osd.2". */
+      cephDaemons: z.array(z.string()).optional(),
     })
     .nullable(),
   vms: z.array(DisplacedVmSchema),

@@ -6,6 +6,7 @@ import type { ComputeModule } from '../../compute/module';
 import type { JobsModule } from '../../jobs/module';
 import type { HostCalls } from '../definitions/calls';
 import type { ListClusterHosts } from '../definitions/cluster-hosts';
+import type { StorageGuards } from '../definitions/storage-guards';
 import type { Inventory } from '../inventory/service';
 import type { HostNetworksService } from '../network/service';
 import type { ReplacementsStore } from './store';
@@ -24,6 +25,7 @@ export type ReplacementServices = {
   readonly listHosts: ListClusterHosts;
   readonly networks: HostNetworksService['api'];
   readonly queue: Pick<JobsModule['queue'], 'jobFactory' | 'jobs'>;
+  readonly storageGuards: Pick<StorageGuards, 'listReplacementWarnings'>;
 };
 
 export type ReplacementDeps = ReplacementContext & ReplacementServices & { readonly store: ReplacementsStore };

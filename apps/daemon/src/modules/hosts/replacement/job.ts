@@ -52,6 +52,7 @@ const runJob = async (deps: ReplacementDeps, payload: Payload, run: JobRun): Pro
     value: { ...requireSame(found, payload), network: undefined },
   });
   const record = await store.change(name, dropNetwork, signal);
+  for (const message of await deps.storageGuards.listReplacementWarnings(name, signal)) warn(message);
   let restoredVms = 0;
   if (record.isNode) {
     run.progress({ percent: null, message: 'connecting the storage pools' });

@@ -76,6 +76,7 @@ export const planReplacement = async (
     .get()
     .members.filter((member) => member.role === 'voter' && member.name !== name && !isUp(member));
   const warnings = isNode ? await nodeReplacement.listWarnings(name, signal) : [];
+  warnings.push(...(await deps.storageGuards.listReplacementWarnings(name, signal)));
   if (replica !== null)
     warnings.push(
       ...down.map((voter) => `Voter ${voter.name} is also down. No replica can join until it is started or removed.`),

@@ -28,7 +28,14 @@ export const storagePoolHandler: KindHandler<'StoragePool'> = {
     const problem = findSettingsProblem(spec);
     if (problem !== null) throw fieldError(['spec', problem.field], problem.message);
     const shared = spec.shared || getPoolCapabilities(spec).isAlwaysShared;
-    const resolved = { ...spec, path: spec.path ?? current?.spec.path, shared };
+    const rival = [...context.desired('StoragePool').values()].find((pool) => pool.spec.default && pool.name !== name);
+    if (spec.default && rival !== undefined)
+      throw fieldError(
+        ['spec', 'default'],
+        `must not be true, because ${rival.name} is also declared as the default pool`,
+      );
+    const isDefault = spec.default ?? current?.spec.default;
+    const resolved = { ...spec, path: spec.path ?? current?.spec.path, shared, default: isDefault || undefined };
     if (spec.nodes === undefined || spec.nodes.toSorted().join() === current?.spec.nodes?.toSorted().join())
       resolved.nodes = current?.spec.nodes;
     if (spec.ceph?.secret !== undefined && spec.ceph.secret === (await readCephSecret(name, context)))
@@ -37,9 +44,15 @@ export const storagePoolHandler: KindHandler<'StoragePool'> = {
   },
   references: ({ spec: { nodes = [] } }) =>
     nodes.map((name, index) => ({ kind: 'Node', name, path: ['spec', 'nodes', index] })),
-  update: ({ name, spec: { nodes, ceph }, current, changes }) => {
-    requireMutable(changes, current.isBuiltIn ? [] : ['nodes', 'ceph']);
-    return [{ procedure: 'pools.update', input: { name, spec: { nodes, ceph } } }];
+  update: ({ name, spec: { nodes, ceph, default: isDefault = false }, current, changes }) => {
+    requireMutable(changes, current.isBuiltIn ? [] : ['nodes', 'ceph', 'default']);
+    const changed = changes.map(({ path }) => path[1]);
+    // An unchanged `default` is not sent, because another document may take it over.
+    const spec = {
+      ...(changed.some((field) => field !== 'default') && { nodes, ceph }),
+      ...(changed.includes('default') && { default: isDefault }),
+    };
+    return [{ procedure: 'pools.update', input: { name, spec } }];
   },
   remove: ({ name }) => [{ procedure: 'pools.delete', input: { name, confirm: name } }],
 };

@@ -1,6 +1,7 @@
 /** Runs the checks of the VM service that need no node, so that a plan reports their errors before anything changes. */
 import { isCatalogImageName } from '@quorate/core/api/image-catalogs';
 import { TINY_IMAGE, toImageDefaults } from '@quorate/core/api/images';
+import type { DiskSpec } from '@quorate/core/api/vm-spec';
 import { BUILT_IN_CATALOGS } from '@quorate/core/catalog/built-in-catalogs';
 import { chooseVmSettings, validateVmSettings } from '@quorate/core/compute/hardware-rules';
 import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
@@ -88,11 +89,20 @@ const validateImages = ({ spec }: Described<'VM'>, context: PlanContext): void =
   }
 };
 
-const requireSharedPools = ({ project, spec }: Described<'VM'>, context: PlanContext): void => {
-  const shared = [...context.existing('StoragePool').values(), ...context.desired('StoragePool').values()]
+const listSharedPools = (context: PlanContext): string[] =>
+  [...context.existing('StoragePool').values(), ...context.desired('StoragePool').values()]
     .filter((pool) => pool.spec.shared || getPoolCapabilities(pool.spec).isAlwaysShared)
     .map((pool) => pool.name);
-  if (shared.length === 0 || spec.disks?.some(({ pool }) => pool !== undefined && !shared.includes(pool)))
+
+/** Returns true if a disk names a pool that is not shared, which rules out HA. */
+export const hasUnsharedDisk = (disks: readonly DiskSpec[], context: PlanContext): boolean => {
+  const shared = listSharedPools(context);
+  return disks.some(({ pool }) => pool !== undefined && !shared.includes(pool));
+};
+
+const requireSharedPools = ({ project, spec }: Described<'VM'>, context: PlanContext): void => {
+  const shared = listSharedPools(context);
+  if (shared.length === 0 || hasUnsharedDisk(spec.disks ?? [], context))
     throw fieldError(['spec', 'ha'], 'high availability requires a shared storage pool for every disk');
   const allowed = findSpec(context, 'Project', project)?.pools ?? shared;
   if (spec.disks?.[0]?.pool === undefined && !shared.some((pool) => isAllowed(allowed, pool)))

@@ -3,6 +3,7 @@ import { isCatalogImageName } from '@quorate/core/api/image-catalogs';
 import type { FieldChange, FieldPath } from '@quorate/core/api/manifests';
 import type { DiskSpec } from '@quorate/core/api/vm-spec';
 import { toCatalogImageName } from '@quorate/core/catalog/catalogs';
+import { isAllowed } from '@quorate/core/compute/project-limits';
 import { FIRST_DISK_SLOT, getDiskBus } from '@quorate/core/compute/vm-disks';
 import { compareValues } from '@quorate/core/manifests/compare';
 import type { ManifestSpec } from '@quorate/core/manifests/documents';
@@ -23,11 +24,27 @@ export const getDiskPath = (spec: Spec, index: number, field: 'image' | 'size' |
   return index === 0 && spec[shortForm] !== undefined ? ['spec', shortForm] : ['spec', 'disks', index, field];
 };
 
-/** Returns the pool of each disk. The pool is undefined if Quorate will choose a shared pool for a new HA VM. */
+/** Returns the name of the pool that is the default once the manifest is applied, or undefined. */
+const findDefaultPoolName = (context: PlanContext): string | undefined => {
+  const desired = context.desired('StoragePool');
+  return [...desired.values(), ...context.existing('StoragePool').values()].find(
+    ({ name, spec }) => spec.default && desired.get(name)?.spec.default !== false,
+  )?.name;
+};
+
+/**
+ * Returns the pool of each disk. The pool is undefined if Quorate will choose a shared pool for a new HA VM. A new VM is
+ * assumed to get the default pool if its project may use that pool.
+ */
 export const listDiskPools = ({ project, spec }: Pick<Described<'VM'>, 'project' | 'spec'>, context: PlanContext) => {
   const { disks = [], ha } = spec;
   const limits = findSpec(context, 'Project', project);
-  const systemPool = disks[0]?.pool ?? (ha || limits === undefined ? undefined : getDefaultPool(limits));
+  const predictPool = (): string | undefined => {
+    if (ha || limits === undefined) return undefined;
+    const name = findDefaultPoolName(context);
+    return name !== undefined && isAllowed(limits.pools, name) ? name : getDefaultPool(limits);
+  };
+  const systemPool = disks[0]?.pool ?? predictPool();
   return disks.map(({ pool = systemPool }) => pool);
 };
 

@@ -19,7 +19,7 @@ import {
 } from '../kind-handler';
 import { readWithActiveJobs } from './active-jobs';
 import { referTo, toShortImageName } from './references';
-import { requireUnprotected, validateVm, validateVmUpdate } from './vm-checks';
+import { hasUnsharedDisk, requireUnprotected, validateVm, validateVmUpdate } from './vm-checks';
 import { getDiskPath, listDiskPools, planDiskSteps } from './vm-disks';
 import { PRIORITY, toNicRequests } from './vm-nics';
 import { compareVms, exportVm, listLostSecrets, resolveVm } from './vm-spec';
@@ -54,6 +54,8 @@ const planCreate = async (vm: Described<'VM'>, context: PlanContext): Promise<St
       image: undefined,
       diskSize: undefined,
       pool: undefined,
+      // The default for `ha` must also suit the disks that are added afterward.
+      ...(hasUnsharedDisk(disks.slice(initialDisks.length), context) && { ha: false }),
       disks: initialDisks.map((disk) => ({ ...disk, image: toShortImageName(disk.image, project, context) })),
       iso: toShortImageName(spec.iso, project, context),
       secondIso: toShortImageName(spec.secondIso, project, context),

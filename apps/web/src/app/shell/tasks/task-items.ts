@@ -50,6 +50,7 @@ const LABELS: Readonly<Record<string, Labels>> = {
   'backup.site-upload': ['Uploading site recovery data', 'upload site recovery data', SITE],
   'backup.site-restore': ['Restoring the site', 'restore the site', SITE],
   'host.network': ['Changing the network of a host', 'change the network of a host', { name: 'Hosts', href: '/hosts' }],
+  'host.storage': ['Setting up replicated storage', 'set up replicated storage', { name: 'Storage', href: '/storage' }],
   'storage-pool.scan': ['Scanning the pool', 'scan the pool'],
   'image.import': ['Importing the image', 'import the image'],
   'image.fetch': ['Downloading the image', 'download the image'],

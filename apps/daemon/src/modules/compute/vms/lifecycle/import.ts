@@ -28,6 +28,7 @@ import { admitVm, readProjectLimits } from '../state/admission';
 import type { VmsDeps } from '../state/deps';
 import type { TaskHandler } from '../state/task-handler';
 import { type RequestContext, type TaskContext, type TaskPlan, updateTaskRecord } from '../state/tasks';
+import { findDefaultPool } from './default-pool';
 import { planNewSettings } from './hardware';
 import { ovfParser } from './ovf-parser';
 import { createNewVmSubmitter, newStoredVm, newVmIdentity, requireNameFree, withMetadata } from './provision';
@@ -119,9 +120,9 @@ const planVm = async (
   const requests = imported.nics.map(({ network, mac }) => ({ network, mac: mac ?? undefined, forwards: [] }));
   const nics = await cluster.planNics({ name, project, requests });
   if (!start) cluster.requireSizeFits({ name, cpus, memoryBytes });
-  const pool = cluster.pool(
-    options.pool ?? getDefaultPool(await readProjectLimits(deps, project, context.signal)),
-  ).place;
+  const limits = await readProjectLimits(deps, project, context.signal);
+  const defaultPool = findDefaultPool(options, { cluster, limits, settings })?.place.name ?? getDefaultPool(limits);
+  const pool = cluster.pool(options.pool ?? defaultPool).place;
   const node = await cluster.place({
     name,
     project,

@@ -35,6 +35,7 @@ import { findVm, type RequestContext, requireIdle, startTask, type TaskPlan } fr
 import { getCustomNetworkWarnings, planNewSeed } from './cloud-init';
 import { readCopyWarnings } from './copy-warnings';
 import { getCpuWarnings } from './cpu-warnings';
+import { applyDefaultPool } from './default-pool';
 import { planNewSettings } from './hardware';
 import { resolveIsos } from './isos';
 import { applyImageDefaults } from './new-vm-image';
@@ -95,7 +96,7 @@ export const planCreate = async (
   const { signal } = context;
   const { name, project = DEFAULT_PROJECT, labels, description } = input.metadata;
   const request = withShortForms(input.spec);
-  const { ha = false, cloudInit, nics: nicSpecs = DEFAULT_NICS } = request;
+  const { cloudInit, nics: nicSpecs = DEFAULT_NICS } = request;
   const start = request.powerState !== 'stopped';
   const [cluster, limits] = await Promise.all([
     readPlacementState(deps, signal),
@@ -116,7 +117,10 @@ export const planCreate = async (
   if (!start) cluster.requireSizeFits({ name, cpus, memoryBytes });
   const settings = planNewSettings({ input: request, image: (image ?? iso)?.defaults, nodes });
   const isos = await resolveIsos(deps, { vm: { project }, secondIso: request.secondIso }, signal);
-  const pool = await choosePool(request, cluster, limits);
+  const { findHaProblem } = deps.pools;
+  const storage = await applyDefaultPool(request, { cluster, limits, settings, placement, findHaProblem });
+  const { ha = false } = storage;
+  const pool = await choosePool(storage, cluster, limits);
   const first = { pool, sizeBytes: diskBytes, image: image?.name ?? null };
   const newDisks = { vm: { project, ha }, specs: request.disks, settings, cluster, first };
   const plannedDisks = await planNewVmDisks(deps, newDisks, signal);

@@ -15,9 +15,10 @@ import {
   type NodeEvaluation,
   type PlacementCluster,
 } from '@quorate/core/compute/placement';
-import type { NodeFailure, RebalancePlan } from '@quorate/core/compute/placement-reports';
+import type { NodeFailure, RebalancePlan, VmFailureOutcome } from '@quorate/core/compute/placement-reports';
 import { planRebalance } from '@quorate/core/compute/rebalance';
 import { AppError } from '@quorate/core/errors/app-error';
+import { predictOutage } from '@quorate/core/storage/stop';
 import type { VmsDeps } from '../state/deps';
 import { findVm } from '../state/tasks';
 import { addFailoverChecks } from './failover-checks';
@@ -57,17 +58,40 @@ export const createPlacementQueries = (deps: VmsDeps) => ({
       .filter(({ name, isReplica }) => input.nodes.includes(name) || (isReplica && input.replicas.includes(name)))
       .map(({ name, isReplica }) => ({ name, isReplica }));
     const failedNodes = nodes.map(({ name }) => name);
+    const hanging = await listHangingVms(deps, { state, failedNodes }, signal);
     const running = state.inventory.vms.flatMap(({ value: { spec, node, desired } }) =>
-      desired === 'running' ? [{ name: spec.name, node, ha: spec.ha, startOrder: spec.startOrder }] : [],
+      desired === 'running' && !hanging.has(spec.name)
+        ? [{ name: spec.name, node, ha: spec.ha, startOrder: spec.startOrder }]
+        : [],
     );
-    const vms = input.isQuorumLost
+    const others = input.isQuorumLost
       ? running
           .filter(({ ha, node }) => ha || failedNodes.includes(node))
           .map(({ name, node, ha }) => ({ name, node, ha, restartsOn: null, problem: ha ? NO_QUORUM_PROBLEM : null }))
       : simulateNodeFailure(await addFailoverChecks(deps, state, signal), { failedNodes, vms: running });
-    return { nodes, vms, canRestartAllHaVms: vms.every(({ problem }) => problem === null) };
+    const vms = [...hanging.values(), ...others];
+    return { nodes, vms, canRestartAllHaVms: vms.every(({ ha, problem }) => !ha || problem === null) };
   },
 });
+
+/** Returns the running VMs of all nodes that would lose their replicated storage, by name. */
+const listHangingVms = async (
+  deps: VmsDeps,
+  { state, failedNodes }: { readonly state: PlacementState; readonly failedNodes: readonly string[] },
+  signal: AbortSignal,
+): Promise<Map<string, VmFailureOutcome>> => {
+  const pool = await deps.readReplicatedPool(signal);
+  const problem = pool && predictOutage(pool.state, failedNodes);
+  if (pool === null || problem === null) return new Map();
+  return new Map(
+    state.inventory.vms
+      .map(({ value }) => value)
+      .filter(
+        ({ spec, desired }) => desired === 'running' && spec.disks.some(({ volume }) => volume.pool.name === pool.name),
+      )
+      .map(({ spec: { name, ha }, node }) => [name, { name, node, ha, restartsOn: null, problem }]),
+  );
+};
 
 /**
  * Returns a function that plans a rebalance of the cluster in `state`. Its argument returns a further reason not to

@@ -1,6 +1,7 @@
 /** Tests how VMs are placed, against real etcd and with fake nodes. */
 import { createHash } from 'node:crypto';
 import { vmKind } from '@quorate/core/api/vms';
+import { exampleCephState } from '@quorate/core/storage/example-state';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { z } from 'zod';
@@ -155,6 +156,23 @@ describe('placement rules', () => {
     const claim = await claims.get((await readRecord('db1'))?.spec.id ?? '', signal);
     await server.client.leaseRevoke(claim?.lease ?? 0n);
     await expect.poll(() => readRecord('db1'), { timeout: 45_000 }).toMatchObject({ node: 'n4' });
+  });
+
+  it('do not hide the loss of replicated storage from the simulation and the prediction', async () => {
+    const replicatedPool = { name: 'nas', state: exampleCephState() };
+    const replica = startReplica(server.client, { nodes: labeledNodes(), replicatedPool });
+    await create(replica, { name: 'db', ha: true, node: 'n4' });
+    await untilIdle('db');
+    const simulate = (...nodes: string[]) =>
+      replica.vms.simulateFailure({ nodes, replicas: [], isQuorumLost: false }, signal);
+    expect(await simulate('n1', 'n4')).toMatchObject({ canRestartAllHaVms: true });
+    expect(await simulate('n1', 'n2')).toMatchObject({
+      vms: [{ name: 'db', restartsOn: null, problem: expect.stringContaining('no quorum') }],
+      canRestartAllHaVms: false,
+    });
+    expect((await replica.predictFailovers(undefined, signal)).vms).toMatchObject([{ criticalHosts: [] }]);
+    replicatedPool.state = exampleCephState({ down: ['n3'] });
+    expect((await replica.predictFailovers(undefined, signal)).vms).toMatchObject([{ criticalHosts: ['n1', 'n2'] }]);
   });
 
   it('do not hide a full pool from the simulation and the prediction', async () => {

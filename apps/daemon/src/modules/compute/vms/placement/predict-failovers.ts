@@ -5,6 +5,7 @@ import { compareRestartOrder, simulateNodeFailure } from '@quorate/core/compute/
 import { getAllDisks } from '@quorate/core/compute/vm-disks';
 import type { FailoverFacts, PredictedVm } from '@quorate/core/safety/assess-safety';
 import { findOutage } from '@quorate/core/safety/outage';
+import { predictOutage } from '@quorate/core/storage/stop';
 import { createHaSuspensionStore, isFailoverSuspended } from '../../definitions/ha-suspension';
 import type { VmRecord } from '../../definitions/vm';
 import type { VmsDeps } from '../state/deps';
@@ -77,6 +78,10 @@ export const predictFailovers = async (
     return findOutage(facts, deps.clock.now());
   };
   const outages = new Map(records.map((record) => [record.spec.name, getOutage(record)]));
+  const replicated = await deps.readReplicatedPool(signal);
+  const criticalHosts = state.nodes.flatMap(({ name }) =>
+    replicated !== null && predictOutage(replicated.state, [name]) !== null ? [name] : [],
+  );
   return {
     nodes: state.nodes,
     hasSharedPool: sharedPools.size > 0,
@@ -87,6 +92,7 @@ export const predictFailovers = async (
       isRunning: desired === 'running',
       ha: spec.ha,
       hasSharedDisks: getAllDisks(spec).every(({ volume }) => sharedPools.has(volume.pool.name)),
+      criticalHosts: spec.disks.some(({ volume }) => volume.pool.name === replicated?.name) ? criticalHosts : [],
       outage: outages.get(spec.name) ?? null,
       failover: failovers.get(spec.name),
     })),

@@ -1,6 +1,7 @@
 /** The dependency types that the files of the VM service share. */
 
 import type { NodeLinks } from '@quorate/agent/client/links';
+import type { ReplicatedPool } from '@quorate/core/storage/stop';
 import type { ServiceContext } from '../../../../platform/context';
 import type { Parsing } from '../../../../platform/parsing/service';
 import type { FilesService } from '../../../data/files/service';
@@ -68,6 +69,8 @@ export type VmsServiceDeps = {
   readonly backups: VmBackupsService['forVms'];
   /** Returns false while the claims of an undone recovery may be in use without this cluster knowing it. */
   readonly mayGrantClaims: (signal: AbortSignal) => Promise<boolean>;
+  /** Returns the pool of replicated storage with its recent state, or null if the cluster has none. */
+  readonly readReplicatedPool: (signal: AbortSignal) => Promise<ReplicatedPool | null>;
   readonly reportUnmanaged: Parameters<typeof createUnmanagedVms>[1];
   readonly queue: Pick<JobQueue, 'jobs' | 'jobFactory'>;
 };

@@ -1,6 +1,7 @@
 /** Summarizes all VMs for the dashboard's overview: their states, their resources and the tasks without a job. */
 import type { Pool } from '@quorate/core/api/pools';
 import type { VmSummary } from '@quorate/core/api/vm-summary';
+import { getUsableMemoryBytes } from '@quorate/core/compute/node';
 import { getAllDisks } from '@quorate/core/compute/vm-disks';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { ALL_PROJECTS } from '../../../../platform/rpc/project-scope';
@@ -36,7 +37,7 @@ export const createVmSummary = (deps: VmsDeps) => {
       byState: {},
       stale: 0,
       cpus: { allocated: 0, used: 0, total: sum(capacities.map(({ cpus }) => cpus)) },
-      memoryBytes: { allocated: 0, used: 0, total: sum(capacities.map(({ memoryBytes }) => memoryBytes)) },
+      memoryBytes: { allocated: 0, used: 0, total: sum(capacities.map(getUsableMemoryBytes)) },
       storageBytes: { allocated: 0, ...storage },
       taskCount: tasks.length,
       tasks: tasks.slice(0, MAX_LISTED_TASKS),

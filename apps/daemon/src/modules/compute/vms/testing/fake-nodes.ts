@@ -106,6 +106,7 @@ export const runSignedVm = (
 };
 
 type ReplicaOptions = {
+  readonly replicatedPool?: Awaited<ReturnType<VmsServiceDeps['readReplicatedPool']>>;
   /** Is added to the revisions in fencing tokens and signed copies. Default: 0. */
   readonly fenceOffset?: bigint;
   readonly nodes: readonly FakeNode[];
@@ -129,9 +130,8 @@ const createFailpoint = (diesAt: string | undefined, stopping: AbortController) 
 };
 
 const createEventPut = (etcd: EtcdClient, replica: string, now: () => number): VmsContext['events']['toPut'] => {
-  const events = createEventsStore(etcd);
   return (event) =>
-    events.toPut({
+    createEventsStore(etcd).toPut({
       v: 1,
       id: createEventId(now()),
       event_src_id: replica,
@@ -198,6 +198,7 @@ export const startReplica = (etcd: EtcdClient, options: ReplicaOptions) => {
     files: options.imports?.files,
     links: replica.links,
     backups,
+    readReplicatedPool: async () => options.replicatedPool ?? null,
     queue: { jobFactory: { ...jobFactory, prepare, prepareAll }, jobs },
   };
   const service = startVmsService(context as unknown as VmsContext, services as unknown as VmsServiceDeps);

@@ -1,0 +1,42 @@
+// Tests how long a node retries an automatic start. Every start fails here, because the node has no QEMU.
+import { AppError } from '@quorate/core/errors/app-error';
+import { silentLogger } from '@quorate/kit/logger';
+import { createFakeClock } from '@quorate/kit/testing/fake-clock';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { createPoolWatch } from '../pools/watch';
+import type { VmContext } from './deps';
+import type { ManagedVm } from './managed-vm';
+import { startRestartLoop } from './start-order';
+
+const MINUTE_MS = 60_000;
+
+it('does not give up on a VM while its storage is down after a power-on', async () => {
+  const stop = new AbortController();
+  onTestFinished(() => stop.abort());
+  const { signal } = stop;
+  const base = { clock: createFakeClock(), logger: silentLogger, signal };
+  let isLost = true;
+  const poolWatch = createPoolWatch(base, async () =>
+    isLost
+      ? { kind: 'lost', error: new AppError('POOL_UNUSABLE', { message: 'no response' }) }
+      : { kind: 'responding', rejectsFencedWrites: true },
+  );
+  const callReplica = async () => ({ isShuttingDown: false, waiting: [] });
+  const context = { ...base, poolWatch, callReplica, boot: 'second', qemu: null } as unknown as VmContext;
+  const spec = { id: 'web', ha: false, startOrder: 0, disks: [{ volume: { pool: { name: 'ceph' } } }] };
+  const record = { spec, run: { boot: 'first', spec }, migration: null };
+  const setState = vi.fn(async (_state: object, changes: object) => Object.assign(record, changes));
+  const vm = {
+    ...{ context, record, setState, activeRun: null, restore: {}, trySave: async () => undefined },
+    ...{ setTransientState: () => undefined, stateFields: () => ({}) },
+    withLock: (_: null, lockSignal: AbortSignal, work: (workSignal: AbortSignal) => unknown) => work(lockSignal),
+  } as unknown as ManagedVm;
+  startRestartLoop(context, () => [vm]);
+
+  await base.clock.advance(12 * MINUTE_MS);
+  isLost = false;
+  await base.clock.advance(MINUTE_MS);
+  expect(setState).not.toHaveBeenCalled();
+  await base.clock.advance(10 * MINUTE_MS);
+  expect(setState).toHaveBeenCalledWith(expect.objectContaining({ state: 'crashed' }), { run: null });
+});

@@ -1,0 +1,198 @@
+/** `quorate storage move-vms`, which plans the migration of each VM to replicated storage, and runs one at a time. */
+import type { StorageStatus } from '@quorate/core/api/storage';
+import { type ListVmsOutput, ListVmsOutputSchema, type Vm, VmTaskSchema, vmKind } from '@quorate/core/api/vms';
+import {
+  downtimeError,
+  isDowntime,
+  type PlannedMigration,
+  PlannedMigrationSchema,
+  toDowntime,
+} from '@quorate/core/compute/downtime';
+import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { formatBytes, pluralize } from '@quorate/core/text/format';
+import { Option } from 'commander';
+import type { CallOptions } from '../client';
+import type { Session } from '../session';
+import { formatLines } from '../view/storage';
+import { formatTable } from '../view/table';
+import { type CommandFactory, confirm, defineCommand, printResult } from './command';
+import { MAX_PAGE_SIZE } from './paging';
+import { getResource } from './resource-requests';
+import { readEnabledStatus } from './storage-requests';
+import { followTask, parseSize, printWarnings, YES_OPTION } from './vm-task';
+
+type MoveOptions = Partial<Record<'yes' | 'allowDowntime' | 'liveOnly' | 'dryRun', boolean>> & {
+  readonly bandwidth?: string;
+};
+/**
+ * The method is `stay` if the VM cannot be moved. A move has no target node, because each migration changes which node
+ * is best for the next one. `sizeBytes` is the size of the disks to copy, as the guest sees it.
+ */
+type Move = Pick<PlannedMigration, 'name' | 'method' | 'reason'> & { readonly sizeBytes: number; readonly ha: boolean };
+
+export const moveVmsCommand: CommandFactory = (run) =>
+  defineCommand(
+    'move-vms',
+    'Move the disks of VMs to replicated storage, one VM at a time. Requires the admin role. A running VM is live-migrated to another node. If that is not possible, the VM is restarted or paused only after your confirmation, or with --allow-downtime.',
+    [
+      'quorate storage move-vms --dry-run',
+      'quorate storage move-vms web1 db1',
+      'quorate storage move-vms --all-projects --live-only --yes',
+    ],
+  )
+    .argument('[vms...]', 'names of the VMs (default: all VMs of the selected project, or of all projects)')
+    .option('--dry-run', 'show the plan without moving a VM')
+    .option('--allow-downtime', 'accept the plan without a prompt, including its restarts and pauses')
+    .addOption(new Option('--live-only', 'skip the VMs that would have downtime').conflicts('allowDowntime'))
+    .option('--bandwidth <size>', 'bandwidth limit per second for a live migration, such as 100M')
+    .option(YES_OPTION[0], `${YES_OPTION[1]}, without accepting downtime`)
+    .action(run(moveVms));
+
+const moveVms = async (session: Session, options: MoveOptions, names: readonly string[]): Promise<void> => {
+  const { yes, allowDowntime, liveOnly, bandwidth } = options;
+  const bytesPerSecond = bandwidth === undefined ? undefined : parseSize('--bandwidth', bandwidth);
+  const { pool: poolName, capacity } = await readEnabledStatus(session);
+  const pool = poolName ?? '';
+  const vms: Move[] = [];
+  for (const vm of await readVms(session, names))
+    if (listDisksOutside(vm, pool).length > 0) vms.push(await planMove(session, vm, pool));
+  const moves = vms.filter(({ method }) => method !== 'stay' && !(liveOnly && isDowntime(method)));
+  const text =
+    vms.length === 0 ? `No VM needs to be moved to ${pool}.\n` : formatPlan(session, { vms, moves, capacity });
+  if (options.dryRun) return printResult(session, { pool, vms }, () => text);
+
+  const asks = moves.length > 0 && !yes && !allowDowntime;
+  if (!session.isJson) session.terminal.out(text);
+  else if (asks && session.terminal.isInteractive) session.terminal.err(text);
+  const interrupted = moves.filter(({ method }) => isDowntime(method));
+  const downtime = interrupted.length === 0 ? '' : `, with downtime for ${pluralize(interrupted.length, 'VM')}`;
+  if (asks)
+    await confirm(session, {
+      expected: pool,
+      operation: `moving VMs to storage pool ${pool}`,
+      action: `move ${pluralize(moves.length, 'VM')} to this pool${downtime}`,
+      pastParticiple: 'moved',
+      flag: downtime === '' ? '--yes' : '--allow-downtime',
+    });
+  else if (interrupted.length > 0 && !allowDowntime) throw downtimeError(interrupted);
+
+  const failures = await runMoves(session, moves, { pool, bytesPerSecond });
+  const results = vms.map((vm) => {
+    const skipped = vm.method === 'stay' ? vm.reason : `it requires a ${vm.method}`;
+    const problem = moves.includes(vm) ? (failures.get(vm.name) ?? null) : skipped;
+    return { ...vm, isMoved: problem === null, problem };
+  });
+  const moved = results.filter(({ isMoved }) => isMoved);
+  printResult(session, { pool, vms: results }, () => formatMoved(moved, pool));
+  const remaining = results.filter(({ isMoved }) => !isMoved);
+  if (remaining.length === 0) return;
+  throw new AppError('VM_STATE', {
+    message: `these VMs were not moved: ${remaining.map(({ name, problem }) => `${name} (${problem})`).join('; ')}`,
+    hint: 'Fix the causes, and run the command again. It skips the VMs that have been moved.',
+    data: { vms: remaining.map(({ name }) => name) },
+  });
+};
+
+/** With a selected project, the full name of a VM in the default project would resolve again. */
+const withFullNames = (call: CallOptions) => ({ ...call, context: { ...call.context, project: null } });
+
+const listDisksOutside = ({ status }: Vm, pool: string) =>
+  [...status.disks, ...(status.unusedDisks ?? [])].filter((disk) => disk.pool !== pool);
+
+const readVms = async (session: Session, names: readonly string[]): Promise<Vm[]> => {
+  if (names.length > 0) return Promise.all([...new Set(names)].map((name) => getResource(session, vmKind, name)));
+  const client = await session.connect();
+  const vms: Vm[] = [];
+  let cursor: string | undefined;
+  do {
+    const input = { limit: MAX_PAGE_SIZE, cursor };
+    const page: ListVmsOutput = await client.request(ListVmsOutputSchema, (api, call) =>
+      api.vms.list.query(input, call),
+    );
+    vms.push(...page.items);
+    cursor = page.nextCursor ?? undefined;
+  } while (cursor !== undefined);
+  return vms;
+};
+
+const planMove = async (session: Session, vm: Vm, pool: string): Promise<Move> => {
+  const name = vm.metadata.fullName;
+  const sizeBytes = listDisksOutside(vm, pool).reduce((sum, disk) => sum + disk.sizeBytes, 0);
+  const move = { name, sizeBytes, ha: vm.spec.ha };
+  // Only the migration's job checks this, and not its plan.
+  if (vm.status.snapshots.length > 0)
+    return { ...move, method: 'stay', reason: 'snapshots cannot be copied into Ceph, so delete them first' };
+  const client = await session.connect();
+  try {
+    const { method, reason } = await client.request(PlannedMigrationSchema, (api, call) =>
+      api.vms.planMigration.query({ name, pool }, withFullNames(call)),
+    );
+    return { ...move, method, reason };
+  } catch (error) {
+    session.signal.throwIfAborted();
+    return { ...move, method: 'stay', reason: toAppError(error).message };
+  }
+};
+
+/** Runs the migrations in order, also after a failure. Returns the error message of each VM that has failed. */
+const runMoves = async (
+  session: Session,
+  moves: readonly Move[],
+  target: { readonly pool: string; readonly bytesPerSecond: number | undefined },
+): Promise<ReadonlyMap<string, string>> => {
+  const client = await session.connect();
+  const failures = new Map<string, string>();
+  const report = (line: string): void => session.terminal.err(session.isJson ? '' : formatLines([line]));
+  for (const [index, { name, method }] of moves.entries()) {
+    const label = `[${index + 1}/${moves.length}] ${name}`;
+    report(`${label}: moving`);
+    // Only the downtime that was shown is accepted, so a VM that was planned as live is never restarted.
+    const input = { name, ...target, acceptedDowntime: toDowntime(method) };
+    try {
+      const task = await client.request(VmTaskSchema, (api, call) =>
+        api.vms.migrate.mutate(input, withFullNames(call)),
+      );
+      printWarnings(session, task);
+      await followTask(session, client, task.jobId);
+      report(`${label}: done`);
+    } catch (error) {
+      session.signal.throwIfAborted();
+      failures.set(name, toAppError(error).message);
+      report(`${label}: failed: ${failures.get(name)}`);
+    }
+  }
+  return failures;
+};
+
+type Plan = Pick<StorageStatus, 'capacity'> & Record<'vms' | 'moves', readonly Move[]>;
+
+const formatPlan = ({ terminal }: Session, { vms, moves, capacity }: Plan): string => {
+  const table = formatTable<Move>(
+    [
+      { title: 'VM', cell: ({ name }) => name },
+      { title: 'METHOD', cell: (vm) => (isDowntime(vm.method) && !moves.includes(vm) ? 'skipped' : vm.method) },
+      { title: 'DISKS', cell: ({ sizeBytes }) => formatBytes(sizeBytes), align: 'right' },
+    ],
+    vms,
+    terminal,
+  );
+  const notes = vms.flatMap(({ name, method, reason }) => (reason === null ? [] : [`${name} (${method}): ${reason}`]));
+  if (moves.some(({ method }) => method === 'live')) notes.push('A live migration also moves the VM to another node.');
+  const totalBytes = moves.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+  const freeBytes = capacity === null ? totalBytes : Math.max(0, capacity.safeBytes - (capacity.usedBytes ?? 0));
+  if (totalBytes > freeBytes)
+    notes.push(
+      `Warning: The disks can hold ${formatBytes(totalBytes)}, but only ${formatBytes(freeBytes)} more fit so that Ceph can restore all copies after a failure.`,
+    );
+  return notes.length === 0 ? table : `${table}\n${formatLines(notes)}`;
+};
+
+const formatMoved = (moved: readonly Move[], pool: string): string => {
+  if (moved.length === 0) return '';
+  const withoutHa = moved.filter(({ ha }) => !ha).map(({ name }) => name);
+  const advice = [
+    `These VMs do not fail over yet: ${withoutHa.join(', ')}.`,
+    'To enable high availability, shut a VM down, run "quorate vm set NAME --ha", and start it again.',
+  ];
+  return formatLines([`Moved ${pluralize(moved.length, 'VM')} to ${pool}.`, ...(withoutHa.length > 0 ? advice : [])]);
+};

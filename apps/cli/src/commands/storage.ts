@@ -1,0 +1,205 @@
+/** Implements `quorate storage`, which manages the Ceph cluster that Quorate runs on the hosts' own disks. */
+import {
+  AttachStorageInputSchema,
+  DEFAULT_STORAGE_POOL,
+  StorageHostInputSchema,
+  type StorageStatus,
+  StorageStatusSchema,
+} from '@quorate/core/api/storage';
+import { AppError } from '@quorate/core/errors/app-error';
+import type { Api, CallOptions } from '../client';
+import type { Session } from '../session';
+import { formatLines, formatStorageStatus } from '../view/storage';
+import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
+import { defineQueryCommand, WATCH_OPTION } from './declared-commands';
+import { addDiskCommand, enableCommand, replaceDiskCommand } from './storage-add-disks';
+import { moveVmsCommand } from './storage-move-vms';
+import {
+  DISK_ARGUMENT,
+  findDisk,
+  type HostedDisk,
+  listDisks,
+  nameDisk,
+  readStatus,
+  requestStatus,
+  requireCephResponse,
+  waitForRemoval,
+} from './storage-requests';
+import { YES_OPTION } from './vm-task';
+
+type RemoveOptions = { readonly yes?: boolean; readonly wait?: boolean };
+type Removal = RemoveOptions & {
+  readonly noun: 'disk' | 'host';
+  /** The text that the user types to confirm. */
+  readonly name: string;
+  readonly disks: readonly HostedDisk[];
+  readonly request: (api: Api, options: CallOptions) => Promise<unknown>;
+};
+
+const WAIT_OPTION = ['--wait', 'show the progress until Ceph no longer needs the data'] as const;
+
+const printStatus = (session: Session, status: StorageStatus, lines: readonly string[]): void =>
+  printResult(session, status, () => formatLines(lines));
+
+const statusCommand = defineQueryCommand('status')({
+  description: 'Show the health, capacity, hosts and disks of replicated storage.',
+  examples: ['quorate storage status', 'quorate storage status --watch'],
+  options: [WATCH_OPTION],
+  output: StorageStatusSchema,
+  call: (api, _, call) => api.storage.status.query(undefined, call),
+  format: (status, { terminal }) => formatStorageStatus(status, terminal),
+});
+
+const remove = async (session: Session, { noun, name, disks, request, yes, wait }: Removal): Promise<void> => {
+  if (!yes) {
+    const lines = disks.map((disk) => `  ${nameDisk(disk)}: ${disk.state}`);
+    if (!session.isJson || session.terminal.isInteractive)
+      session.terminal.err(
+        formatLines(['Ceph will stop using these disks once other disks have their data:', ...lines]),
+      );
+    await confirm(session, {
+      expected: name,
+      operation: `removing ${noun} ${name}`,
+      action: `remove this ${noun} from replicated storage`,
+      pastParticiple: 'removed',
+    });
+  }
+  const first = await requestStatus(session, request);
+  if (!wait)
+    return printStatus(session, first, [
+      `Started to remove ${noun} ${name}. Keep it connected, if it works, until "quorate storage status" no longer lists it.`,
+    ]);
+  const host = noun === 'host' ? name : null;
+  printStatus(session, await waitForRemoval(session, { disks, host, first }), [`Removed ${noun} ${name}.`]);
+};
+
+const removeDiskCommand: CommandFactory = (run) =>
+  defineCommand(
+    'remove-disk',
+    'Move the data of a disk to other disks, and then remove the disk. A working disk is removed only if three hosts remain and the data fits.',
+    ['quorate storage remove-disk 4 --wait', 'quorate storage remove-disk n2:S4EWNX0R2'],
+  )
+    .argument(...DISK_ARGUMENT)
+    .option(...WAIT_OPTION)
+    .option(...YES_OPTION)
+    .action(
+      run(async (session, options: RemoveOptions, [value = '']) => {
+        const disk = findDisk(await readStatus(session), value);
+        await remove(session, {
+          ...options,
+          noun: 'disk',
+          name: disk.id,
+          disks: [disk],
+          request: (api, call) => api.storage.removeDisk.mutate({ osd: disk.osd }, call),
+        });
+      }),
+    );
+
+const keepDiskCommand: CommandFactory = (run) =>
+  defineCommand('keep-disk', 'Cancel the removal of a disk.', ['quorate storage keep-disk 4'])
+    .argument(...DISK_ARGUMENT)
+    .action(
+      run(async (session, _, [value = '']) => {
+        const disk = findDisk(await readStatus(session), value);
+        const status = await requestStatus(session, (api, call) =>
+          api.storage.keepDisk.mutate({ osd: disk.osd }, call),
+        );
+        printStatus(session, status, [`Disk ${nameDisk(disk)} stays in use.`]);
+      }),
+    );
+
+const removeHostCommand: CommandFactory = (run) =>
+  defineCommand(
+    'remove-host',
+    'Remove all disks and the Ceph monitor of a host. The host does not have to be online, and it stays a node of the cluster.',
+    ['quorate storage remove-host n4 --wait'],
+  )
+    .argument('<host>', 'name of the host')
+    .option(...WAIT_OPTION)
+    .option(...YES_OPTION)
+    .action(
+      run(async (session, options: RemoveOptions, [name = '']) => {
+        const input = validateInput(StorageHostInputSchema, { name }, 'storage remove-host');
+        const status = await readStatus(session);
+        requireCephResponse(status);
+        if (!status.hosts.some((host) => host.name === name))
+          throw new AppError('NOT_FOUND', {
+            message: `host ${name} is not part of replicated storage`,
+            hint: 'Run "quorate storage status" to list the hosts.',
+          });
+        await remove(session, {
+          ...options,
+          noun: 'host',
+          name,
+          disks: listDisks(status).filter(({ host }) => host === name),
+          request: (api, call) => api.storage.removeHost.mutate(input, call),
+        });
+      }),
+    );
+
+const attachCommand: CommandFactory = (run) =>
+  defineCommand(
+    'attach',
+    'Use the Ceph cluster that the hosts already run, such as after the restore of an older cluster backup. No data is changed.',
+    ['quorate storage attach'],
+  )
+    .option('--pool <name>', `name that the storage pool had (default: ${DEFAULT_STORAGE_POOL})`)
+    .action(
+      run(async (session, { pool }: { readonly pool?: string }) => {
+        const input = validateInput(AttachStorageInputSchema, { pool });
+        const status = await requestStatus(session, (api, call) => api.storage.attach.mutate(input, call));
+        printStatus(session, status, [`Attached replicated storage as the storage pool ${status.pool}.`]);
+      }),
+    );
+
+const setReserve = (isReleased: boolean, message: string) => async (session: Session) => {
+  const status = await requestStatus(session, (api, call) => api.storage.setReserve.mutate({ isReleased }, call));
+  printStatus(session, status, [message]);
+};
+
+const releaseReserveCommand: CommandFactory = (run) =>
+  defineCommand('release-reserve', 'Let a full pool use 2% more of each disk, so that you can free space.', [
+    'quorate storage release-reserve',
+  ]).action(
+    run(
+      setReserve(
+        true,
+        'Released the reserve. Free space or add disks now, and then run "quorate storage restore-reserve".',
+      ),
+    ),
+  );
+
+const restoreReserveCommand: CommandFactory = (run) =>
+  defineCommand('restore-reserve', 'Keep the reserve free again, after you have freed space or added disks.', [
+    'quorate storage restore-reserve',
+  ]).action(run(setReserve(false, 'Restored the reserve.')));
+
+const acknowledge = async (session: Session): Promise<void> => {
+  const current = await readStatus(session);
+  requireCephResponse(current);
+  const { release } = current;
+  if (!release?.notice) return printStatus(session, current, ['This Ceph release has no notice to acknowledge.']);
+  const { version, notice } = release;
+  const status = await requestStatus(session, (api, call) => api.storage.acknowledgeRelease.mutate({ version }, call));
+  printStatus(session, status, [notice, '', `Acknowledged this notice for Ceph ${version}.`]);
+};
+
+const acknowledgeCommand: CommandFactory = (run) =>
+  defineCommand('acknowledge', 'Accept that the installed Ceph release is no longer supported upstream.', [
+    'quorate storage acknowledge',
+  ]).action(run(acknowledge));
+
+export const storageCommand = defineCommandGroup('storage', "Manage replicated storage on the hosts' own disks.", [
+  statusCommand,
+  enableCommand,
+  moveVmsCommand,
+  addDiskCommand,
+  replaceDiskCommand,
+  removeDiskCommand,
+  keepDiskCommand,
+  removeHostCommand,
+  attachCommand,
+  releaseReserveCommand,
+  restoreReserveCommand,
+  acknowledgeCommand,
+]);

@@ -1,0 +1,289 @@
+// Tests `quorate storage` against the daemon's admin socket with fake services.
+
+import { EnableStorageInputSchema, StoragePlanSchema, StorageStatusSchema } from '@quorate/core/api/storage';
+import { fakeJobs, job } from '@quorate/daemon/api/testing/fake-jobs';
+import { fakeReplicatedStorage } from '@quorate/daemon/api/testing/fake-replicated-storage';
+import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
+import { fakeVms } from '@quorate/daemon/api/testing/fake-vms';
+import { describe, expect, it } from 'vitest';
+import { useFakeDaemon } from './testing/fake-daemon';
+import type { CommandOptions } from './testing/run-command';
+
+type Storage = ReturnType<typeof fakeReplicatedStorage>;
+type Vms = ReturnType<typeof fakeVms>;
+
+const daemon = useFakeDaemon();
+const STORAGE_JOB = 'storage00001';
+const VM_JOB = '1k2j3h4g5f0a5m9x8c7v6b0001a';
+const FINGERPRINT = 'b'.repeat(32);
+const DISKS = [0, 1, 2].map((index) => ({
+  host: `quorate-${index}`,
+  id: `SERIAL-B${index}`,
+  fingerprint: FINGERPRINT,
+}));
+const TYPED = DISKS.map(({ host, id }) => `--disk ${host}:${id}`).join(' ');
+const SCRIPTED = `${DISKS.map(({ host, id }) => `--disk ${host}:${id}@${FINGERPRINT}`).join(' ')} --yes`;
+const WARNING = { topic: 'network', host: 'quorate-1', result: 'warning', message: 'The link has 1 Gbit/s.' } as const;
+const FINISHED_JOBS = [STORAGE_JOB, VM_JOB].map((id) => job({ id, phase: 'succeeded' }));
+
+const quorate = (line: string, options?: CommandOptions) => daemon.run(line.split(' '), options);
+
+/** `requests` collects the requests that would erase disks. */
+const serve = ({ jobs = FINISHED_JOBS, vms = fakeVms(true) } = {}) => {
+  const fake = fakeReplicatedStorage();
+  const requests: unknown[] = [];
+  const record =
+    <Input, Mutation, Result>(call: (input: Input, mutation: Mutation) => Result) =>
+    (input: Input, mutation: Mutation) => {
+      requests.push(input);
+      return call(input, mutation);
+    };
+  const storage: { -readonly [Name in keyof Storage]: Storage[Name] } = {
+    ...fake,
+    enable: record(fake.enable),
+    addDisks: record(fake.addDisks),
+  };
+  daemon.fake = fakeServices({ storage, vms, jobs: fakeJobs({ jobs }) });
+  return { storage, requests };
+};
+
+const serveEnabled = async (options?: Parameters<typeof serve>[0]) => {
+  const served = serve(options);
+  await quorate(`storage enable ${SCRIPTED} --no-wait`);
+  served.requests.length = 0;
+  return served;
+};
+
+describe('quorate storage enable', () => {
+  it('lets the user choose disks, shows what is erased, and names the next steps', async () => {
+    const { requests } = serve();
+    const { status, out, err } = await quorate('storage enable', { firstAnswers: ['1, 3 5'], answer: 'erase 3 disks' });
+    expect(status).toBe(0);
+    expect(requests).toEqual([EnableStorageInputSchema.parse({ disks: DISKS })]);
+    expect(err).toMatch(/3 +quorate-1:SERIAL-B1 +\/dev\/sdb/);
+    expect(err).toContain('no longer supports Ceph 18');
+    expect(err.split('will be erased:')[1]?.match(/quorate-\d:\S+/g)).toEqual(
+      DISKS.map(({ host, id }) => `${host}:${id}`),
+    );
+    expect(out).toMatch(/Health +healthy.*recovery-kit create.*storage move-vms/s);
+  });
+
+  it.each([
+    ['no disk and no terminal', '', {}, 'INVALID_INPUT'],
+    ['a number that is not listed', '', { firstAnswers: ['1 3 5 9'], answer: 'erase 3 disks' }, 'INVALID_INPUT'],
+    ['a disk without a host', '--disk SERIAL-B0', {}, 'INVALID_INPUT'],
+    ['a wrong confirmation', TYPED, { answer: 'yes' }, 'CONFIRMATION_REQUIRED'],
+    ['no terminal', TYPED, {}, 'CONFIRMATION_REQUIRED'],
+    ['--yes but no fingerprints', `${TYPED} --yes`, {}, 'CONFIRMATION_REQUIRED'],
+    [
+      'a failed check',
+      '--disk quorate-0:SERIAL-B0 --accept-warnings',
+      { answer: 'erase 1 disk' },
+      'STORAGE_CHECK_FAILED',
+    ],
+  ])('erases nothing with %s', async (_, options, terminal, code) => {
+    const { requests } = serve();
+    expect((await quorate(`storage enable ${options}`.trim(), terminal)).err).toContain(code);
+    expect(requests).toEqual([]);
+  });
+
+  it('prints only the candidates or the plan in a dry run', async () => {
+    const { requests } = serve();
+    expect((await quorate('storage enable --dry-run')).out).toMatch(/quorate-2:SERIAL-C2 .*c{32}/);
+    const { status, out, err } = await quorate(`storage enable ${SCRIPTED} --dry-run --json`);
+    expect([status, err]).toEqual([0, '']);
+    expect(StoragePlanSchema.parse(JSON.parse(out)).disks).toMatchObject(DISKS);
+    expect(requests).toEqual([]);
+  });
+
+  it('explains the alternatives instead of prompting if fewer than three hosts have a disk', async () => {
+    const { storage } = serve();
+    storage.setPlan({ candidates: [], checks: [{ ...WARNING, result: 'failed', message: 'Use an NFS server.' }] });
+    const { err, questions } = await quorate('storage enable', { answer: '1' });
+    expect(err).toMatch(/Use an NFS server.*STORAGE_CHECK_FAILED/s);
+    expect(questions).toEqual([]);
+  });
+
+  it.each([
+    [`${SCRIPTED} --accept-warnings`, {}],
+    [TYPED, { answer: 'erase 3 disks' }],
+  ])('accepts warnings only explicitly: %s', async (options, terminal) => {
+    const { storage, requests } = serve();
+    storage.setPlan({ checks: [WARNING] });
+    expect((await quorate(`storage enable ${SCRIPTED}`)).err).toContain('add --accept-warnings');
+    expect(requests).toEqual([]);
+    const { status, questions } = await quorate(`storage enable ${options}`, terminal);
+    expect(status).toBe(0);
+    expect(questions.every((question) => question.includes('accept the warnings'))).toBe(true);
+  });
+
+  it('sends the fingerprints of a script instead of the current ones, and prints one JSON document', async () => {
+    const { requests } = serve();
+    const { out, err } = await quorate(`storage enable ${SCRIPTED.replaceAll(FINGERPRINT, '1'.repeat(32))} --json`);
+    expect(requests).toMatchObject([{ disks: DISKS.map(() => ({ fingerprint: '1'.repeat(32) })) }]);
+    expect([StorageStatusSchema.parse(JSON.parse(out)).state, err]).toEqual(['enabled', '']);
+  });
+
+  it('fails with the error of the job, and then resumes without a new selection', async () => {
+    const error = { code: 'HOST_COMMAND_FAILED', message: 'apt failed' };
+    const { storage, requests } = serve({ jobs: [job({ id: STORAGE_JOB, phase: 'failed', error })] });
+    const failed = await quorate(`storage enable ${SCRIPTED}`);
+    expect([failed.out, failed.err]).toEqual(['', expect.stringContaining('HOST_COMMAND_FAILED: apt failed')]);
+    storage.setStatus({ state: 'incomplete' });
+    await quorate('storage enable --no-wait');
+    expect(requests[1]).toMatchObject({ disks: [] });
+  });
+
+  it('follows a set-up that is still running', async () => {
+    const running = job({ id: STORAGE_JOB, phase: 'running', progress: { percent: 50, message: 'adding disks' } });
+    const { storage, requests } = serve({ jobs: [running, ...FINISHED_JOBS] });
+    storage.setStatus({ state: 'incomplete', jobId: STORAGE_JOB });
+    expect(await quorate('storage enable')).toMatchObject({ status: 0, err: 'adding disks (50%)\n' });
+    expect(requests).toEqual([]);
+  });
+
+  it('points to "attach" instead of offering to erase the disks of a detached cluster', async () => {
+    const { storage, requests } = serve();
+    storage.setStatus({ state: 'detached' });
+    expect((await quorate(`storage enable ${SCRIPTED}`)).err).toContain('quorate storage attach');
+    expect((await quorate('storage attach --pool ssd')).out).toContain('storage pool ssd');
+    expect(requests).toEqual([]);
+  });
+});
+
+describe('quorate storage status', () => {
+  it('says how to start', async () => {
+    serve();
+    expect((await quorate('storage status')).out).toMatch(/^Replicated storage is not enabled.*\n$/);
+  });
+
+  it('shows the health, the recovery, the capacity, the disks and the remedies', async () => {
+    const { storage } = await serveEnabled();
+    const disk = { osd: 1, id: 'S1\u001b[2J', state: 'down', sizeBytes: 2 ** 40, usedBytes: null } as const;
+    storage.setStatus({
+      health: 'degraded',
+      recovery: { percent: 62, remainingSeconds: 300 },
+      capacity: {
+        usableBytes: 800 * 2 ** 30,
+        safeBytes: 400 * 2 ** 30,
+        usedBytes: 200 * 2 ** 30,
+        isReserveReleased: false,
+      },
+      hosts: [{ name: 'n2', isOnline: false, monitor: 'down', disks: [disk] }],
+      problems: [{ severity: 'warning', message: 'A disk is down.', remedy: 'Start the host.' }],
+    });
+    expect((await quorate('storage status')).out).toMatchInlineSnapshot(`
+      "Health           degraded: VMs work, but another failure may stop them
+      Recovery         62% of the copies in place, about 5 min left
+      Capacity         200 GiB of 800 GiB used (25%)
+      After a failure  400 GiB (stay below this, so that Ceph has space to recover)
+      Pool             replicated
+      Ceph             18.2.7 (no longer supported upstream)
+
+      HOST          MONITOR  OSD  DISK    STATE   SIZE  USED
+      n2 (offline)  down     1    S1 [2J  down   1 TiB     -
+
+      warning: A disk is down.
+        to fix: Start the host.
+      "
+    `);
+  });
+});
+
+describe('changes of disks and hosts', () => {
+  it('replaces the disk that the user has named', async () => {
+    const { requests } = await serveEnabled();
+    const line = 'storage replace-disk quorate-1:SERIAL-B1 --disk quorate-1:SERIAL-C1';
+    expect((await quorate(line, { answer: 'erase 1 disk' })).err).toContain('SERIAL-B1 (OSD 1) is removed');
+    expect(requests).toMatchObject([{ replaces: 1, disks: [{ id: 'SERIAL-C1', fingerprint: 'c'.repeat(32) }] }]);
+  });
+
+  it('removes a disk or a host only after a confirmation, and can keep the disk', async () => {
+    await serveEnabled();
+    const listRemoving = async () => (await quorate('storage status')).out.match(/SERIAL-\w+(?= +removing)/g) ?? [];
+    expect((await quorate('storage remove-disk 7 --yes')).err).toContain('NOT_FOUND');
+    expect((await quorate('storage remove-disk 0', { answer: '0' })).err).toContain('CONFIRMATION_REQUIRED');
+    expect((await quorate('storage remove-host quorate-2')).err).toContain('CONFIRMATION_REQUIRED');
+    expect(await listRemoving()).toEqual([]);
+    await quorate('storage remove-disk 0', { answer: 'SERIAL-B0' });
+    await quorate('storage remove-host quorate-2', { answer: 'quorate-2' });
+    expect(await listRemoving()).toEqual(['SERIAL-B0', 'SERIAL-B2']);
+    await quorate('storage keep-disk osd.0');
+    expect(await listRemoving()).toEqual(['SERIAL-B2']);
+  });
+
+  it('waits for a removal, also while Ceph does not respond', async () => {
+    const { storage } = await serveEnabled();
+    const enabled = storage.setStatus({ recovery: { percent: 40, remainingSeconds: 90 } });
+    const responses = [enabled, { ...enabled, hosts: [] }, { ...enabled, hosts: enabled.hosts.slice(1) }];
+    storage.status = async () => responses.shift() ?? enabled;
+    expect(await quorate('storage remove-host quorate-0 --yes --wait')).toMatchObject({
+      status: 0,
+      err: 'copying data, about 1 min 30 s left (40%)\nwaiting for Ceph to respond\n',
+      out: 'Removed host quorate-0.\n',
+    });
+  }, 20_000);
+
+  it('stops waiting if the removal is canceled', async () => {
+    const { storage } = await serveEnabled();
+    storage.removeDisk = async () => storage.setStatus({});
+    expect((await quorate('storage remove-disk 0 --yes --wait')).err).toContain('is no longer being removed');
+  });
+
+  it('releases and restores the reserve, and acknowledges the release', async () => {
+    await serveEnabled();
+    const run = async (verb: string) => JSON.parse((await quorate(`storage ${verb} --json`)).out);
+    expect(await run('release-reserve')).toMatchObject({ capacity: { isReserveReleased: true } });
+    expect(await run('restore-reserve')).toMatchObject({ capacity: { isReserveReleased: false } });
+    expect(await run('acknowledge')).toMatchObject({ release: { isAcknowledged: true } });
+  });
+});
+
+describe('quorate storage move-vms', () => {
+  /** db1 has a snapshot, logs can be live-migrated, old is stopped, and web1 has pending changes. */
+  const serveVms = async (overrides: Partial<Vms> = {}) => {
+    const vms = { ...fakeVms(true), ...overrides };
+    await serveEnabled({ vms });
+    await quorate('vm set web1 --cpus 2 --no-wait');
+    return async (): Promise<string[]> => {
+      const { items } = await vms.list({ limit: 100 }, new AbortController().signal);
+      return items.flatMap(({ metadata, status }) => (status.disks[0]?.pool === 'replicated' ? metadata.name : []));
+    };
+  };
+
+  it('shows a plan for each VM, and does not take --yes as consent to downtime', async () => {
+    const listMoved = await serveVms();
+    const { out } = await quorate('storage move-vms --dry-run');
+    expect(out).toMatch(/db1 +stay .*\nlogs +live .*\nold +offline .*\nweb1 +restart .*\n\ndb1 \(stay\): snapshots/);
+    expect((await quorate('storage move-vms')).err).toContain('again with --allow-downtime');
+    expect((await quorate('storage move-vms --yes')).err).toContain('DOWNTIME_NOT_ALLOWED');
+    expect(await listMoved()).toEqual([]);
+  });
+
+  it('names the VMs that remain, and moves a VM once its downtime is accepted', async () => {
+    const listMoved = await serveVms();
+    expect(await quorate('storage move-vms --live-only --yes')).toMatchObject({
+      status: 65,
+      out: expect.stringMatching(/do not fail over yet: logs, old.*vm set NAME --ha/s),
+      err: expect.stringMatching(/were not moved: db1 \(snapshots.*web1 \(it requires a restart/),
+    });
+    expect(await listMoved()).toEqual(['logs', 'old']);
+    expect(await quorate('storage move-vms logs web1', { answer: 'replicated' })).toMatchObject({
+      status: 0,
+      questions: [expect.stringContaining('move 1 VM to this pool, with downtime for 1 VM')],
+    });
+    expect(await listMoved()).toEqual(['logs', 'old', 'web1']);
+  });
+
+  it('never restarts a VM that was planned as live, and continues with the next VM', async () => {
+    const live = { from: 'quorate-0', to: 'quorate-1', method: 'live', reason: null } as const;
+    const listMoved = await serveVms({ planMigration: async ({ name }) => ({ name, ...live }) });
+    const { status, out } = await quorate('storage move-vms web1 logs --allow-downtime --json');
+    expect(status).toBe(65);
+    expect(JSON.parse(out).vms).toMatchObject([
+      { name: 'web1', isMoved: false, problem: expect.stringContaining('requires a restart') },
+      { name: 'logs', isMoved: true, problem: null },
+    ]);
+    expect(await listMoved()).toEqual(['logs']);
+  });
+});

@@ -1,0 +1,91 @@
+// Runs the steps and the plan of an operation against a simulated Ceph, on hosts that have no VMs.
+import type { HostStep } from '@quorate/core/api/host-operations';
+import type { CephState } from '@quorate/core/hosts/ceph';
+import { exampleHostReport } from '@quorate/core/hosts/example-report';
+import { exampleCephState } from '@quorate/core/storage/example-state';
+import { expect, it } from 'vitest';
+import { poolResource } from '../../compute/definitions/pool';
+import type { ClusterHost } from '../definitions/cluster-hosts';
+import type { StorageRecord } from '../definitions/storage';
+import { createStorageGuards } from '../definitions/storage-guards';
+import type { OperationsDeps } from './deps';
+import { planOperation } from './plan';
+import type { StepInput } from './step';
+import { STEPS } from './steps';
+import type { Visit } from './store';
+
+const { signal } = new AbortController();
+const NAMES = ['n1', 'n2', 'n3'];
+const healthy = exampleCephState();
+const catchingUp = exampleCephState({ data: { clean: 16, degraded: 16, recovering: 16 } });
+const hosts = NAMES.map(
+  (name, index) =>
+    ({ name, member: null, node: { addresses: [`10.0.0.${11 + index}`] }, isOnline: true }) as ClusterHost,
+);
+
+/** `fsid` names the Ceph cluster of the only storage pool, whose monitors are on the three hosts. */
+const createDeps = (state: CephState | null, fsid = healthy.fsid) => {
+  const record = { fsid: healthy.fsid, hosts: NAMES } as StorageRecord;
+  const storage = { read: async () => ({ record, state }), checkStop: async () => true };
+  const listHosts = async () => hosts;
+  const readRecords = async () =>
+    new Map(NAMES.map((name) => [name, { v: 1 as const, name, problem: null, report: exampleHostReport(name) }]));
+  const ceph = { fsid, monitors: healthy.monitors.map(({ address }) => `${address}:3300`) };
+  const pools = [{ value: { place: { name: 'replicated', type: 'rbd' }, ceph } }];
+  return {
+    ...{ storage, listHosts, storageGuards: createStorageGuards({ storage, listHosts, readRecords }) },
+    clock: { now: () => 0, sleep: async () => undefined },
+    compute: {
+      forHosts: { listNodes: async () => [], listPools: async () => [] },
+      haSuspension: { resume: async () => undefined },
+      services: { nodes: { planDrain: async () => ({ vms: [] }) } },
+    },
+    inventory: { readRecords, refresh: async () => undefined },
+    observer: { feed: { get: () => ({ members: [], healthChecks: [] }) } },
+    resources: { of: (kind: unknown) => ({ read: async () => ({ all: () => (kind === poolResource ? pools : []) }) }) },
+  } as unknown as OperationsDeps;
+};
+
+const run = (step: HostStep, state: CephState | null, { isCanceled = false, isFirst = false } = {}) => {
+  const before: Visit['before'] = {
+    ...{ scheduling: 'schedulable', maintenance: null, accel: null, workingPools: [] },
+    cephDaemons: ['mon.n1', 'osd.0'],
+  };
+  const input = {
+    record: { kind: 'reboot', confirmed: [], isCanceled },
+    visit: { before: isFirst ? null : before, vms: [] },
+    host: { ...hosts[0], node: null },
+    signal,
+  } as unknown as StepInput;
+  return STEPS[step].run(createDeps(state), input);
+};
+
+it('plans an update of all hosts with managed Ceph, but not with an external one', async () => {
+  const listBlockers = async (deps: OperationsDeps) =>
+    (await planOperation(deps, { kind: 'update' }, signal)).hosts.flatMap(({ blockers }) => blockers);
+  expect(await listBlockers(createDeps(healthy))).toEqual([]);
+  expect(await listBlockers(createDeps(healthy, 'external'))).toHaveLength(3);
+  expect(await listBlockers(createDeps(catchingUp))).toHaveLength(3);
+});
+
+it("checks Ceph before a host goes down, and remembers the host's daemons", async () => {
+  expect(await run('check', catchingUp, { isFirst: true })).toMatchObject({ kind: 'wait' });
+  expect(await run('check', healthy, { isFirst: true })).toMatchObject({
+    step: 'drain',
+    changes: { before: { cephDaemons: ['mon.n1', 'osd.0'] } },
+  });
+});
+
+it('verifies a host only when its daemons have returned', async () => {
+  const detail = 'these Ceph daemons are down: mon.n1, osd.0';
+  expect(await run('verify', exampleCephState({ down: ['n1'] }))).toEqual({ kind: 'wait', detail });
+  expect(await run('verify', catchingUp)).toMatchObject({ step: 'return' });
+});
+
+it('finishes with a host only when Ceph has recovered, or when the operation is canceled', async () => {
+  expect(await run('return', catchingUp)).toMatchObject({ kind: 'continue', step: 'recover' });
+  for (const state of [catchingUp, null]) expect(await run('recover', state)).toMatchObject({ kind: 'wait' });
+  expect(STEPS.recover.timeoutMs).toBe(Number.POSITIVE_INFINITY);
+  expect(await run('recover', healthy)).toMatchObject({ kind: 'finish' });
+  expect(await run('recover', catchingUp, { isCanceled: true })).toMatchObject({ kind: 'finish' });
+});

@@ -1,0 +1,83 @@
+/** Keeps the ordinary RBD storage pool through which VMs use the replicated storage. */
+import { poolKind } from '@quorate/core/api/pools';
+import { AppError } from '@quorate/core/errors/app-error';
+import { CEPH_POOL } from '@quorate/core/hosts/ceph';
+import { listRunningHosts } from '@quorate/core/storage/reconcile';
+import type { KnownPool } from '../../compute/pools/deps';
+import { toJobMutation } from '../../compute/resources/writer';
+import { listNodes, type StorageDeps } from './deps';
+import type { Ceph } from './observe';
+
+/** Finds the pool by its Ceph cluster, whatever its name is. */
+export const findStoragePool = async ({ pools }: StorageDeps, fsid: string, signal: AbortSignal) =>
+  (await pools.known(signal)).find(({ ceph, place }) => ceph?.fsid === fsid && place.path === CEPH_POOL);
+
+/** Throws `CONFLICT` if the storage pool has yet to be created, and another one has its name. */
+export const requirePoolName = async (
+  deps: StorageDeps,
+  { fsid, pool }: { readonly fsid: string; readonly pool: string },
+  signal: AbortSignal,
+): Promise<void> => {
+  const isTaken = (await deps.pools.known(signal)).some(({ place }) => place.name === pool);
+  if (isTaken && (await findStoragePool(deps, fsid, signal)) === undefined)
+    throw new AppError('CONFLICT', {
+      message: `storage pool ${pool} already exists`,
+      hint: 'Choose another name with --pool.',
+    });
+};
+
+/**
+ * Creates the pool as the default pool, unless it exists. It starts with the storage hosts, and then gets each other node
+ * that passes the pool's test.
+ *
+ * @returns The pool's name.
+ * @throws AppError `CONFLICT`, and the errors of the pool's test on a storage host.
+ */
+export const registerPool = async (
+  deps: StorageDeps,
+  { ceph, name, by }: { readonly ceph: Ceph; readonly name: string; readonly by: string },
+  signal: AbortSignal,
+): Promise<string> => {
+  const { fsid, source, state } = ceph;
+  const existing = await findStoragePool(deps, fsid, signal);
+  if (existing !== undefined) return existing.place.name;
+  const alive = (await listNodes(deps, signal)).flatMap((host) => (host.node?.isAlive ? host.name : []));
+  const nodes = alive.filter((node) => listRunningHosts(state).includes(node));
+  if (nodes.length === 0) throw new AppError('NODE_UNREACHABLE', { message: 'no storage host is a ready node' });
+  const connection = await deps.calls(source).call('readCephConnection', { fsid }, signal);
+  const spec = { type: 'rbd', path: CEPH_POOL, ceph: connection, nodes, default: true };
+  await deps.pools.pools.create(poolKind.createSchema.parse({ metadata: { name }, spec }), toJobMutation(by, signal));
+  // The loop retries the nodes that fail, and logs their errors.
+  for (const node of alive.filter((other) => !nodes.includes(other)))
+    await addPoolNode(deps, { name, node }, signal).catch(() => signal.throwIfAborted());
+  return name;
+};
+
+/** Throws the errors of the pool's test, and `CONFLICT` if another request changes the pool concurrently. */
+export const addPoolNode = async (
+  { pools: { pools } }: StorageDeps,
+  { name, node }: { readonly name: string; readonly node: string },
+  signal: AbortSignal,
+): Promise<void> => {
+  const { metadata, spec } = await pools.get(name, signal);
+  const nodes = [...new Set([...(spec.nodes ?? []), node])];
+  const update = { name, metadata: { resourceVersion: metadata.resourceVersion }, spec: { nodes } };
+  await pools.update(update, toJobMutation('quorate', signal), { testedNode: node });
+};
+
+/** One node that passes the pool's test is enough, because a node that fails it must not leave all with old monitors. */
+export const setPoolMonitors = async (
+  { calls, pools: { pools } }: StorageDeps,
+  { ceph: { fsid, source, state }, pool }: { readonly ceph: Ceph; readonly pool: KnownPool },
+  signal: AbortSignal,
+): Promise<void> => {
+  const { monitors } = await calls(source).call('readCephConnection', { fsid }, signal);
+  const update = poolKind.updateSchema.parse({ name: pool.place.name, spec: { ceph: { monitors } } });
+  const updateOn = (testedNode: string | undefined) =>
+    pools.update(update, toJobMutation('quorate', signal), { testedNode });
+  const [first, second] = listRunningHosts(state).filter((host) => pool.nodes.includes(host));
+  await updateOn(first).catch(() => {
+    signal.throwIfAborted();
+    return updateOn(second);
+  });
+};

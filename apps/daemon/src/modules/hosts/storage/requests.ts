@@ -1,0 +1,183 @@
+/** Validates the requests that erase disks, and enqueues their job together with the change of the record. */
+import { randomUUID } from 'node:crypto';
+import {
+  type AddStorageDisksInput,
+  DEFAULT_STORAGE_POOL,
+  type EnableStorageInput,
+  type StoragePlan,
+} from '@quorate/core/api/storage';
+import { AppError } from '@quorate/core/errors/app-error';
+import type { CephState, Osd } from '@quorate/core/hosts/ceph';
+import { findRemovalRisk } from '@quorate/core/storage/removal';
+import { keys } from '../../../platform/store/keys';
+import type { Stored } from '../../../platform/store/records';
+import type { AuditedMutationContext } from '../../../platform/store/txn';
+import { buildVmJob } from '../../compute/vm-job';
+import { createStorageStore, type SelectedDisk, type StorageRecord } from '../definitions/storage';
+import {
+  isTrusted,
+  listNodes,
+  notEnabledError,
+  readMemberships,
+  readRecord,
+  requireNoJob,
+  type StorageDeps,
+} from './deps';
+import { STORAGE_JOB, type StoragePayload, toLockHolder } from './job';
+import { type Observation, readCeph, unavailableError } from './observe';
+import { ERASED_FINGERPRINT, getLiveRecord, planStorage } from './plan';
+import { requirePoolName } from './pool';
+
+type Prepared = Pick<StoragePayload, 'disks' | 'replaces'> & { readonly record: StorageRecord };
+type Checked = { readonly plan: StoragePlan; readonly addresses: ReadonlyMap<string, string> };
+
+const MAX_LISTED_CHECKS = 5;
+
+/**
+ * Starts or resumes the set-up. Without disks, it resumes with the earlier selection, whose warnings were accepted.
+ *
+ * @throws AppError `CONFLICT` if the hosts already run Ceph, `STORAGE_CHECK_FAILED`, `HOST_BUSY`, and like `planStorage`.
+ */
+export const enableStorage = (deps: StorageDeps, input: EnableStorageInput, mutation: AuditedMutationContext) => {
+  const { audit, signal } = mutation;
+  audit.change({ target: input.pool, after: { disks: input.disks, network: input.network ?? null } });
+  return enqueue(deps, mutation, async (observation) => {
+    const before = getLiveRecord(observation);
+    if (before?.setUp === null)
+      throw new AppError('CONFLICT', {
+        message: 'replicated storage is already enabled',
+        hint: 'Run "quorate storage add-disk" to add a disk, or "quorate storage attach" if its pool is missing.',
+      });
+    const isResumed = before !== null && input.disks.length === 0;
+    const earlier = before?.setUp?.generation === deps.generation ? before.setUp.disks : [];
+    const selection = isResumed ? earlier : input.disks;
+    const fsid = before?.fsid ?? randomUUID();
+    const pool = before !== null && input.pool === DEFAULT_STORAGE_POOL ? before.pool : input.pool;
+    await requireNoOtherCeph(deps, { before, selection }, signal);
+    await requirePoolName(deps, { fsid, pool }, signal);
+    const request = {
+      disks: selection,
+      observation,
+      network: input.network ?? (isResumed ? before.network : null) ?? undefined,
+    };
+    const { network, ...checked } = await planStorage(deps, request, signal);
+    // The job repairs the monitors of an interrupted set-up. Until then, Ceph cannot list the disks that it has.
+    const isCountUnknown = observation?.ceph === null && !observation.isAbsent && isResumed;
+    const checks = checked.plan.checks.filter(
+      ({ topic, host }) => !isCountUnknown || topic !== 'hosts' || host !== null,
+    );
+    requirePassed({ ...checked.plan, checks }, input.acceptWarnings || isResumed);
+    const record = { v: 1 as const, hosts: [], job: null, acknowledgedVersion: null, ...before, fsid, pool, network };
+    const setUp = { generation: deps.generation, disks: selection };
+    return { record: { ...record, setUp }, disks: toJobDisks(selection, checked), replaces: null };
+  });
+};
+
+/** @throws AppError `STORAGE_NOT_ENABLED`, `STORAGE_AT_RISK`, and like `enableStorage`. */
+export const addStorageDisks = (deps: StorageDeps, input: AddStorageDisksInput, mutation: AuditedMutationContext) => {
+  const { audit, signal } = mutation;
+  audit.change({ target: 'storage', after: { disks: input.disks, replaces: input.replaces ?? null } });
+  return enqueue(deps, mutation, async (observation) => {
+    if (input.disks.length === 0) throw new AppError('INVALID_INPUT', { message: 'select at least one disk to add' });
+    const record = getLiveRecord(observation);
+    if (record === null) throw notEnabledError();
+    if (record.setUp !== null)
+      throw new AppError('STORAGE_NOT_ENABLED', { message: 'the set-up of replicated storage has not finished' });
+    const state = observation?.ceph?.state;
+    if (state === undefined) throw unavailableError();
+    const old = input.replaces === undefined ? null : findOsd(state, input.replaces);
+    const checked = await planStorage(deps, { disks: input.disks, observation }, signal);
+    requirePassed(checked.plan, input.acceptWarnings);
+    const risk = old && findRemovalRisk(state, { uuids: [old.uuid], added: checked.plan.disks });
+    if (risk)
+      throw new AppError('STORAGE_AT_RISK', {
+        message: `OSD ${input.replaces} cannot be replaced with these disks, because ${risk}`,
+        hint: 'Nothing was changed. Select a disk of at least the same size, in the same host or in a new one.',
+      });
+    return { record, disks: toJobDisks(input.disks, checked), replaces: old?.uuid ?? null };
+  });
+};
+
+/** Throws `NOT_FOUND`. */
+export const findOsd = ({ osds }: CephState, id: number): Osd => {
+  const osd = osds.find((candidate) => candidate.id === id);
+  if (osd !== undefined) return osd;
+  throw new AppError('NOT_FOUND', {
+    message: `replicated storage has no OSD ${id}`,
+    hint: 'Run "quorate storage status" to see the disks.',
+  });
+};
+
+/** `prepare` does not run for a retry, because the job may have changed the hosts. */
+const enqueue = async (
+  deps: StorageDeps,
+  { actor, idempotency, signal }: AuditedMutationContext,
+  prepare: (observation: Observation | null) => Promise<Prepared>,
+): Promise<{ jobId: string }> => {
+  const requestId = idempotency.seed(STORAGE_JOB).toString('hex');
+  for (;;) {
+    const stored: Stored<StorageRecord> | null = await readRecord(deps, deps.gate.pass(signal));
+    if (stored?.value.job?.requestId === requestId) return { jobId: stored.value.job.id };
+    await requireNoJob(deps, stored?.value, signal);
+    // The job acquires the lock. This rejects the request early if the lock is held.
+    await deps.lock.planAcquire(toLockHolder('', actor.name), signal);
+    const observation = stored && { record: stored.value, ...(await readCeph(deps, stored.value, signal)) };
+    const { record, ...work } = await prepare(observation);
+    const payload: StoragePayload = { ...work, fsid: record.fsid, generation: deps.generation, by: actor.name };
+    const request = { ...buildVmJob(STORAGE_JOB, payload), queue: 'cluster-maintenance' };
+    const job = await deps.queue.jobFactory.prepare(request, actor.name);
+    const key = keys.hostStorage;
+    const { codec } = createStorageStore(deps.etcd);
+    const jobId = await job.enqueue({
+      compares: [{ kind: 'mod-revision', key, equals: stored?.modRevision ?? 0n }],
+      ops: (id) => [{ kind: 'put', key, value: codec.encode({ ...record, job: { id, requestId } }) }],
+    });
+    if (jobId !== null) return { jobId };
+  }
+};
+
+/** A restored cluster can have no record, or an older one, of a Ceph cluster that its hosts run. */
+const requireNoOtherCeph = async (
+  deps: StorageDeps,
+  { before, selection }: { readonly before: StorageRecord | null; readonly selection: readonly SelectedDisk[] },
+  signal: AbortSignal,
+): Promise<void> => {
+  const hosts = (await listNodes(deps, signal)).filter(
+    (host) => isTrusted(host) || selection.some((disk) => disk.host === host.name),
+  );
+  const online = hosts.flatMap(({ name, isOnline }) => (isOnline ? name : []));
+  const [memberships, reports] = await Promise.all([readMemberships(deps, online, signal), deps.readRecords(signal)]);
+  for (const { name } of hosts) {
+    const fsid = (memberships.has(name) ? memberships.get(name) : reports.get(name)?.report?.ceph)?.fsid;
+    if (fsid !== undefined && (fsid !== before?.fsid || !before.hosts.includes(name)))
+      throw new AppError('CONFLICT', {
+        message: `${name} already belongs to the Ceph cluster ${fsid}`,
+        hint: 'Run "quorate storage attach" to use that cluster. It changes nothing in Ceph.',
+      });
+  }
+};
+
+const requirePassed = ({ checks }: StoragePlan, acceptWarnings: boolean): void => {
+  const failures = checks.filter(({ result }) => result === 'failed');
+  const problems =
+    failures.length > 0 || acceptWarnings ? failures : checks.filter(({ result }) => result === 'warning');
+  if (problems.length === 0) return;
+  const messages = problems.slice(0, MAX_LISTED_CHECKS).map(({ message }) => message);
+  throw new AppError('STORAGE_CHECK_FAILED', {
+    message: `the checks have ${failures.length > 0 ? 'failed' : 'warnings'}: ${messages.join(' ')}`,
+    ...(failures.length === 0 && { hint: 'Nothing was changed. Fix the causes, or pass --accept-warnings.' }),
+  });
+};
+
+/** The host compares the fingerprint again directly before the erase. This check only fails earlier. */
+const toJobDisks = (selection: readonly SelectedDisk[], { plan, addresses }: Checked): StoragePayload['disks'] =>
+  selection.flatMap(({ host, id, fingerprint }) => {
+    const disk = plan.disks.find((candidate) => candidate.host === host && candidate.id === id);
+    if (disk === undefined) return [];
+    if (disk.fingerprint !== fingerprint && disk.fingerprint !== ERASED_FINGERPRINT)
+      throw new AppError('STORAGE_CHECK_FAILED', {
+        message: `disk ${id} of ${host} has changed since it was selected`,
+        hint: 'Nothing was changed. Review the disk, and select it again.',
+      });
+    return [{ host, id, fingerprint, address: addresses.get(host) ?? '' }];
+  });

@@ -1,0 +1,174 @@
+'use client';
+
+// Migrates existing VMs to the replicated pool. The user selects VMs, and then confirms the plan of each VM.
+
+import type { Vm } from '@quorate/core/api/vms';
+import { isDowntime, type PlannedMigration } from '@quorate/core/compute/downtime';
+import { useQuery } from '@tanstack/react-query';
+import { ArrowRightLeft } from 'lucide-react';
+import { useState } from 'react';
+import { ActionDialog } from '../../components/action-dialog';
+import type { BulkAction } from '../../components/bulk/bulk-action';
+import { BulkDialog } from '../../components/bulk/bulk-dialog';
+import { runBulk } from '../../components/bulk/run-bulk';
+import { useSelection } from '../../components/bulk/selection';
+import { ReadFailure } from '../../components/failure-notice';
+import { MigrationPlan } from '../../components/migration-plan';
+import { usePageContext } from '../../components/page-context';
+import { type ApiClient, useApi, useTRPC } from '../../lib/api-context';
+import { useRefreshCompute } from '../../lib/compute-queries';
+import { formatBytes, formatPlural } from '../../lib/format';
+import { derivedQueryKey } from '../../lib/query-options';
+import { Checkbox } from '../../ui/checkbox';
+import { Notice } from '../../ui/notice';
+import { ProgressBar } from '../../ui/progress-bar';
+
+type DialogProps = { readonly pool: string; readonly onClose: () => void };
+type Rejection = { readonly name: string; readonly reason: string };
+
+/** The number of VMs in one request, and the most that the dialog lists. */
+const MAX_VMS = 200;
+/** The user confirms what is shown, so the data must not change while the dialog is open. */
+const LOAD_ONCE = { staleTime: Number.POSITIVE_INFINITY, gcTime: 0 };
+
+const getName = (vm: Vm): string => vm.metadata.fullName;
+const listOtherDisks = ({ status }: Vm, pool: string) =>
+  [...status.disks, ...(status.unusedDisks ?? [])].filter((disk) => disk.pool !== pool);
+
+/** Lists the VMs of all projects that have a disk in another pool. */
+const listCandidates = async (api: ApiClient, pool: string, signal: AbortSignal): Promise<Vm[]> => {
+  const vms: Vm[] = [];
+  let cursor: string | undefined;
+  do {
+    const page = await api.vms.list.query({ limit: MAX_VMS, cursor }, { signal });
+    vms.push(...page.items.filter((vm) => listOtherDisks(vm, pool).length > 0));
+    cursor = page.nextCursor ?? undefined;
+  } while (cursor !== undefined && vms.length < MAX_VMS);
+  return vms.slice(0, MAX_VMS);
+};
+
+export const MigrateVmsDialog = ({ pool, onClose }: DialogProps) => {
+  const api = useApi();
+  const { data: vms, error } = useQuery({
+    queryKey: derivedQueryKey(useTRPC().storage.pathKey(), { vmsOutside: pool }),
+    queryFn: ({ signal }) => listCandidates(api, pool, signal),
+    ...LOAD_ONCE,
+  });
+  const { items, selected, has, set } = useSelection(vms ?? [], getName);
+  const [isPlanning, setIsPlanning] = useState(false);
+  if (isPlanning)
+    return <PlanStep pool={pool} names={selected.map(getName)} onBack={() => setIsPlanning(false)} onClose={onClose} />;
+  return (
+    <ActionDialog
+      title={`Migrate VMs to storage pool ${pool}`}
+      description="Select the VMs. The next step shows whether each VM keeps running."
+      verb="Show plan"
+      variant="primary"
+      rule="admin"
+      disabledReason={selected.length === 0 ? 'Select the VMs.' : null}
+      action={() => setIsPlanning(true)}
+      onClose={onClose}
+    >
+      <ReadFailure error={error} subject="The VMs" />
+      {vms === undefined && !error && <ProgressBar label="Listing the VMs" percent={null} />}
+      {vms?.length === 0 && <p className="text-soft">No VM has a disk in another storage pool.</p>}
+      {items.length > 0 && (
+        <div className="flex flex-col gap-2 wrap-anywhere">
+          <Checkbox checked={selected.length === items.length} onChange={(isChecked) => set(items, isChecked)}>
+            <span className="font-medium">Select all {items.length} listed</span>
+          </Checkbox>
+          {items.map((vm) => {
+            const disks = listOtherDisks(vm, pool);
+            const pools = [...new Set(disks.map((disk) => disk.pool))].join(', ');
+            const size = formatBytes(disks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0));
+            return (
+              <Checkbox key={getName(vm)} checked={has(vm)} onChange={(isChecked) => set([vm], isChecked)}>
+                {getName(vm)} <span className="text-soft">{`(${size} in ${pools})`}</span>
+              </Checkbox>
+            );
+          })}
+        </div>
+      )}
+      {items.length === MAX_VMS && <p className="text-soft">Only the first {MAX_VMS} VMs are listed.</p>}
+    </ActionDialog>
+  );
+};
+
+type PlanProps = DialogProps & { readonly names: readonly string[]; readonly onBack: () => void };
+
+const usePlans = (pool: string, names: readonly string[]) => {
+  const api = useApi();
+  return useQuery({
+    queryKey: derivedQueryKey(useTRPC().storage.pathKey(), { pool, names }),
+    queryFn: async ({ signal }) => {
+      const planByName = new Map<string, PlannedMigration>();
+      const rejections: Rejection[] = [];
+      await runBulk(names, {
+        run: async (name) => planByName.set(name, await api.vms.planMigration.query({ name, pool }, { signal })),
+        onEach: (name, failure) => failure && rejections.push({ name, reason: failure.message }),
+        signal,
+      });
+      return { plans: names.flatMap((name) => planByName.get(name) ?? []), rejections };
+    },
+    ...LOAD_ONCE,
+  }).data;
+};
+
+const PlanStep = ({ pool, names, onBack, onClose }: PlanProps) => {
+  const api = useApi();
+  const refresh = useRefreshCompute();
+  const disabledReason = usePageContext().disabledReasonFor('admin');
+  const [hasStarted, setHasStarted] = useState(false);
+  const result = usePlans(pool, names);
+  const title = `Migrate VMs to storage pool ${pool}?`;
+  if (result === undefined || result.plans.length === 0)
+    return (
+      <ActionDialog title={title} verb="Go back" variant="primary" action={onBack} onClose={onClose}>
+        {result ? <Rejections {...result} /> : <ProgressBar label="Planning the migrations" percent={null} />}
+      </ActionDialog>
+    );
+  const action: BulkAction<PlannedMigration> = {
+    verb: 'Migrate',
+    done: 'migrating',
+    icon: ArrowRightLeft,
+    consequence:
+      "The disks are copied in the background, and a running VM usually changes its host. The HA setting does not change, so enable HA on each VM's page afterward.",
+    word: result.plans.some(({ method }) => isDowntime(method)) ? 'accept downtime' : null,
+    isHarmless: true,
+    // Without downtime, the target stays open, so that the scheduler can spread the VMs over the nodes.
+    run: ({ name, to, method }, idempotency) =>
+      api.vms.migrate.mutate(
+        { name, pool, ...(isDowntime(method) && { node: to ?? undefined, acceptedDowntime: method }) },
+        idempotency,
+      ),
+  };
+  const content = (
+    <>
+      <MigrationPlan vms={result.plans.map((plan) => (isDowntime(plan.method) ? plan : { ...plan, to: null }))} />
+      <Rejections {...result} />
+    </>
+  );
+  return (
+    <BulkDialog
+      action={action}
+      items={result.plans}
+      noun="VM"
+      getKey={({ name }) => name}
+      getName={({ name }) => name}
+      disabledReason={disabledReason}
+      preview={{ title, content }}
+      onStart={() => setHasStarted(true)}
+      onSettled={refresh}
+      onClose={hasStarted ? onClose : onBack}
+    />
+  );
+};
+
+const Rejections = ({ rejections }: { readonly rejections: readonly Rejection[] }) =>
+  rejections.length > 0 && (
+    <Notice tone="warning" title={`${formatPlural(rejections.length, 'VM')} cannot be migrated now`}>
+      {rejections.map(({ name, reason }) => (
+        <p key={name} className="wrap-anywhere">{`${name}: ${reason}`}</p>
+      ))}
+    </Notice>
+  );

@@ -1,0 +1,136 @@
+'use client';
+
+// The "Replicated storage" section of the Storage page, in each state from disabled to enabled.
+
+import type { StorageStatus } from '@quorate/core/api/storage';
+import { ArrowRightLeft, DatabaseZap, Plus } from 'lucide-react';
+import { useState } from 'react';
+import { DocumentLink } from '../../components/document-link';
+import { ReadFailure } from '../../components/failure-notice';
+import { usePageContext } from '../../components/page-context';
+import { useQueryFlag } from '../../lib/use-query-params';
+import { ActionMenu } from '../../ui/action-menu';
+import { Button } from '../../ui/button';
+import { Empty } from '../../ui/empty';
+import { Notice } from '../../ui/notice';
+import { Panel } from '../../ui/panel';
+import { Skeleton } from '../../ui/skeleton';
+import { type OpenDialog, StorageDialog, type StorageDialogRequest } from './storage-dialogs';
+import { StorageHealth } from './storage-health';
+import { RecoveryKitNotice, StorageJob, useStorageJob } from './storage-job';
+import { useStorageStatus } from './storage-queries';
+import { StorageTables } from './storage-tables';
+
+type StateProps = { readonly status: StorageStatus; readonly busyReason: string | null; readonly open: OpenDialog };
+
+/** Shows and manages replicated storage. `?enable=1` opens the wizard. Only administrators may render it. */
+export const StorageSection = () => {
+  const { data: status, error } = useStorageStatus();
+  // A status that could not be refreshed must not claim that the storage is healthy.
+  const shown = status && error && status.health !== null ? { ...status, health: 'unknown' as const } : status;
+  return (
+    <>
+      <ReadFailure error={error} subject="The replicated storage" hasStaleData={status !== undefined} />
+      {shown ? <LoadedSection status={shown} /> : !error && <Skeleton className="h-32" />}
+    </>
+  );
+};
+
+const LoadedSection = ({ status }: { readonly status: StorageStatus }) => {
+  const { state } = status;
+  const { job, isRunning } = useStorageJob(status.jobId);
+  const [isEnabling, setIsEnabling] = useQueryFlag('enable');
+  const [openRequest, setOpenRequest] = useState<StorageDialogRequest | null>(null);
+  const request = openRequest ?? (isEnabling && state === 'disabled' ? { action: 'enable' as const } : null);
+  const close = (): void => {
+    if (isEnabling) setIsEnabling(false);
+    setOpenRequest(null);
+  };
+  const adminReason = usePageContext().disabledReasonFor('admin');
+  const busyReason = adminReason ?? (isRunning ? 'Wait until the running storage job has finished.' : null);
+  const props = { status, busyReason, open: setOpenRequest };
+  const note = <DocumentLink to="guides/replicated-storage">Guide</DocumentLink>;
+  return (
+    <>
+      <Panel title="Replicated storage" note={note} actions={state === 'enabled' && <EnabledActions {...props} />}>
+        <div className="flex flex-col gap-4 wrap-anywhere">
+          {job && <StorageJob job={job} status={status} open={setOpenRequest} />}
+          {isRunning && !job && state !== 'enabled' && <Skeleton className="h-16" />}
+          {state === 'disabled' && !isRunning && <DisabledState {...props} />}
+          {state === 'incomplete' && !isRunning && job?.phase !== 'succeeded' && <IncompleteState {...props} />}
+          {state === 'detached' && <DetachedState {...props} />}
+          {state === 'enabled' && <RecoveryKitNotice />}
+          {state === 'enabled' && <StorageHealth status={status} open={setOpenRequest} />}
+        </div>
+      </Panel>
+      {status.hosts.some(({ disks }) => disks.length > 0) && <StorageTables {...props} />}
+      {request && <StorageDialog request={request} status={status} onClose={close} />}
+    </>
+  );
+};
+
+const DisabledState = ({ busyReason, open }: StateProps) => (
+  <Empty icon={DatabaseZap} title="Keep VMs running when a host fails, without a storage server">
+    <p className="max-w-3xl">
+      Select one empty disk on each of three hosts. Quorate sets up Ceph on those disks, and stores every VM disk three
+      times. New VMs then use this pool with high availability (HA). To connect NFS or an existing Ceph cluster instead,
+      create a storage pool.
+    </p>
+    <div className="mt-2.5">
+      <Button size="small" disabledReason={busyReason} onClick={() => open({ action: 'enable' })}>
+        Set up replicated storage…
+      </Button>
+    </div>
+  </Empty>
+);
+
+const IncompleteState = ({ busyReason, open }: StateProps) => (
+  <Notice tone="warning" title="The setup is not complete">
+    <p>Fix the cause of the interruption, and then resume. The steps that have finished are not repeated.</p>
+    <div className="mt-1 flex flex-wrap gap-2">
+      <Button size="small" variant="primary" disabledReason={busyReason} onClick={() => open({ action: 'resume' })}>
+        Resume setup…
+      </Button>
+      <Button size="small" disabledReason={busyReason} onClick={() => open({ action: 'enable' })}>
+        Select disks again…
+      </Button>
+    </div>
+  </Notice>
+);
+
+const DetachedState = ({ busyReason, open }: StateProps) => (
+  <Notice tone="warning" title="The hosts run Ceph, but the cluster is not attached to it">
+    <p>This happens after the restore of an older cluster backup. Attach the storage to use its data again.</p>
+    <div className="mt-1">
+      <Button size="small" variant="primary" disabledReason={busyReason} onClick={() => open({ action: 'attach' })}>
+        Attach…
+      </Button>
+    </div>
+  </Notice>
+);
+
+const EnabledActions = ({ status: { capacity }, busyReason, open }: StateProps) => {
+  const disabledReason = usePageContext().disabledReasonFor('admin');
+  const isReleased = capacity?.isReserveReleased === true;
+  const reserve = {
+    label: isReleased ? 'Restore the reserve…' : 'Release the reserve…',
+    disabledReason,
+    onSelect: () => open({ action: 'reserve', isReleased: !isReleased }),
+  };
+  return (
+    <>
+      <Button
+        size="small"
+        icon={ArrowRightLeft}
+        disabledReason={disabledReason}
+        onClick={() => open({ action: 'migrate' })}
+      >
+        Migrate VMs…
+      </Button>
+      <Button size="small" icon={Plus} disabledReason={busyReason} onClick={() => open({ action: 'add' })}>
+        Add disks…
+      </Button>
+      <ActionMenu name="replicated storage" actions={[reserve]} />
+    </>
+  );
+};

@@ -1,0 +1,127 @@
+'use client';
+
+// The hosts and the disks of replicated storage, with their actions.
+
+import type { StorageDisk, StorageStatus } from '@quorate/core/api/storage';
+import { Replace, Trash2, Undo2 } from 'lucide-react';
+import { Meter } from '../../components/compute-components';
+import { HostLink } from '../../components/host-link';
+import { formatBytes } from '../../lib/format';
+import { ActionMenu, type MenuAction } from '../../ui/action-menu';
+import { type Column, DataTable } from '../../ui/data-table';
+import { Panel } from '../../ui/panel';
+import { StatusLabel } from '../../ui/status-label';
+import type { Tone } from '../../ui/tone';
+import type { HostDisk, OpenDialog } from './storage-dialogs';
+
+type StorageHost = StorageStatus['hosts'][number];
+type TablesProps = { readonly status: StorageStatus; readonly busyReason: string | null; readonly open: OpenDialog };
+
+const DISK_STATES = {
+  up: { tone: 'ok', label: 'Up' },
+  down: { tone: 'critical', label: 'Down' },
+  incomplete: { tone: 'warning', label: 'Never started' },
+  removing: { tone: 'info', label: 'Being removed' },
+} as const satisfies Record<StorageDisk['state'], { readonly tone: Tone; readonly label: string }>;
+
+const sumSizes = ({ disks }: StorageHost): number => disks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+
+const HOST_COLUMNS: readonly Column<StorageHost>[] = [
+  { header: 'Host', cell: ({ name }) => <HostLink name={name} />, sortValue: ({ name }) => name },
+  {
+    header: 'State',
+    cell: ({ isOnline }) => (
+      <StatusLabel tone={isOnline ? 'ok' : 'critical'}>{isOnline ? 'Online' : 'Offline'}</StatusLabel>
+    ),
+  },
+  {
+    header: 'Monitor',
+    cell: ({ monitor }) =>
+      monitor === null ? (
+        <span className="text-faint">none</span>
+      ) : (
+        <StatusLabel tone={DISK_STATES[monitor].tone}>{DISK_STATES[monitor].label}</StatusLabel>
+      ),
+  },
+  {
+    header: 'Disks up',
+    align: 'right',
+    cell: ({ disks }) => `${disks.filter(({ state }) => state === 'up').length} of ${disks.length}`,
+  },
+  { header: 'Size', align: 'right', cell: (host) => formatBytes(sumSizes(host)), sortValue: sumSizes },
+];
+
+const DISK_COLUMNS: readonly Column<HostDisk>[] = [
+  {
+    header: 'Disk',
+    cell: ({ id, osd }) => (
+      <>
+        <span className="font-mono wrap-anywhere">{id}</span>
+        <span className="block text-xs font-normal text-soft">OSD {osd}</span>
+      </>
+    ),
+    sortValue: ({ osd }) => osd,
+  },
+  { header: 'Host', cell: ({ host }) => host, sortValue: ({ host }) => host },
+  {
+    header: 'State',
+    cell: ({ state }) => <StatusLabel tone={DISK_STATES[state].tone}>{DISK_STATES[state].label}</StatusLabel>,
+    sortValue: ({ state }) => state,
+  },
+  {
+    header: 'Used',
+    cell: ({ osd, usedBytes, sizeBytes }) =>
+      usedBytes === null ? (
+        <span className="text-soft">Unknown, of {formatBytes(sizeBytes)}</span>
+      ) : (
+        <Meter label={`Space used on OSD ${osd}`} used={usedBytes} total={sizeBytes}>
+          {formatBytes(usedBytes)} of {formatBytes(sizeBytes)}
+        </Meter>
+      ),
+    sortValue: ({ usedBytes }) => usedBytes,
+  },
+];
+
+/** The rows have actions only while the storage is enabled. */
+export const StorageTables = ({ status: { state, hosts }, busyReason: disabledReason, open }: TablesProps) => {
+  const disks = hosts.flatMap(({ name, disks }) => disks.map((disk) => ({ ...disk, host: name })));
+  const removal = { label: 'Remove…', icon: Trash2, isDanger: true, disabledReason };
+  const renderHostMenu = ({ name }: StorageHost) => (
+    <ActionMenu
+      name={`host ${name}`}
+      actions={[{ ...removal, onSelect: () => open({ action: 'removeHost', name }) }]}
+    />
+  );
+  const listDiskActions = (disk: HostDisk): MenuAction[] => [
+    { label: 'Replace…', icon: Replace, disabledReason, onSelect: () => open({ action: 'add', replaces: disk }) },
+    disk.state === 'removing'
+      ? { label: 'Keep…', icon: Undo2, disabledReason, onSelect: () => open({ action: 'keepDisk', disk }) }
+      : { ...removal, onSelect: () => open({ action: 'removeDisk', disk }) },
+  ];
+  const renderDiskMenu = (disk: HostDisk) => <ActionMenu name={`OSD ${disk.osd}`} actions={listDiskActions(disk)} />;
+  const isEnabled = state === 'enabled';
+  return (
+    <div className="grid grid-cols-1 items-start gap-4 wide:grid-cols-2">
+      <Panel title="Storage hosts" flush>
+        <DataTable
+          label="Storage hosts"
+          rows={hosts}
+          getRowId={({ name }) => name}
+          columns={HOST_COLUMNS}
+          actions={isEnabled ? renderHostMenu : undefined}
+          isWide
+        />
+      </Panel>
+      <Panel title="Replicated disks" flush>
+        <DataTable
+          label="Replicated disks"
+          rows={disks}
+          getRowId={({ osd }) => String(osd)}
+          columns={DISK_COLUMNS}
+          actions={isEnabled ? renderDiskMenu : undefined}
+          isWide
+        />
+      </Panel>
+    </div>
+  );
+};

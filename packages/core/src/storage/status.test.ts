@@ -1,0 +1,112 @@
+import { expect, it } from 'vitest';
+import { evaluateCompute } from '../health/compute-checks';
+import { type CephState, RELEASED_RATIOS } from '../hosts/ceph';
+import { exampleCephState, exampleOsd } from './example-state';
+import { describeCeph, findStorageProblems, NO_STORAGE_PROBLEMS } from './status';
+
+const GIB = 2 ** 30;
+const HOSTS = ['n1', 'n2', 'n3'];
+const toView = (state: CephState | null, acknowledged: string | null = null) => ({
+  state,
+  hosts: HOSTS.map((name) => ({ name, isOnline: name !== 'n3' })),
+  acknowledged,
+  nowMs: Date.parse('2026-09-01'),
+});
+/** Returns the health, followed by the failing checks. */
+const summarize = (state: CephState | null, acknowledged?: string) => [
+  describeCeph(toView(state, acknowledged)).health,
+  ...evaluateCompute({ compute: findStorageProblems(toView(state, acknowledged)) }).map(
+    ({ code, severity }) => `${code.replace('STORAGE_', '')} ${severity}`,
+  ),
+];
+const check = (code: string, isError = false) => ({ code, isError, message: code });
+const filled = (gib: number) => HOSTS.map((host, id) => exampleOsd(id, host, { usedBytes: gib * GIB }));
+const DEGRADED = { clean: 0, degraded: 32 };
+const { pool } = exampleCephState();
+
+it('clears every check of a healthy cluster, although Debian cannot load the manager modules', () => {
+  const view = toView(exampleCephState({ checks: [check('MGR_MODULE_DEPENDENCY'), check('MGR_MODULE_ERROR', true)] }));
+  expect(findStorageProblems(view)).toEqual(NO_STORAGE_PROBLEMS);
+  expect(describeCeph(view)).toMatchObject({
+    health: 'healthy',
+    capacity: { usableBytes: 950 * GIB, usedBytes: 100 * GIB, isReserveReleased: false },
+    recovery: null,
+    hosts: HOSTS.map((name) => ({ name, monitor: 'up', disks: [{ state: 'up' }] })),
+  });
+});
+
+it('never reports a cluster as healthy whose statistics are unknown', () => {
+  expect(summarize(null)).toEqual(['unknown', 'NOT_RESPONDING critical']);
+  for (const data of [null, { clean: 0, unknown: 32, inactive: 32 }])
+    expect(summarize(exampleCephState({ data }))).toEqual(['unknown', 'NOT_RESPONDING warning']);
+  expect(summarize(exampleCephState({ pool: null }))).toEqual(['unknown']);
+});
+
+it("reports a lost host even before Ceph's statistics show it", () => {
+  const expected = ['degraded', 'DEGRADED warning', 'DISK_DOWN warning', 'MONITOR_DOWN warning'];
+  expect(summarize(exampleCephState({ down: ['n3'] }))).toEqual(expected);
+  const state = exampleCephState({ down: ['n3'], data: DEGRADED, checks: [check('OSD_DOWN'), check('PG_DEGRADED')] });
+  expect(summarize(state)).toEqual(expected);
+  expect(describeCeph(toView(state)).problems[1]?.remedy).toContain('quorate storage remove-host n3');
+});
+
+it('raises no alert for a host in maintenance', () => {
+  const state = exampleCephState({
+    down: ['n3'],
+    data: DEGRADED,
+    maintenanceHosts: ['n3'],
+    checks: [check('OSD_FLAGS')],
+  });
+  expect(summarize(state)).toEqual(['degraded', 'DEGRADED info']);
+});
+
+it('reports unavailable data, but not the short pause after a disk was added', () => {
+  const data = { clean: 28, inactive: 4 };
+  expect(summarize(exampleCephState({ data }))).toEqual(['rebalancing']);
+  const stuck = exampleCephState({ data, checks: [check('PG_AVAILABILITY')] });
+  expect(summarize(stuck)).toEqual(['unavailable', 'DATA_UNAVAILABLE critical']);
+  const { osds } = exampleCephState({ down: ['n2', 'n3'] });
+  expect(summarize(exampleCephState({ osds }))).toContain('DATA_UNAVAILABLE critical');
+});
+
+it('keeps the capacity while a removed host awaits its replacement', () => {
+  const osds = [...filled(100).slice(0, 2), exampleOsd(2, 'n3', { isUp: false, isIn: false, isRemoving: true })];
+  const state = exampleCephState({ osds, data: DEGRADED });
+  expect(summarize(state)).toEqual(['degraded', 'DEGRADED warning']);
+  expect(describeCeph(toView(state)).capacity?.usableBytes).toBe(950 * GIB);
+});
+
+it('estimates the remaining time of a recovery', () => {
+  const data = { clean: 16, recovering: 16, pendingCopies: 600, recoveredPerSecond: 10 };
+  expect(describeCeph(toView(exampleCephState({ data }))).recovery).toEqual({ percent: 80, remainingSeconds: 60 });
+});
+
+it('warns long before a disk is full, and as soon as a failed disk could not be healed', () => {
+  expect(summarize(exampleCephState({ osds: filled(760) }))).toEqual(['healthy', 'NEARLY_FULL warning']);
+  expect(summarize(exampleCephState({ osds: filled(860) }))).toEqual(['healthy', 'NEARLY_FULL critical']);
+  const osds = [...HOSTS, ...HOSTS].map((host, id) => exampleOsd(id, host, { usedBytes: 450 * GIB }));
+  const state = exampleCephState({ osds, pool: pool && { ...pool, storedBytes: 900 * GIB } });
+  expect(summarize(state)).toEqual(['healthy', 'NEARLY_FULL warning']);
+});
+
+it('names the way out of a full pool, and the way back', () => {
+  const state = exampleCephState({ pool: pool && { ...pool, isFull: true }, checks: [check('OSD_FULL', true)] });
+  expect(summarize(state)).toEqual(['unavailable', 'FULL critical']);
+  expect(describeCeph(toView(state)).problems[0]?.remedy).toContain('release-reserve');
+  expect(summarize(exampleCephState({ ratios: RELEASED_RATIOS }))).toEqual(['healthy', 'RESERVE_RELEASED warning']);
+});
+
+it('reports an unsupported release until it is acknowledged', () => {
+  const state = exampleCephState({ osds: HOSTS.map((host, id) => exampleOsd(id, host, { version: '18.2.7' })) });
+  expect(summarize(state)).toEqual(['healthy', 'RELEASE_UNSUPPORTED warning']);
+  expect(summarize(state, '18.2.7')).toEqual(['healthy']);
+});
+
+it("passes on Ceph's other checks, and reports a pool with too few copies", () => {
+  expect(summarize(exampleCephState({ checks: [check('MON_CLOCK_SKEW')] }))).toEqual([
+    'healthy',
+    'CEPH_WARNING warning',
+  ]);
+  const changed = exampleCephState({ pool: pool && { ...pool, minCopies: 1 } });
+  expect(summarize(changed)).toEqual(['degraded', 'CEPH_WARNING critical']);
+});

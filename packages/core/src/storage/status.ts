@@ -1,0 +1,208 @@
+/** Translates Ceph's state into the status of replicated storage, and into the facts of its health checks. */
+import type { StorageDisk, StorageStatus } from '../api/storage';
+import { evaluateCompute } from '../health/compute-checks';
+import type { ReplicatedStorageFacts } from '../health/replicated-storage-messages';
+import { type CephState, COPIES, DEFAULT_RATIOS, MONITOR_COUNT, type Osd } from '../hosts/ceph';
+import { compareNatural } from '../text/natural-order';
+import { computeCapacity, sumByHost } from './capacity';
+import { describeRelease } from './release';
+
+export type CephView = {
+  /** Null if Ceph does not respond. */
+  readonly state: CephState | null;
+  /** The hosts of the cluster. If Ceph does not respond, the status lists exactly these. */
+  readonly hosts: readonly { readonly name: string; readonly isOnline: boolean }[];
+  /** The version whose notice an administrator has acknowledged. */
+  readonly acknowledged: string | null;
+  /** Unix milliseconds. */
+  readonly nowMs: number;
+};
+
+export const NO_STORAGE_PROBLEMS: ReplicatedStorageFacts = {
+  STORAGE_NOT_RESPONDING: [],
+  STORAGE_DATA_UNAVAILABLE: [],
+  STORAGE_DEGRADED: [],
+  STORAGE_MONITOR_DOWN: [],
+  STORAGE_DISK_DOWN: [],
+  STORAGE_NEARLY_FULL: [],
+  STORAGE_FULL: [],
+  STORAGE_DETACHED: [],
+  STORAGE_RESERVE_RELEASED: [],
+  STORAGE_RELEASE_UNSUPPORTED: [],
+  STORAGE_CEPH_WARNING: [],
+};
+
+/** Quorate warns from this used share of a disk, so that there is time to buy disks. */
+const EARLY_WARNING_RATIO = 0.75;
+const MIN_COPIES = 2;
+/** Stands for the host and the disk of an OSD that Quorate has not created. */
+const UNKNOWN = 'unknown';
+
+/** Ceph's checks that are not shown. Quorate uses no manager module, and Debian 13 cannot load any. */
+const HARMLESS_CHECKS = ['MGR_MODULE_DEPENDENCY', 'MGR_MODULE_ERROR', 'RECENT_MGR_MODULE_CRASH', 'TELEMETRY_CHANGED'];
+const FULL_CHECKS = ['OSD_FULL', 'POOL_FULL'];
+const NEARLY_FULL_CHECKS = ['OSD_NEARFULL', 'POOL_NEARFULL', 'OSD_BACKFILLFULL', 'POOL_BACKFILLFULL'];
+/** Quorate's own checks and the progress of the recovery report the same conditions. */
+const COVERED_CHECKS = [
+  ...['MON_DOWN', 'MGR_DOWN', 'OSD_DOWN', 'OSD_HOST_DOWN', 'OSD_ROOT_DOWN', 'TOO_FEW_OSDS'],
+  ...['PG_AVAILABILITY', 'PG_DEGRADED', 'OBJECT_MISPLACED', ...FULL_CHECKS, ...NEARLY_FULL_CHECKS],
+];
+
+/** Describes a Ceph cluster that exists. The health is never `healthy` unless Ceph has current data to show it. */
+export const describeCeph = (
+  view: CephView,
+): Pick<StorageStatus, 'health' | 'problems' | 'capacity' | 'recovery' | 'hosts' | 'release'> => {
+  const { state } = view;
+  const facts = findStorageProblems(view);
+  const problems = evaluateCompute({ compute: facts }).map(({ severity, title, impact, evidence, remedy }) => ({
+    severity: severity === 'critical' ? severity : ('warning' as const),
+    message: `${title.slice(0, -1)}: ${evidence}. ${impact}`,
+    remedy,
+  }));
+  return {
+    health: state === null ? 'unknown' : rateHealth(state, facts),
+    problems: problems.toSorted((a, b) => Number(b.severity === 'critical') - Number(a.severity === 'critical')),
+    capacity: state && describeCapacity(state),
+    recovery: state && describeRecovery(state),
+    hosts: describeHosts(view),
+    release: findRelease(view),
+  };
+};
+
+/** Returns the facts of all checks of replicated storage. The list of a check that passes is empty. */
+export const findStorageProblems = (view: CephView): ReplicatedStorageFacts => {
+  const { state } = view;
+  if (state === null) return { ...NO_STORAGE_PROBLEMS, STORAGE_NOT_RESPONDING: [{ missing: 'monitors' }] };
+  const release = findRelease(view);
+  const isExpected = (host: string | null): boolean => host !== null && state.maintenanceHosts.includes(host);
+  const downMonitors = state.monitors.filter(({ isInQuorum }) => !isInQuorum).map(({ name }) => name);
+  const lacksMonitors = state.pool !== null && state.monitors.length < MONITOR_COUNT;
+  return {
+    ...NO_STORAGE_PROBLEMS,
+    ...(state.pool === null ? {} : { ...findDataProblems(state), ...findSpaceProblems(state) }),
+    STORAGE_MONITOR_DOWN:
+      lacksMonitors || !downMonitors.every(isExpected)
+        ? [{ down: downMonitors, inQuorum: state.monitors.length - downMonitors.length }]
+        : [],
+    STORAGE_DISK_DOWN: listDownOsds(state)
+      .filter(({ host, isRemoving }) => !isRemoving && !isExpected(host))
+      .map(({ id, host, diskId }) => ({
+        host: host ?? UNKNOWN,
+        isOnline: isOnline(view, host),
+        osd: id,
+        disk: diskId ?? UNKNOWN,
+      })),
+    STORAGE_RELEASE_UNSUPPORTED:
+      release?.notice && !release.isAcknowledged ? [{ version: release.version, notice: release.notice }] : [],
+    STORAGE_CEPH_WARNING: listOtherChecks(state),
+  };
+};
+
+const isOnline = ({ hosts }: CephView, name: string | null): boolean =>
+  hosts.some((host) => host.name === name && host.isOnline);
+const hasCheck = ({ checks }: CephState, codes: readonly string[]): boolean =>
+  checks.some(({ code }) => codes.includes(code));
+const listDownOsds = ({ osds }: CephState): Osd[] => osds.filter(({ hasStarted, isUp }) => hasStarted && !isUp);
+const listHostsOf = (osds: readonly Osd[]): string[] =>
+  [...new Set(osds.map(({ host }) => host ?? UNKNOWN))].sort(compareNatural);
+
+const findRelease = ({ state, acknowledged, nowMs }: CephView) =>
+  describeRelease(state?.osds.flatMap(({ version }) => version ?? []) ?? [], acknowledged, nowMs);
+
+/** The list of OSDs comes from the monitors, so it also counts while the manager's statistics are missing or late. */
+const findDataProblems = (state: CephState): Partial<ReplicatedStorageFacts> => {
+  const { data, osds, maintenanceHosts } = state;
+  const down = listDownOsds(state);
+  const hosts = listHostsOf(down);
+  const upHostCount = listHostsOf(osds.filter(({ isUp }) => isUp)).length;
+  // Placement groups are inactive for a moment whenever a disk is added. Ceph's check ignores that.
+  const isStuck = data !== null && data.inactive > 0 && (hosts.length > 1 || hasCheck(state, ['PG_AVAILABILITY']));
+  if (upHostCount < MIN_COPIES || isStuck) return { STORAGE_DATA_UNAVAILABLE: [{ hosts }] };
+  const isUnknown = data === null || data.unknown > 0 || data.placementGroups === 0;
+  const isDegraded =
+    (data?.degraded ?? 0) > 0 || upHostCount < COPIES || down.some((osd) => osd.isIn && !osd.isRemoving);
+  const isPlanned = hosts.length > 0 && hosts.every((host) => maintenanceHosts.includes(host));
+  const canHeal = listHostsOf(osds.filter(({ isUp, isRemoving }) => isUp && !isRemoving)).length >= COPIES;
+  return {
+    STORAGE_NOT_RESPONDING: isUnknown ? [{ missing: 'manager' }] : [],
+    STORAGE_DEGRADED: isDegraded ? [{ hosts, isPlanned, canHeal }] : [],
+  };
+};
+
+const findSpaceProblems = (state: CephState): Partial<ReplicatedStorageFacts> => {
+  const { osds, pool, ratios } = state;
+  const { usedBytes, safeBytes, isReserveReleased } = describeCapacity(state);
+  if (pool?.isFull || hasCheck(state, FULL_CHECKS)) return { STORAGE_FULL: [{ isReserveReleased }] };
+  const fullest = Math.max(0, ...osds.map((osd) => (osd.sizeBytes > 0 ? (osd.usedBytes ?? 0) / osd.sizeBytes : 0)));
+  const isUrgent = fullest >= ratios.nearFull || hasCheck(state, NEARLY_FULL_CHECKS);
+  const isLow = isUrgent || fullest >= EARLY_WARNING_RATIO || (safeBytes > 0 && (usedBytes ?? 0) > safeBytes);
+  return {
+    STORAGE_NEARLY_FULL: isLow ? [{ usedBytes, safeBytes, fullestPercent: Math.floor(fullest * 100), isUrgent }] : [],
+    STORAGE_RESERVE_RELEASED: isReserveReleased ? [{ fullPercent: Math.round(ratios.full * 100) }] : [],
+  };
+};
+
+const listOtherChecks = ({ checks, maintenanceHosts, pool }: CephState): CephState['checks'] => {
+  const hidden = [...HARMLESS_CHECKS, ...COVERED_CHECKS, ...(maintenanceHosts.length > 0 ? ['OSD_FLAGS'] : [])];
+  const others = checks.filter(({ code }) => !hidden.includes(code));
+  if (pool === null || (pool.copies >= COPIES && pool.minCopies >= MIN_COPIES)) return others;
+  const message = `the pool was changed to size ${pool.copies} and min_size ${pool.minCopies}, and needs 3 and 2`;
+  return [{ code: 'POOL_SIZE', isError: true, message }, ...others];
+};
+
+const rateHealth = (state: CephState, facts: ReplicatedStorageFacts): StorageStatus['health'] => {
+  const { data, monitors, pool } = state;
+  if (facts.STORAGE_DATA_UNAVAILABLE.length > 0 || facts.STORAGE_FULL.length > 0) return 'unavailable';
+  if (facts.STORAGE_DEGRADED.length > 0) return 'degraded';
+  if (pool === null || data === null || facts.STORAGE_NOT_RESPONDING.length > 0) return 'unknown';
+  const lacksMonitor = monitors.filter(({ isInQuorum }) => isInQuorum).length < MONITOR_COUNT;
+  if (lacksMonitor || facts.STORAGE_CEPH_WARNING.some(({ isError }) => isError)) return 'degraded';
+  return data.clean < data.placementGroups ? 'rebalancing' : 'healthy';
+};
+
+const describeCapacity = ({ osds, pool, ratios }: CephState): NonNullable<StorageStatus['capacity']> => {
+  const disks = osds
+    .filter(({ hasStarted, isIn, isRemoving, sizeBytes }) => hasStarted && isIn && !isRemoving && sizeBytes > 0)
+    .map(({ host, sizeBytes }) => ({ host: host ?? UNKNOWN, sizeBytes }));
+  // While the third host is missing, the other two still accept writes until the smaller one is full.
+  const sizes = [...sumByHost(disks).values()];
+  const missing = pool !== null && sizes.length === MIN_COPIES ? [{ host: '', sizeBytes: Math.min(...sizes) }] : [];
+  return {
+    ...computeCapacity([...disks, ...missing], ratios),
+    usedBytes: pool?.storedBytes ?? null,
+    // Ceph stores the ratios with single precision.
+    isReserveReleased: ratios.full > DEFAULT_RATIOS.full + 0.001,
+  };
+};
+
+const describeRecovery = ({ data }: CephState): StorageStatus['recovery'] => {
+  if (data === null || data.recovering === 0 || data.objectCopies === 0) return null;
+  const { objectCopies, pendingCopies, recoveredPerSecond } = data;
+  return {
+    percent: Math.max(0, Math.floor((100 * (objectCopies - pendingCopies)) / objectCopies)),
+    remainingSeconds: recoveredPerSecond > 0 ? Math.ceil(pendingCopies / recoveredPerSecond) : null,
+  };
+};
+
+const describeDisk = ({ id, diskId, hasStarted, isUp, isRemoving, sizeBytes, usedBytes }: Osd): StorageDisk => {
+  const unlessStarted = hasStarted ? 'down' : 'incomplete';
+  const unlessRemoving = isUp ? 'up' : unlessStarted;
+  return { osd: id, id: diskId ?? UNKNOWN, state: isRemoving ? 'removing' : unlessRemoving, sizeBytes, usedBytes };
+};
+
+const describeHosts = (view: CephView): StorageStatus['hosts'] => {
+  const { state, hosts } = view;
+  if (state === null)
+    return hosts.map((host) => ({ name: host.name, isOnline: host.isOnline, monitor: null, disks: [] }));
+  const names = new Set([...listHostsOf(state.osds), ...state.monitors.map(({ name }) => name)]);
+  return [...names].sort(compareNatural).map((name) => {
+    const monitor = state.monitors.find((candidate) => candidate.name === name);
+    const monitorState = monitor?.isInQuorum ? 'up' : 'down';
+    return {
+      name,
+      isOnline: isOnline(view, name),
+      monitor: monitor === undefined ? null : monitorState,
+      disks: state.osds.filter(({ host }) => (host ?? UNKNOWN) === name).map(describeDisk),
+    };
+  });
+};

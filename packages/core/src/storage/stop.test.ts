@@ -1,0 +1,67 @@
+import { describe, expect, it } from 'vitest';
+import { exampleCephState, exampleOsd } from './example-state';
+import { describePendingRecovery, findStopBlockers, predictOutage } from './stop';
+
+const DEGRADED = { clean: 0, degraded: 32 };
+const healthy = exampleCephState();
+const withoutN3 = exampleCephState({ down: ['n3'], data: DEGRADED });
+const catchingUp = exampleCephState({ data: { clean: 24, degraded: 8, recovering: 8 } });
+const FIVE = ['n1', 'n2', 'n3', 'n4', 'n5'];
+
+describe('findStopBlockers', () => {
+  it('lets any one host of a healthy cluster stop', () => {
+    expect(findStopBlockers(healthy, 'n1')).toEqual([]);
+  });
+
+  it('blocks the other storage hosts while one is down, but not that host or a host without Ceph', () => {
+    const reasons = [expect.stringContaining('quorum'), expect.stringContaining('down on n3')];
+    expect(findStopBlockers(withoutN3, 'n1')).toEqual(reasons);
+    expect(findStopBlockers(exampleCephState({ down: ['n3'] }), 'n1')).toEqual(reasons);
+    expect(findStopBlockers(withoutN3, 'n3')).toEqual([]);
+    expect(findStopBlockers(withoutN3, 'n4')).toEqual([]);
+  });
+
+  it('blocks while data is copied or its state is unknown', () => {
+    expect(findStopBlockers(catchingUp, 'n1')).toEqual([expect.stringContaining('still copying')]);
+    expect(findStopBlockers(exampleCephState({ data: null }), 'n1')).toEqual([expect.stringContaining('unknown')]);
+  });
+
+  it('lets a host stop for the replacement of its own failed disk', () => {
+    const state = exampleCephState({ osds: [...healthy.osds, exampleOsd(3, 'n1', { isUp: false })], data: DEGRADED });
+    expect(findStopBlockers(state, 'n1')).toEqual([]);
+    expect(findStopBlockers(state, 'n2')).toHaveLength(1);
+  });
+});
+
+describe('describePendingRecovery', () => {
+  it('waits until all data is known to be in place', () => {
+    expect(describePendingRecovery(healthy)).toBeNull();
+    expect(describePendingRecovery(catchingUp)).toContain('75%');
+    for (const state of [null, exampleCephState({ data: null }), exampleCephState({ data: DEGRADED })])
+      expect(describePendingRecovery(state)).not.toBeNull();
+  });
+
+  it('does not wait for copies that need a new disk', () => {
+    expect(describePendingRecovery(withoutN3)).toBeNull();
+  });
+});
+
+describe('predictOutage', () => {
+  it('survives one host, but not two monitors or two copies', () => {
+    expect(predictOutage(healthy, ['n1', 'n9'])).toBeNull();
+    expect(predictOutage(healthy, ['n1', 'n2'])).toContain('no quorum');
+    expect(predictOutage(exampleCephState({ hosts: FIVE }), ['n4', 'n5'])).toContain('fewer than two copies');
+  });
+
+  it('counts what is already missing', () => {
+    expect(predictOutage(null, [])).toContain('does not respond');
+    expect(predictOutage(withoutN3, ['n3'])).toBeNull();
+    expect(predictOutage(withoutN3, ['n1'])).not.toBeNull();
+    expect(predictOutage(catchingUp, ['n1'])).not.toBeNull();
+  });
+
+  it('ignores a lost host whose copies were restored on other hosts', () => {
+    const osds = FIVE.map((host, id) => exampleOsd(id, host, host === 'n5' ? { isUp: false, isIn: false } : {}));
+    expect(predictOutage(exampleCephState({ osds }), ['n1'])).toBeNull();
+  });
+});

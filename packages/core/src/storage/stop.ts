@@ -1,0 +1,85 @@
+/** Decides what replicated storage can do without some of its hosts, for host operations and failure predictions. */
+import { votesNeeded } from '../cluster/quorum';
+import { type CephState, COPIES, type Osd } from '../hosts/ceph';
+
+/** The storage pool that refers to the Ceph cluster that Quorate runs. `state` is null if Ceph does not respond. */
+export type ReplicatedPool = { readonly name: string; readonly state: CephState | null };
+
+const isDown = ({ hasStarted, isUp }: Osd): boolean => hasStarted && !isUp;
+const countHosts = (osds: readonly Osd[]): number => new Set(osds.map(({ host }) => host)).size;
+
+/** Returns null while Ceph's statistics are missing or incomplete. */
+const getKnownData = ({ data }: CephState): CephState['data'] => (data?.unknown === 0 ? data : null);
+
+const keepsQuorum = ({ monitors }: CephState, without: readonly string[]): boolean =>
+  monitors.filter(({ name, isInQuorum }) => isInQuorum && !without.includes(name)).length >=
+  votesNeeded(monitors.length);
+
+/** Lists Ceph's daemons on a host by their names in Ceph, such as "mon.n1" and "osd.2", except removed disks. */
+export const listDaemons = ({ monitors, osds }: CephState, host: string): { name: string; isUp: boolean }[] => [
+  ...monitors.filter(({ name }) => name === host).map(({ isInQuorum }) => ({ name: `mon.${host}`, isUp: isInQuorum })),
+  ...osds
+    .filter((osd) => osd.host === host && (osd.isUp || !osd.isRemoving))
+    .map(({ id, isUp }) => ({ name: `osd.${id}`, isUp })),
+];
+
+/**
+ * Returns one sentence for each reason why a host must not stop now. A host whose daemons are all down can stop. If the
+ * list is empty and the host has an OSD that is up, the caller must also ask Ceph with `checkCephStop`.
+ */
+export const findStopBlockers = (state: CephState, host: string): string[] => {
+  // No VM can use the storage before the pool exists.
+  if (state.pool === null) return [];
+  const monitorBlockers = keepsQuorum(state, [host])
+    ? []
+    : [`Ceph's monitors would lose their quorum without ${host}, and the VMs in replicated storage would hang.`];
+  const hasWorkingDisk = state.osds.some((osd) => osd.host === host && osd.isUp);
+  const dataBlocker = hasWorkingDisk ? findDataBlocker(state, host) : null;
+  return dataBlocker === null ? monitorBlockers : [...monitorBlockers, dataBlocker];
+};
+
+const findDataBlocker = (state: CephState, host: string): string | null => {
+  const data = getKnownData(state);
+  if (data === null) return 'The state of the data in replicated storage is unknown.';
+  const isClean = data.clean === data.placementGroups;
+  // Ceph's statistics are some seconds old, so a disk that still has its place counts even if they look clean.
+  const missing = state.osds.filter((osd) => isDown(osd) && (!isClean || (osd.isIn && !osd.isRemoving)));
+  const remote = missing.find((osd) => osd.host !== host);
+  if (remote !== undefined)
+    return `A disk of replicated storage is down on ${remote.host ?? 'another host'}, so some data has fewer than three copies.`;
+  // A host must be able to stop for the replacement of its own failed disk.
+  if (isClean || missing.length > 0) return null;
+  return 'Replicated storage is still copying data. "quorate storage status" shows the progress.';
+};
+
+/** Says what Ceph is still doing after a host has returned, or returns null if waiting would gain nothing. */
+export const describePendingRecovery = (state: CephState | null): string | null => {
+  if (state === null) return 'Ceph does not respond';
+  if (state.pool === null) return null;
+  const data = getKnownData(state);
+  if (data === null) return 'the state of the data is unknown';
+  if (data.clean === data.placementGroups) return null;
+  const needsNewDisk =
+    state.osds.some((osd) => isDown(osd) && osd.isIn) || countHosts(state.osds.filter(({ isUp }) => isUp)) < COPIES;
+  if (needsNewDisk && data.recovering === 0 && data.inactive === 0) return null;
+  return `${Math.floor((100 * data.clean) / data.placementGroups)}% of the data has all copies in place`;
+};
+
+/**
+ * Predicts whether the pool's VMs hang if these hosts fail at the same time, in addition to what is down now.
+ *
+ * @returns A clause with the reason, or null if all data stays available.
+ */
+export const predictOutage = (state: CephState | null, failedHosts: readonly string[]): string | null => {
+  if (state === null) return 'replicated storage does not respond';
+  if (!keepsQuorum(state, failedHosts)) return 'the monitors of replicated storage would have no quorum';
+  const { data, osds } = state;
+  const mayBeDegraded = data === null || data.degraded > 0;
+  const missing = osds.filter((osd) => isDown(osd) && (mayBeDegraded || (osd.isIn && !osd.isRemoving)));
+  const failing = osds.filter(({ host, isUp }) => isUp && host !== null && failedHosts.includes(host));
+  const losesTwoHosts = countHosts([...missing, ...failing]) >= 2;
+  // While Ceph updates the copies of a host that has returned, any other host can have one of the last two.
+  const isCatchingUp = missing.length === 0 && (data?.degraded ?? 0) > 0;
+  const isUnavailable = failing.length > 0 ? losesTwoHosts || isCatchingUp : losesTwoHosts && data?.inactive !== 0;
+  return isUnavailable ? 'some data in replicated storage would have fewer than two copies' : null;
+};
