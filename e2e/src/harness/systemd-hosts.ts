@@ -6,6 +6,7 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
+import { createLoopDisks, type LoopDisk, renderLsblk } from './loop-disks';
 import { buildPackages } from './packages';
 import { childEnv, testDir } from './paths';
 import { type CommandOptions, type CommandResult, expectSuccess, runCommand } from './run-command';
@@ -16,6 +17,9 @@ export type SystemdHost = {
   readonly address: string;
   /** The path of the host's network namespace, in which a test can run its own programs. */
   readonly networkNamespace: string;
+  readonly disks: readonly LoopDisk[];
+  /** Returns the path at which a test reaches the host's files and sockets. It changes with each boot. */
+  readonly getRootDir: () => string;
   /** Runs a shell command on the host as root. */
   readonly run: (
     command: string,
@@ -31,6 +35,10 @@ export type SystemdHost = {
   /** Boots the host. With `cable: false`, its interface has no address until `plugIn` is called. */
   readonly boot: (options?: { readonly cable?: boolean }) => Promise<void>;
   readonly plugIn: () => Promise<void>;
+  /** Drops or passes all of the host's packets. Its link stays up. */
+  readonly setPartitioned: (isPartitioned: boolean) => Promise<void>;
+  /** Freezes or thaws all processes of the host. */
+  readonly setFrozen: (isFrozen: boolean) => Promise<void>;
   /** Returns false once the host has powered off. */
   readonly isOn: () => Promise<boolean>;
 };
@@ -45,6 +53,7 @@ const PACKAGES =
   'ca-certificates,curl,iproute2,jq,libstdc++6,netcat-openbsd,openssh-server,procps,sudo,systemd,systemd-sysv';
 const LIMITS = ['--ulimit', 'nofile=20000:20000', '--ulimit', 'nproc=10000:10000'];
 const NETWORK_PACKAGES = 'conntrack dnsmasq-base haproxy iputils-ping nftables wireguard-go wireguard-tools';
+const CEPH_PACKAGES = 'ceph-common ceph-mgr ceph-mon ceph-osd nftables python3-rados qemu-block-extra';
 const APT_INSTALL = 'apt-get install -y -q --no-install-recommends';
 /** The hosts have no mirror, so `quorated node enable` installs the network programs from apt's cache. */
 const QEMU_LAYER: Layer = {
@@ -66,6 +75,11 @@ const NUT_LAYER: Layer = { name: 'nut', install: `${APT_INSTALL} nut-client nut-
 const NETWORKD_LAYER: Layer = {
   name: 'networkd',
   install: `${APT_INSTALL} dbus iputils-ping systemd-resolved && systemctl enable systemd-networkd`,
+};
+/** Quorate installs Ceph itself, from apt's cache. */
+const CEPH_LAYER: Layer = {
+  name: 'ceph-cache',
+  install: `${APT_INSTALL} --download-only ${CEPH_PACKAGES}`,
 };
 /** Only the network settings become writable, because the other kernel settings are shared with the real host. */
 const NODE_INIT =
@@ -111,6 +125,10 @@ export type HostsOptions = {
   readonly hasNut?: boolean;
   /** Runs systemd-networkd and systemd-resolved. No file configures eth0, which still gets its address from outside. */
   readonly hasNetworkd?: boolean;
+  /** Downloads Ceph's packages into apt's cache, and installs none of them. */
+  readonly hasCephPackages?: boolean;
+  /** The size in bytes of each empty disk that every host gets. A host cannot open any other block device. */
+  readonly diskSizes?: readonly number[];
 };
 
 /** Creates and boots `count` hosts. Builds the image and the packages first if necessary. */
@@ -124,7 +142,8 @@ export const createSystemdHosts = async (
   const qemuImage = areNodes ? await addLayer(log, baseImage, QEMU_LAYER) : baseImage;
   const nodeImage = options.hasNut ? await addLayer(log, qemuImage, NUT_LAYER) : qemuImage;
   const networkImage = options.hasNetworkd ? await addLayer(log, nodeImage, NETWORKD_LAYER) : nodeImage;
-  const image = options.hasLibguestfs ? await addLayer(log, networkImage, LIBGUESTFS_LAYER) : networkImage;
+  const cephImage = options.hasCephPackages ? await addLayer(log, networkImage, CEPH_LAYER) : networkImage;
+  const image = options.hasLibguestfs ? await addLayer(log, cephImage, LIBGUESTFS_LAYER) : cephImage;
   const packages = options.packages ?? (await buildPackages(log));
   const prefix = `qs${randomBytes(2).toString('hex')}`;
   const bridgeNamespace = `${prefix}w`;
@@ -132,22 +151,26 @@ export const createSystemdHosts = async (
   await runOrThrow(['ip', 'netns', 'add', bridgeNamespace]);
   await runOrThrow(['ip', '-n', bridgeNamespace, 'link', 'add', 'br0', 'type', 'bridge']);
   await runOrThrow(['ip', '-n', bridgeNamespace, 'link', 'set', 'br0', 'up']);
+  const loopDisks = createLoopDisks(testDir(`${prefix}-disks`));
   const close = async () => {
     for (const name of names) {
       await command(podman('rm', '-f', '-t', '0', name));
       await command(['ip', 'netns', 'del', name]);
     }
     await command(['ip', 'netns', 'del', bridgeNamespace]);
+    await loopDisks.close();
   };
   try {
     const volumes = [`${packages}:/packages:ro`, ...(options.volumes ?? [])];
-    // Use the same addresses as the documentation.
-    const hosts = await Promise.all(
-      names.map((name, index) =>
-        createHost({ name, bridgeNamespace, image, address: `10.0.0.${index + 10}`, volumes, number: index, areNodes }),
-      ),
-    );
-    return { hosts, close };
+    const specs: HostSpec[] = [];
+    for (const [number, name] of names.entries()) {
+      const disks: LoopDisk[] = [];
+      for (const sizeBytes of options.diskSizes ?? [])
+        disks.push(await loopDisks.add(`host-${number}-disk-${disks.length}`, sizeBytes));
+      // Use the same addresses as the documentation.
+      specs.push({ name, bridgeNamespace, image, address: `10.0.0.${number + 10}`, volumes, disks, number, areNodes });
+    }
+    return { hosts: await Promise.all(specs.map(createHost)), close };
   } catch (error) {
     await close();
     throw error;
@@ -160,49 +183,43 @@ type HostSpec = {
   readonly image: string;
   readonly address: string;
   readonly volumes: readonly string[];
+  readonly disks: readonly LoopDisk[];
   readonly number: number;
   readonly areNodes: boolean;
 };
 
-const createHost = async ({
-  name,
-  bridgeNamespace,
-  image,
-  address,
-  volumes,
-  number,
-  areNodes,
-}: HostSpec): Promise<SystemdHost> => {
+/** Creates the host's network namespace, and connects it to the bridge. */
+const connectHost = async ({ name, bridgeNamespace, number }: HostSpec): Promise<void> => {
+  await runOrThrow(['ip', 'netns', 'add', name]);
+  await runOrThrow(['ip', '-n', name, 'link', 'set', 'lo', 'up']);
+  const peer = ['peer', 'name', 'eth0', 'netns', name];
+  await runOrThrow(['ip', '-n', bridgeNamespace, 'link', 'add', `p${number}`, 'type', 'veth', ...peer]);
+  await runOrThrow(['ip', '-n', bridgeNamespace, 'link', 'set', `p${number}`, 'master', 'br0', 'up']);
+  await runOrThrow(['ip', '-n', name, 'link', 'set', 'eth0', 'up']);
+};
+
+const createHost = async (spec: HostSpec): Promise<SystemdHost> => {
+  const { name, bridgeNamespace, image, address, volumes, disks, number, areNodes } = spec;
+  let initPid = '';
   const runOnHost = (text: string, options = {}) => command(podman('exec', '-i', name, 'sh', '-c', text), options);
   const plugIn = async () => {
     await runOrThrow(['ip', '-n', name, 'addr', 'replace', `${address}/24`, 'dev', 'eth0']);
   };
   const isOn = async () => (await runOrThrow(podman('inspect', '-f', '{{.State.Running}}', name))).trim() !== 'false';
-  const waitForBoot = () =>
-    waitFor(async () => /running|degraded/.test((await runOnHost('systemctl is-system-running')).stdout), {
+  const write = async (file: string, text: string) => {
+    await runOrThrow(podman('exec', '-i', name, 'sh', '-c', `mkdir -p "$(dirname ${file})" && cat > ${file}`), {
+      stdin: text,
+    });
+  };
+  const waitForBoot = async () => {
+    initPid = (await runOrThrow(podman('inspect', '-f', '{{.State.Pid}}', name))).trim();
+    await waitFor(async () => /running|degraded/.test((await runOnHost('systemctl is-system-running')).stdout), {
       timeoutMs: BOOT_TIMEOUT_MS,
       description: `${name} to boot`,
       everyMs: 250,
     });
-  await runOrThrow(['ip', 'netns', 'add', name]);
-  await runOrThrow(['ip', '-n', name, 'link', 'set', 'lo', 'up']);
-  await runOrThrow([
-    'ip',
-    '-n',
-    bridgeNamespace,
-    'link',
-    'add',
-    `p${number}`,
-    'type',
-    'veth',
-    'peer',
-    'name',
-    'eth0',
-    'netns',
-    name,
-  ]);
-  await runOrThrow(['ip', '-n', bridgeNamespace, 'link', 'set', `p${number}`, 'master', 'br0', 'up']);
-  await runOrThrow(['ip', '-n', name, 'link', 'set', 'eth0', 'up']);
+  };
+  await connectHost(spec);
   await plugIn();
   const capabilities = areNodes ? ['--cap-add', 'SYS_ADMIN,SYS_PTRACE,NET_RAW', '--device', '/dev/net/tun'] : [];
   await runOrThrow(
@@ -216,24 +233,32 @@ const createHost = async ({
         '--cap-add',
         'NET_ADMIN,AUDIT_WRITE',
         ...volumes.flatMap((volume) => ['-v', volume]),
+        ...disks.flatMap(({ device }) => ['--device', device]),
+        // lsblk needs these links, which give no access to a device.
+        ...(disks.length > 0 ? ['--security-opt', 'unmask=/sys/dev/block'] : []),
       ],
       ...['--hostname', `host-${number}`, '--name', name, '--network', `ns:/run/netns/${name}`, image],
       ...(areNodes ? ['sh', '-c', NODE_INIT] : []),
     ),
   );
   await waitForBoot();
+  // No host reaches a mirror, and apt would wait seven seconds between its attempts for each package.
+  await write('/etc/apt/apt.conf.d/90no-retries', 'Acquire::Retries "0";\n');
+  if (disks.length > 0) {
+    // /usr/sbin precedes /usr/bin in the PATH.
+    await write('/usr/sbin/lsblk', renderLsblk(disks));
+    await runOrThrow(podman('exec', name, 'chmod', '755', '/usr/sbin/lsblk'));
+  }
   return {
     name: `host-${number}`,
     address,
     networkNamespace: `/run/netns/${name}`,
+    disks,
+    getRootDir: () => `/proc/${initPid}/root`,
     run: runOnHost,
     runOrThrow: async (text, options) =>
       expectSuccess(`${text} on host-${number}`, await runOnHost(text, options)).stdout,
-    write: async (file, text) => {
-      await runOrThrow(podman('exec', '-i', name, 'sh', '-c', `mkdir -p "$(dirname ${file})" && cat > ${file}`), {
-        stdin: text,
-      });
-    },
+    write,
     powerCut: async () => {
       await runOrThrow(podman('kill', '--signal', 'KILL', name));
       await waitFor(async () => !(await isOn()), { timeoutMs: 15_000, description: `${name} to power off` });
@@ -248,6 +273,13 @@ const createHost = async ({
       await waitForBoot();
     },
     plugIn,
+    setPartitioned: async (isPartitioned) => {
+      const port = isPartitioned ? ['nomaster'] : ['master', 'br0'];
+      await runOrThrow(['ip', '-n', bridgeNamespace, 'link', 'set', `p${number}`, ...port]);
+    },
+    setFrozen: async (isFrozen) => {
+      await runOrThrow(podman(isFrozen ? 'pause' : 'unpause', name));
+    },
     isOn,
   };
 };

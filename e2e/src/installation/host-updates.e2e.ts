@@ -13,21 +13,12 @@ import { INSTALL, type SystemdHost } from '../harness/systemd-hosts';
 import { waitFor } from '../harness/wait-for';
 import { createSignInPage } from '../pages/sign-in-page';
 import { type Hosts, waitForVoters } from './install-steps';
-import { INSTALLATION, startHosts, step, usePackages } from './test-hosts';
+import { bootAfterShutdown, INSTALLATION, PUBLISH, startHosts, step, usePackages } from './test-hosts';
 
 const WAIT = { timeoutMs: 300_000 };
 const UPDATE_TIMEOUT_MS = 1_200_000;
 const ADMINISTRATOR = { name: 'admin', password: 'a long test password' };
 const ADDRESSES = '10.0.0.10 10.0.0.11 10.0.0.12';
-/** Builds a package with the name, version and `postinst` command in its arguments, and indexes the repository. */
-const PUBLISH = `set -e; cd /repo; mkdir -p build/DEBIAN; chmod 755 build build/DEBIAN
-printf 'Package: %s\\nVersion: %s\\nArchitecture: all\\nMaintainer: Test <test@example.org>\\nDescription: test\\n' $1 $2 > build/DEBIAN/control
-printf '#!/bin/sh\\n%s\\n' "$3" > build/DEBIAN/postinst; chmod 755 build/DEBIAN/postinst
-dpkg-deb --build build $1.deb > /dev/null
-for file in *.deb; do
-  dpkg-deb --field $file; echo "Filename: ./$file"; echo "Size: $(stat -c %s $file)"
-  echo "SHA256: $(sha256sum $file | cut -d ' ' -f 1)"; echo
-done > Packages`;
 /** Both clients try the hosts in turn. A line in a file is one acknowledged write, or the outcome of one request. */
 const WRITER = `for i in $(seq 100000); do
   for host in ${ADDRESSES}; do
@@ -87,26 +78,6 @@ const createVm = async (host: SystemdHost): Promise<string> => {
     await host.runOrThrow(command, WAIT);
   await retry(host, 'quorate ssh web -- -o StrictHostKeyChecking=accept-new start-web');
   return retry(host, 'curl -fsS -m 5 10.0.0.12:8800');
-};
-
-/** A container only exits when its systemd reboots, so this loop starts it again. Returns the order of the boots. */
-const bootAfterShutdown = (hosts: Hosts): readonly string[] => {
-  const boots: string[] = [];
-  let isFinished = false;
-  const watch = async (): Promise<void> => {
-    while (!isFinished) {
-      const states = await Promise.all(hosts.map((host) => host.isOn()));
-      const stopped = hosts.filter((_, index) => !states[index]);
-      if (stopped.length > 0) boots.push(stopped.map(({ name }) => name).join(' and '));
-      await Promise.all([...stopped.map((host) => host.boot()), new Promise((resolve) => setTimeout(resolve, 2_000))]);
-    }
-  };
-  const done = watch();
-  onTestFinished(() => {
-    isFinished = true;
-    return done;
-  });
-  return boots;
 };
 
 /** Starts Chromium in the network of the host outside the cluster. It trusts any certificate. */

@@ -11,6 +11,16 @@ import {
 /** The timeout of a test, which may have to build images first. Each step has its own timeout. */
 export const INSTALLATION = { timeout: 3_600_000 };
 
+/** A script that adds a package to the repository /repo. Its arguments are the name, version and `postinst` command. */
+export const PUBLISH = `set -e; cd /repo; mkdir -p build/DEBIAN; chmod 755 build build/DEBIAN
+printf 'Package: %s\\nVersion: %s\\nArchitecture: all\\nMaintainer: Test <test@example.org>\\nDescription: test\\n' $1 $2 > build/DEBIAN/control
+printf '#!/bin/sh\\n%s\\n' "$3" > build/DEBIAN/postinst; chmod 755 build/DEBIAN/postinst
+dpkg-deb --build build $1.deb > /dev/null
+for file in *.deb; do
+  dpkg-deb --field $file; echo "Filename: ./$file"; echo "Size: $(stat -c %s $file)"
+  echo "SHA256: $(sha256sum $file | cut -d ' ' -f 1)"; echo
+done > Packages`;
+
 /** Prints a line of progress. */
 export const log = (line: string): void => void process.stderr.write(`${line}\n`);
 
@@ -51,4 +61,24 @@ export const startHosts = async (count: number, options: HostsOptions): Promise<
     }
   });
   return hosts;
+};
+
+/** A container only exits when its systemd reboots, so this loop starts it again. Returns the order of the boots. */
+export const bootAfterShutdown = (hosts: readonly SystemdHost[]): readonly string[] => {
+  const boots: string[] = [];
+  let isFinished = false;
+  const watch = async (): Promise<void> => {
+    while (!isFinished) {
+      const states = await Promise.all(hosts.map((host) => host.isOn()));
+      const stopped = hosts.filter((_, index) => !states[index]);
+      if (stopped.length > 0) boots.push(stopped.map(({ name }) => name).join(' and '));
+      await Promise.all([...stopped.map((host) => host.boot()), new Promise((resolve) => setTimeout(resolve, 2_000))]);
+    }
+  };
+  const done = watch();
+  onTestFinished(() => {
+    isFinished = true;
+    return done;
+  });
+  return boots;
 };

@@ -1,0 +1,331 @@
+/**
+ * Runs replicated storage on three Debian 13 hosts with systemd, while a guest on each host writes numbered blocks.
+ * Quorate installs Ceph, and the test never changes Ceph itself. Every test needs the first one and no other, so
+ * `-t "enables|freeze"` runs a part.
+ */
+import { execFileSync } from 'node:child_process';
+import { once } from 'node:events';
+import { closeSync, openSync } from 'node:fs';
+import { connect } from 'node:net';
+import path from 'node:path';
+import { HostOperationOutputSchema } from '@quorate/core/api/host-operations';
+import { StartHostReplacementOutputSchema } from '@quorate/core/api/host-replacements';
+import { CEPH_MONITOR_PORT } from '@quorate/core/hosts/ceph';
+import { afterAll, afterEach, describe, expect, it } from 'vitest';
+import { toDiskOptions } from '../harness/replicated-storage';
+import type { SystemdHost } from '../harness/systemd-hosts';
+import { waitFor } from '../harness/wait-for';
+import { findLongestGapMs, getVmsDir, WRITE_PAUSE_SECONDS, WRITER_DISK_BYTES, WRITER_SCRIPT } from './block-writers';
+import {
+  createApi,
+  createStorageCluster,
+  INSTALL_NODE,
+  type Member,
+  POLL,
+  type StorageCluster,
+  WAIT,
+} from './storage-cluster';
+import { bootAfterShutdown, INSTALLATION, log, PUBLISH, step, usePackages } from './test-hosts';
+
+const MIB = 2 ** 20;
+const LINUX = '--image tiny-linux --memory 128M';
+/** This VM boots immediately, so it shows how long a failover takes without the boot of a guest. */
+const TINY = 'tiny';
+
+const getPackages = usePackages();
+let cluster: StorageCluster;
+let backupName = '';
+let hasFailed = false;
+
+const quorate = (command: string) => cluster.api.quorate(command);
+const formatSeconds = (ms: number): string => `${(ms / 1_000).toFixed(1)} s`;
+const listOthers = (member: Member): Member[] => cluster.members.filter((other) => other !== member);
+const listChecks = async () => (await cluster.api.readCluster()).healthChecks.map(({ code }) => code);
+const listBoots = () => cluster.members.map(({ writer }) => cluster.writes.list(writer).at(-1)?.boot);
+const onAll = (command: string) =>
+  Promise.all(cluster.members.map(async ({ host }) => (await host.runOrThrow(command, WAIT)).trim()));
+const selectDisks = async (command: string, disks: readonly string[]): Promise<string> =>
+  waitFor(async () => toDiskOptions(await quorate(`storage ${command} --dry-run --json`), disks), {
+    ...WAIT,
+    description: `the disks ${disks.join(', ')} to be available`,
+  });
+
+/** Registers a test that ends with the checks of the storage and of the guests' writes. */
+const itRecovers = (title: string, action: () => Promise<string>): void => {
+  it(title, async () => {
+    if (hasFailed) throw new Error('an earlier step of this scenario failed');
+    await step(title, action);
+    await step('verify', () => cluster.verify());
+  });
+};
+
+const placeVm = async (vm: string, { name }: Member): Promise<void> => {
+  await expect.poll(() => cluster.api.query('nodes.get', { name }), POLL).toMatchObject({ status: { state: 'ready' } });
+  await expect.poll(() => cluster.api.readVm(vm), POLL).toMatchObject({ status: { state: 'running', task: null } });
+  if ((await cluster.api.readVm(vm)).status.node !== name) await quorate(`vm migrate ${vm} ${name} --live-only`);
+};
+
+/** Lets the tiny guest write on a host. Returns false if the VM does not run there yet, or has not booted. */
+const writeInTinyGuest = async (host: SystemdHost, vmId: string): Promise<boolean> => {
+  // A Unix socket path is limited to 107 bytes.
+  const fd = openSync(path.join(getVmsDir(host), vmId), 'r');
+  const socket = connect(`/proc/self/fd/${fd}/serial.sock`);
+  try {
+    await once(socket, 'connect');
+    socket.setTimeout(1_000, () => socket.end()).write('CW');
+    let output = '';
+    for await (const chunk of socket) {
+      output += chunk;
+      if (/disk \d/.test(output)) return true;
+    }
+    return false;
+  } finally {
+    socket.destroy();
+    closeSync(fd);
+  }
+};
+
+/** Keeps a host faulty until its VMs write elsewhere and the storage is degraded. Returns the measured times. */
+const failOver = async (victim: Member, setFault: (isFaulty: boolean) => Promise<void>): Promise<string> => {
+  const { writes, members } = cluster;
+  const survivors = listOthers(victim);
+  const survivingWriters = survivors.map(({ writer }) => writer);
+  for (const member of members) await placeVm(member.writer, member);
+  await placeVm(TINY, victim);
+  await cluster.waitForWrites();
+  const { id } = (await cluster.api.readVm(TINY)).metadata;
+  const [boot, ...survivingBoots] = [victim.writer, ...survivingWriters].map((vm) => writes.list(vm).at(-1)?.boot);
+
+  await setFault(true);
+  const sinceMs = performance.now();
+  const poll = { ...WAIT, everyMs: 200 };
+  const hasWritten = async () => {
+    const results = await Promise.all(survivors.map(({ host }) => writeInTinyGuest(host, id).catch(() => false)));
+    return results.includes(true);
+  };
+  await waitFor(hasWritten, { ...poll, description: 'the tiny guest to write on another host' });
+  const tinyMs = performance.now() - sinceMs;
+  const { seenAtMs } = await waitFor(
+    () => writes.list(victim.writer).find((write) => write.seenAtMs > sinceMs && write.boot !== boot),
+    { ...poll, description: `${victim.writer} to write on another host` },
+  );
+  await cluster.waitForWrites();
+  const stallMs = Math.max(...survivingWriters.map((vm) => findLongestGapMs(writes.list(vm), sinceMs)));
+  await expect.poll(createApi((survivors[0] as Member).host).readStorage, POLL).toMatchObject({ health: 'degraded' });
+  expect(survivingWriters.map((vm) => writes.list(vm).at(-1)?.boot)).toEqual(survivingBoots);
+  await setFault(false);
+  return (
+    `surviving guests stalled for up to ${formatSeconds(stallMs - WRITE_PAUSE_SECONDS * 1_000)}, the tiny guest wrote ` +
+    `again after ${formatSeconds(tinyMs)}, and the Linux guest after ${formatSeconds(seenAtMs - sinceMs)}`
+  );
+};
+
+const enableStorage = async (): Promise<string> => {
+  cluster = await createStorageCluster(getPackages());
+  await cluster.install();
+  expect(await onAll('command -v ceph-osd rbd || true')).toEqual(['', '', '']);
+  log(await quorate(`storage enable ${await selectDisks('enable', cluster.listDisks())}`));
+  await cluster.waitUntilHealthy();
+
+  await quorate('image create tiny-linux --file /tiny-linux.qcow2');
+  await cluster.members[0].host.write('/root/writer', WRITER_SCRIPT);
+  for (const { name, writer } of cluster.members)
+    await quorate(
+      `vm create ${writer} ${LINUX} --disk ${WRITER_DISK_BYTES / MIB}M --node ${name} --user-data /root/writer`,
+    );
+  await quorate(`vm create ${TINY} --image tiny --memory 16M`);
+  for (const vm of [TINY, ...cluster.members.map(({ writer }) => writer)])
+    expect(await cluster.api.readVm(vm)).toMatchObject({
+      spec: { ha: true },
+      status: { disks: [{ pool: 'replicated' }] },
+    });
+  await quorate('backup create --replica quorate-0 --wait');
+  backupName = JSON.parse(await quorate('backup list --json')).snapshots[0].name;
+  return quorate('vm list');
+};
+
+/** HA VMs stop without etcd, so the storage is tested by reading their disks. */
+const stopQuorate = async (): Promise<string> => {
+  const [disk] = (await cluster.api.readVm(cluster.members[0].writer)).status.disks;
+  await onAll('systemctl stop quorated quorate-host');
+  await onAll('systemctl restart quorate-ceph.target');
+  await waitFor(() => cluster.readBlocks(disk?.volume ?? ''), { ...WAIT, description: 'Ceph to serve a disk' });
+  await expect.poll(() => onAll("pgrep --count --exact 'ceph-(mon|mgr|osd)'"), POLL).toEqual(['3', '3', '3']);
+  expect(await onAll('pgrep --exact etcd || true')).toEqual(['', '', '']);
+  await onAll('systemctl start quorated');
+  return 'Ceph has restarted and served a disk';
+};
+
+const checkPorts = async (): Promise<string> => {
+  const canConnect = async (from: SystemdHost, target: string) => (await from.run(`nc -z -w 3 ${target}`)).code === 0;
+  let count = 0;
+  for (const member of cluster.members) {
+    const { host } = member;
+    const sockets = await host.runOrThrow("ss --no-header --listening --tcp --numeric --processes | grep '\"ceph-'");
+    const ports = [...sockets.matchAll(/:(\d+) /g)].map(([, port]) => Number(port));
+    expect(ports).toContain(CEPH_MONITOR_PORT);
+    expect(await canConnect(cluster.blank, `${host.address} 22`)).toBe(true);
+    const peer = (listOthers(member)[0] as Member).host;
+    expect(await canConnect(peer, `${host.address} ${CEPH_MONITOR_PORT}`)).toBe(true);
+    const results = await Promise.all(ports.map((port) => canConnect(cluster.blank, `${host.address} ${port}`)));
+    expect(
+      ports.filter((_, index) => results[index]),
+      `the open ports of ${member.name}`,
+    ).toEqual([]);
+    count += ports.length;
+  }
+  return `all ${count} ports are closed`;
+};
+
+/** Each host becomes etcd's leader first, so the host of Ceph's leader fails with both roles. */
+const partitionEachHost = async (): Promise<string> => {
+  for (const member of cluster.members) {
+    await quorate(`cluster leader transfer ${member.name} --yes`);
+    await step(`partition ${member.name}`, () => failOver(member, member.host.setPartitioned));
+    if (member !== cluster.members.at(-1)) await step('verify', () => cluster.verify());
+  }
+  return 'all hosts have returned';
+};
+
+const replaceFailedDisk = async (): Promise<string> => {
+  const member = cluster.members[1];
+  const boots = listBoots();
+  const [failed, spare] = member.host.disks;
+  await failed?.fail();
+  await expect.poll(listChecks, POLL).toEqual(expect.arrayContaining(['STORAGE_DISK_DOWN', 'STORAGE_DEGRADED']));
+  await cluster.waitForWrites();
+  const options = await selectDisks('add-disk', [`${member.name}:${spare?.id}`]);
+  const output = await quorate(`storage replace-disk ${member.name}:${member.disk} ${options}`);
+  member.disk = spare?.id ?? '';
+  await cluster.waitUntilHealthy();
+  expect(listBoots()).toEqual(boots);
+  return output;
+};
+
+const updateAllHosts = async (): Promise<string> => {
+  const { members, writes, api } = cluster;
+  for (const { host } of members) await host.write('/repo/publish', PUBLISH);
+  await onAll('sh /repo/publish demo 1 true && dpkg -i /repo/demo.deb && sh /repo/publish demo 2 true');
+  await onAll("echo 'deb [trusted=yes] file:/repo ./' > /etc/apt/sources.list");
+  await quorate('host check-updates');
+  const guestBoots = listBoots();
+  const sinceMs = performance.now();
+  const hostBoots = bootAfterShutdown(members.map(({ host }) => host));
+  await quorate('host install-updates --all --yes --no-wait');
+  const readFinished = async () => {
+    const { operation } = HostOperationOutputSchema.parse(await api.query('hostOperations.get'));
+    return operation?.state === 'running' ? null : operation;
+  };
+  const operation = await waitFor(readFinished, { ...WAIT, timeoutMs: 3 * WAIT.timeoutMs, description: 'the update' });
+  expect(operation, JSON.stringify(operation)).toMatchObject({ state: 'done' });
+  expect(hostBoots.toSorted()).toEqual(members.map(({ host }) => host.name).toSorted());
+  expect(await onAll('dpkg-query -W demo | cut -f 2')).toEqual(['2', '2', '2']);
+  await cluster.waitForWrites();
+  expect(listBoots()).toEqual(guestBoots);
+  const gapMs = Math.max(...members.map(({ writer }) => findLongestGapMs(writes.list(writer), sinceMs)));
+  return `no guest restarted, and the longest time between two writes was ${formatSeconds(gapMs)}`;
+};
+
+const powerOffAndOn = async (): Promise<string> => {
+  const hosts = cluster.members.map(({ host }) => host);
+  await quorate('cluster shutdown --yes --no-wait');
+  await Promise.all(hosts.map((host) => expect.poll(() => host.isOn(), POLL).toBe(false)));
+  // The network namespace of a container keeps its packet filter, which a real host loses.
+  for (const { networkNamespace } of hosts)
+    execFileSync('nsenter', [`--net=${networkNamespace}`, 'nft', 'flush ruleset']);
+  const sinceMs = performance.now();
+  for (const host of hosts.toReversed()) await host.boot();
+  const shutdown = { phase: 'finished', forcedVms: [], failedVms: [], failedHosts: [] };
+  await expect.poll(() => cluster.api.query('clusterShutdown.get'), POLL).toMatchObject({ shutdown });
+  await cluster.waitForWrites();
+  const durationMs = performance.now() - sinceMs;
+  await cluster.waitUntilHealthy();
+  return `all guests write ${formatSeconds(durationMs)} after the power-on, and ${await checkPorts()}`;
+};
+
+/** The backup has other locations of the VMs, and it can have a disk that has since been replaced. */
+const restoreEtcd = async (): Promise<string> => {
+  const listOsds = async () => (await cluster.waitUntilHealthy()).hosts.map(({ disks }) => disks.map(({ osd }) => osd));
+  await placeVm(cluster.members[0].writer, cluster.members[1]);
+  const before = await listOsds();
+  const { generation } = await cluster.api.readCluster();
+  await quorate(`restore apply ${backupName} --yes --accept`);
+  await expect.poll(async () => (await cluster.api.readCluster()).generation, POLL).toBeGreaterThan(generation);
+  expect(await listOsds()).toEqual(before);
+  return 'Ceph has the same disks';
+};
+
+/** Ceph notices a full disk only after some seconds, so the guest writes the last part of these small disks slowly. */
+const renderFiller = (fastMib: number): string => `#!/bin/sh
+head -c ${MIB} /dev/urandom > /tmp/data
+for block in $(seq 64 4095); do
+  dd if=/tmp/data of=/dev/vda bs=${MIB} seek=$block oflag=direct conv=notrunc status=none
+  [ $block -lt ${fastMib} ] || sleep 0.3
+done
+`;
+
+const fillPool = async (): Promise<string> => {
+  const { capacity } = await cluster.waitUntilHealthy();
+  const freeMib = ((capacity?.usableBytes ?? 0) - (capacity?.usedBytes ?? 0)) / MIB;
+  await cluster.members[0].host.write('/root/filler', renderFiller(Math.floor(freeMib * 0.75)));
+  await quorate(`vm create filler ${LINUX} --disk 4G --user-data /root/filler`);
+  await expect.poll(listChecks, POLL).toContain('STORAGE_NEARLY_FULL');
+  await expect.poll(listChecks, POLL).toContain('STORAGE_FULL');
+  const { health, problems } = await cluster.api.readStorage();
+  expect(health).toBe('unavailable');
+
+  await quorate('vm stop filler --force');
+  await quorate('storage release-reserve');
+  await quorate('vm delete filler --yes');
+  await expect.poll(listChecks, POLL).not.toContain('STORAGE_FULL');
+  await expect.poll(listChecks, POLL).not.toContain('STORAGE_NEARLY_FULL');
+  await quorate('storage restore-reserve');
+  expect((await cluster.api.readStorage()).capacity?.isReserveReleased).toBe(false);
+  return problems[0]?.remedy ?? '';
+};
+
+const replaceDeadHost = async (): Promise<string> => {
+  const { members, blank } = cluster;
+  const member = members[2];
+  const { name } = member;
+  await placeVm(member.writer, member);
+  await member.host.powerCut();
+  await blank.runOrThrow(INSTALL_NODE, WAIT);
+  await cluster.waitForWrites();
+  await waitFor(() => quorate(`host replace ${name} --dry-run`), { ...WAIT, description: `${name} to be offline` });
+  const started = StartHostReplacementOutputSchema.parse(
+    JSON.parse(await quorate(`host replace ${name} --yes --json`)),
+  );
+  await blank.runOrThrow(started.joinCommand, WAIT);
+  await expect.poll(() => cluster.api.query('hostReplacements.get', { name }), POLL).toMatchObject({ state: 'joined' });
+  const output = await quorate(`host replacement finish ${name} --restore-vms`);
+  member.host = blank;
+  member.disk = blank.disks[0]?.id ?? '';
+  await quorate(`storage add-disk ${await selectDisks('add-disk', [`${name}:${member.disk}`])}`);
+  await cluster.waitUntilHealthy();
+  await placeVm(member.writer, member);
+  return output;
+};
+
+describe('replicated storage', INSTALLATION, () => {
+  afterEach(async ({ task }) => {
+    if (hasFailed || task.result?.state !== 'fail') return;
+    hasFailed = true;
+    await cluster?.printLogs();
+  }, WAIT.timeoutMs);
+  afterAll(() => cluster?.close(), WAIT.timeoutMs);
+
+  itRecovers('enables the storage, which new VMs use with HA', enableStorage);
+  itRecovers('runs Ceph while Quorate and etcd are stopped', stopQuorate);
+  itRecovers("closes Ceph's ports to a host outside the cluster", checkPorts);
+  itRecovers('survives the partition of each host', partitionEachHost);
+  itRecovers('survives the freeze and thaw of a host', () =>
+    failOver(cluster.members[1], cluster.members[1].host.setFrozen),
+  );
+  itRecovers('replaces a failed disk', replaceFailedDisk);
+  itRecovers('updates and reboots all hosts', updateAllHosts);
+  itRecovers('starts after a cluster shutdown', powerOffAndOn);
+  itRecovers('survives a cluster restore', restoreEtcd);
+  itRecovers('recovers from a full pool', fillPool);
+  itRecovers('replaces a dead host', replaceDeadHost);
+});
