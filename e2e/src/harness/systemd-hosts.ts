@@ -198,6 +198,18 @@ const connectHost = async ({ name, bridgeNamespace, number }: HostSpec): Promise
   await runOrThrow(['ip', '-n', name, 'link', 'set', 'eth0', 'up']);
 };
 
+/** Returns podman's own seccomp profile with `io_pgetevents` allowed. Without that call, Debian 13's OSD aborts. */
+const allowAsyncIo = (): string => {
+  const profile = JSON.parse(readFileSync('/usr/share/containers/seccomp.json', 'utf8'));
+  for (const rule of profile.syscalls as { names: string[] }[]) {
+    rule.names = rule.names.filter((name) => name !== 'io_pgetevents');
+    if (rule.names.includes('io_getevents')) rule.names.push('io_pgetevents');
+  }
+  const file = testDir('seccomp.json');
+  writeFileSync(file, JSON.stringify(profile));
+  return `seccomp=${file}`;
+};
+
 const createHost = async (spec: HostSpec): Promise<SystemdHost> => {
   const { name, bridgeNamespace, image, address, volumes, disks, number, areNodes } = spec;
   let initPid = '';
@@ -235,7 +247,7 @@ const createHost = async (spec: HostSpec): Promise<SystemdHost> => {
         ...volumes.flatMap((volume) => ['-v', volume]),
         ...disks.flatMap(({ device }) => ['--device', device]),
         // lsblk needs these links, which give no access to a device.
-        ...(disks.length > 0 ? ['--security-opt', 'unmask=/sys/dev/block'] : []),
+        ...(disks.length > 0 ? ['--security-opt', 'unmask=/sys/dev/block', '--security-opt', allowAsyncIo()] : []),
       ],
       ...['--hostname', `host-${number}`, '--name', name, '--network', `ns:/run/netns/${name}`, image],
       ...(areNodes ? ['sh', '-c', NODE_INIT] : []),
