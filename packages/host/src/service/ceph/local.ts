@@ -100,6 +100,8 @@ const renderConfig = (runtime: CephRuntime, { fsid, name, address, monitors }: M
     `mon_data = ${runtime.dir}/mon`,
     `public_addrv = ${toMonitorAddress(address)}`,
     `mon_memory_target = ${MONITOR_MEMORY_BYTES / 2}`,
+    // The monitor logs errors unless this cache, whose default is 512 MiB, is smaller than its target.
+    `rocksdb_cache_size = ${MONITOR_MEMORY_BYTES / 8}`,
     'mgr_initial_modules =',
     '[mgr]',
     `mgr_data = ${runtime.dir}/mgr`,
