@@ -24,6 +24,7 @@ import { networkStateBenchmark } from './network-state';
 import { pageLoadBenchmark, scriptSizeBenchmark } from './page-load';
 import { peersBenchmark } from './peers';
 import { readyBenchmark } from './ready-after-start';
+import { STORAGE_BENCHMARKS } from './replicated-storage';
 import { memoryBenchmark } from './resident-memory';
 import { npmStartBenchmark, setupBenchmark } from './setup-time';
 import { openBackupBenchmark, restoreBenchmark, snapshotsBenchmark } from './snapshot-benchmarks';
@@ -72,6 +73,7 @@ export const BENCHMARKS: readonly Benchmark[] = [
   networkCpuBenchmark,
   firewallBenchmark,
   networkStateBenchmark,
+  ...STORAGE_BENCHMARKS,
   largeDatabaseBenchmark,
   setupBenchmark,
   npmStartBenchmark,

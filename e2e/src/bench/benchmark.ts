@@ -28,6 +28,10 @@ export type BenchContext = BenchEnvironment & {
   readonly rounds: number;
   /** The fraction of its data that "years" or a VM backup benchmark creates, from 0 to 1. The default is 1. */
   readonly share?: number;
+  /** The duration of "storage-load". The default is 60. */
+  readonly minutes?: number;
+  /** True if other programs load this host, so that "storage-load" generates no load. */
+  readonly hasOutsideLoad?: boolean;
   /** The build from `--beside`, or null. With a baseline build, only benchmarks that set `supportsBaseline` run. */
   readonly baseline: Build | null;
 };

@@ -21,6 +21,8 @@ const HELP = `npm run bench [-- OPTIONS]: Benchmark Quorate on this host.
   --beside COMMIT  Alternate between this build and a build of COMMIT. Supported by: ${COMPARABLE_BENCHMARKS.map((benchmark) => benchmark.name).join(', ')}
   --etcd DIR       Use the etcd in DIR for this build. Use --beside-etcd DIR for the baseline build.
   --share S        Run "years" or a VM backup benchmark with a fraction of its data, such as 0.1, during development.
+  --minutes N      Duration of "storage-load" (default 60)
+  --outside-load   Generate no load in "storage-load", because other programs load this host.
   --out FILE       File to append the results to (default .quorate/test/figures.md)
 `;
 
@@ -33,6 +35,8 @@ const main = async (): Promise<number> => {
       etcd: { type: 'string' },
       'beside-etcd': { type: 'string' },
       share: { type: 'string' },
+      minutes: { type: 'string' },
+      'outside-load': { type: 'boolean' },
       out: { type: 'string' },
       help: { type: 'boolean', short: 'h' },
     },
@@ -43,9 +47,11 @@ const main = async (): Promise<number> => {
   }
   const rounds = Number(values.rounds ?? DEFAULT_ROUNDS);
   const share = Number(values.share ?? 1);
+  const minutes = values.minutes === undefined ? undefined : Number(values.minutes);
   const only = values.only?.split(',');
   const unknown = only?.filter((name) => !BENCHMARKS.some((benchmark) => benchmark.name === name)) ?? [];
-  if (unknown.length > 0 || !Number.isInteger(rounds) || rounds < 1 || !(share > 0 && share <= 1)) {
+  const areNumbersValid = Number.isInteger(rounds) && rounds >= 1 && share > 0 && share <= 1 && (minutes ?? 1) > 0;
+  if (unknown.length > 0 || !areNumbersValid) {
     process.stderr.write(HELP);
     return 64;
   }
@@ -69,6 +75,8 @@ const main = async (): Promise<number> => {
         baseline,
         rounds,
         share,
+        minutes,
+        hasOutsideLoad: values['outside-load'],
         wholeLoopback,
         dir: testDir(`bench-${benchmark.name}`),
         log,

@@ -45,7 +45,7 @@ const unavailableError = (reason: string): AppError =>
  * @throws AppError `STORAGE_UNAVAILABLE` if the first command gets no response.
  */
 export const sendCommands = async (
-  runtime: CephRuntime,
+  runtime: Pick<CephRuntime, 'dir'>,
   commands: readonly Command[],
   { timeoutSeconds = 15 } = {},
 ): Promise<CommandResult[]> => {
@@ -73,7 +73,10 @@ export const requireSuccess = ({ prefix }: Command, result: CommandResult | unde
 };
 
 /** Sends commands that are independent of each other, and returns their outputs. Throws like `requireSuccess`. */
-export const runCommands = async (runtime: CephRuntime, ...commands: readonly Command[]): Promise<Buffer[]> => {
+export const runCommands = async (
+  runtime: Pick<CephRuntime, 'dir'>,
+  ...commands: readonly Command[]
+): Promise<Buffer[]> => {
   const results = await sendCommands(runtime, commands);
   return commands.map((command, index) => requireSuccess(command, results[index]));
 };

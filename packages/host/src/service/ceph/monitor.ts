@@ -22,7 +22,7 @@ import { readMaps } from './state';
  * Shortens the time until Ceph gives up a silent host. The monitors distribute these values, so QEMU gets them too. See
  * DESIGN.md.
  */
-const TIMER_SECONDS = {
+export const TIMER_SECONDS = {
   osd_heartbeat_grace: 5,
   osd_heartbeat_interval: 1,
   osd_mon_report_interval: 1,
