@@ -81,9 +81,18 @@ const CEPH_LAYER: Layer = {
   name: 'ceph-cache',
   install: `${APT_INSTALL} --download-only ${CEPH_PACKAGES}`,
 };
-/** Only the network settings become writable, because the other kernel settings are shared with the real host. */
-const NODE_INIT =
-  'mount --bind /proc/sys/net /proc/sys/net && mount -o remount,bind,rw /proc/sys/net && exec /sbin/init';
+/**
+ * Only the network settings become writable, because the other kernel settings are shared with the real host. systemd 258
+ * requires cgroup v2, so where both versions are mounted, it gets only the container's own part of the v2 hierarchy.
+ */
+const NODE_INIT = `set -e
+mount --bind /proc/sys/net /proc/sys/net
+mount -o remount,bind,rw /proc/sys/net
+version=$(systemctl --version | awk '{ print $2; exit }')
+if [ "$version" -ge 258 ] && [ ! -e /sys/fs/cgroup/cgroup.procs ] && grep -q '^0::/.' /proc/self/cgroup; then
+  exec unshare --cgroup sh -c 'mount -t cgroup2 cgroup2 /sys/fs/cgroup && exec /sbin/init'
+fi
+exec /sbin/init`;
 const BOOT_TIMEOUT_MS = 120_000;
 
 const command = (args: readonly string[], options: { readonly timeoutMs?: number; readonly stdin?: string } = {}) =>
@@ -313,7 +322,8 @@ export const buildHostImage = async (log: (line: string) => void, requestedSuite
   const remove = () => runOrThrow(['rm', '-rf', '--one-file-system', root]).catch(() => undefined);
   await remove();
   try {
-    await runOrThrow(['debootstrap', '--variant=minbase', `--include=${PACKAGES}`, suite, root, mirror], {
+    // All Debian releases share the script "sid". Naming it lets debootstrap install a release that it does not know.
+    await runOrThrow(['debootstrap', '--variant=minbase', `--include=${PACKAGES}`, suite, root, mirror, 'sid'], {
       timeoutMs: 600_000,
     });
     for (const unit of ['systemd-udevd.service', 'dev-hugepages.mount', 'sys-kernel-debug.mount']) {
@@ -338,7 +348,9 @@ const addLayer = async (log: (line: string) => void, baseImage: string, layer: L
   if ((await command(podman('image', 'exists', image))).code === 0) return image;
   log(`adding ${layer.name} to the host image (once)`);
   const name = `qs${randomBytes(2).toString('hex')}`;
-  const install = `export DEBIAN_FRONTEND=noninteractive && apt-get update -q && ${layer.install}`;
+  // The index of Debian testing expires after a week, and a caching mirror can be older. Its signature is still checked.
+  const update = 'apt-get update -q -o Acquire::Check-Valid-Until=false';
+  const install = `export DEBIAN_FRONTEND=noninteractive && ${update} && ${layer.install}`;
   try {
     await runOrThrow(podman('run', ...LIMITS, '--network', 'host', '--name', name, baseImage, 'sh', '-c', install), {
       timeoutMs: 600_000,

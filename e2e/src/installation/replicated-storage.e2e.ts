@@ -4,33 +4,16 @@
  * `-t "enables|freeze"` runs a part.
  */
 import { execFileSync } from 'node:child_process';
-import { once } from 'node:events';
-import { closeSync, openSync } from 'node:fs';
-import { connect } from 'node:net';
-import path from 'node:path';
 import { HostOperationOutputSchema } from '@quorate/core/api/host-operations';
 import { StartHostReplacementOutputSchema } from '@quorate/core/api/host-replacements';
 import { CEPH_MONITOR_PORT } from '@quorate/core/hosts/ceph';
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
-import { toDiskOptions } from '../harness/replicated-storage';
 import type { SystemdHost } from '../harness/systemd-hosts';
 import { waitFor } from '../harness/wait-for';
-import { findLongestGapMs, getVmsDir, WRITE_PAUSE_SECONDS, WRITER_DISK_BYTES, WRITER_SCRIPT } from './block-writers';
-import {
-  createApi,
-  createStorageCluster,
-  INSTALL_NODE,
-  type Member,
-  POLL,
-  type StorageCluster,
-  WAIT,
-} from './storage-cluster';
-import { bootAfterShutdown, INSTALLATION, log, PUBLISH, step, usePackages } from './test-hosts';
-
-const MIB = 2 ** 20;
-const LINUX = '--image tiny-linux --memory 128M';
-/** This VM boots immediately, so it shows how long a failover takes without the boot of a guest. */
-const TINY = 'tiny';
+import { findLongestGapMs } from './block-writers';
+import { createStorageCluster, INSTALL_NODE, type Member, POLL, type StorageCluster, WAIT } from './storage-cluster';
+import { failOver, formatSeconds, LINUX, MIB, placeVm, selectDisks, setUpStorage } from './storage-steps';
+import { bootAfterShutdown, INSTALLATION, PUBLISH, step, usePackages } from './test-hosts';
 
 const getPackages = usePackages();
 let cluster: StorageCluster;
@@ -38,17 +21,11 @@ let backupName = '';
 let hasFailed = false;
 
 const quorate = (command: string) => cluster.api.quorate(command);
-const formatSeconds = (ms: number): string => `${(ms / 1_000).toFixed(1)} s`;
 const listOthers = (member: Member): Member[] => cluster.members.filter((other) => other !== member);
 const listChecks = async () => (await cluster.api.readCluster()).healthChecks.map(({ code }) => code);
 const listBoots = () => cluster.members.map(({ writer }) => cluster.writes.list(writer).at(-1)?.boot);
 const onAll = (command: string) =>
   Promise.all(cluster.members.map(async ({ host }) => (await host.runOrThrow(command, WAIT)).trim()));
-const selectDisks = async (command: string, disks: readonly string[]): Promise<string> =>
-  waitFor(async () => toDiskOptions(await quorate(`storage ${command} --dry-run --json`), disks), {
-    ...WAIT,
-    description: `the disks ${disks.join(', ')} to be available`,
-  });
 
 /** Registers a test that ends with the checks of the storage and of the guests' writes. */
 const itRecovers = (title: string, action: () => Promise<string>): void => {
@@ -59,86 +36,10 @@ const itRecovers = (title: string, action: () => Promise<string>): void => {
   });
 };
 
-const placeVm = async (vm: string, { name }: Member): Promise<void> => {
-  await expect.poll(() => cluster.api.query('nodes.get', { name }), POLL).toMatchObject({ status: { state: 'ready' } });
-  await expect.poll(() => cluster.api.readVm(vm), POLL).toMatchObject({ status: { state: 'running', task: null } });
-  if ((await cluster.api.readVm(vm)).status.node !== name) await quorate(`vm migrate ${vm} ${name} --live-only`);
-};
-
-/** Lets the tiny guest write on a host. Returns false if the VM does not run there yet, or has not booted. */
-const writeInTinyGuest = async (host: SystemdHost, vmId: string): Promise<boolean> => {
-  // A Unix socket path is limited to 107 bytes.
-  const fd = openSync(path.join(getVmsDir(host), vmId), 'r');
-  const socket = connect(`/proc/self/fd/${fd}/serial.sock`);
-  try {
-    await once(socket, 'connect');
-    socket.setTimeout(1_000, () => socket.end()).write('CW');
-    let output = '';
-    for await (const chunk of socket) {
-      output += chunk;
-      if (/disk \d/.test(output)) return true;
-    }
-    return false;
-  } finally {
-    socket.destroy();
-    closeSync(fd);
-  }
-};
-
-/** Keeps a host faulty until its VMs write elsewhere and the storage is degraded. Returns the measured times. */
-const failOver = async (victim: Member, setFault: (isFaulty: boolean) => Promise<void>): Promise<string> => {
-  const { writes, members } = cluster;
-  const survivors = listOthers(victim);
-  const survivingWriters = survivors.map(({ writer }) => writer);
-  for (const member of members) await placeVm(member.writer, member);
-  await placeVm(TINY, victim);
-  await cluster.waitForWrites();
-  const { id } = (await cluster.api.readVm(TINY)).metadata;
-  const [boot, ...survivingBoots] = [victim.writer, ...survivingWriters].map((vm) => writes.list(vm).at(-1)?.boot);
-
-  await setFault(true);
-  const sinceMs = performance.now();
-  const poll = { ...WAIT, everyMs: 200 };
-  const hasWritten = async () => {
-    const results = await Promise.all(survivors.map(({ host }) => writeInTinyGuest(host, id).catch(() => false)));
-    return results.includes(true);
-  };
-  await waitFor(hasWritten, { ...poll, description: 'the tiny guest to write on another host' });
-  const tinyMs = performance.now() - sinceMs;
-  const { seenAtMs } = await waitFor(
-    () => writes.list(victim.writer).find((write) => write.seenAtMs > sinceMs && write.boot !== boot),
-    { ...poll, description: `${victim.writer} to write on another host` },
-  );
-  await cluster.waitForWrites();
-  const stallMs = Math.max(...survivingWriters.map((vm) => findLongestGapMs(writes.list(vm), sinceMs)));
-  await expect.poll(createApi((survivors[0] as Member).host).readStorage, POLL).toMatchObject({ health: 'degraded' });
-  expect(survivingWriters.map((vm) => writes.list(vm).at(-1)?.boot)).toEqual(survivingBoots);
-  await setFault(false);
-  return (
-    `surviving guests stalled for up to ${formatSeconds(stallMs - WRITE_PAUSE_SECONDS * 1_000)}, the tiny guest wrote ` +
-    `again after ${formatSeconds(tinyMs)}, and the Linux guest after ${formatSeconds(seenAtMs - sinceMs)}`
-  );
-};
-
 const enableStorage = async (): Promise<string> => {
   cluster = await createStorageCluster(getPackages());
   await cluster.install();
-  expect(await onAll('command -v ceph-osd rbd || true')).toEqual(['', '', '']);
-  log(await quorate(`storage enable ${await selectDisks('enable', cluster.listDisks())}`));
-  await cluster.waitUntilHealthy();
-
-  await quorate('image create tiny-linux --file /tiny-linux.qcow2');
-  await cluster.members[0].host.write('/root/writer', WRITER_SCRIPT);
-  for (const { name, writer } of cluster.members)
-    await quorate(
-      `vm create ${writer} ${LINUX} --disk ${WRITER_DISK_BYTES / MIB}M --node ${name} --user-data /root/writer`,
-    );
-  await quorate(`vm create ${TINY} --image tiny --memory 16M`);
-  for (const vm of [TINY, ...cluster.members.map(({ writer }) => writer)])
-    expect(await cluster.api.readVm(vm)).toMatchObject({
-      spec: { ha: true },
-      status: { disks: [{ pool: 'replicated' }] },
-    });
+  await setUpStorage(cluster);
   await quorate('backup create --replica quorate-0 --wait');
   backupName = JSON.parse(await quorate('backup list --json')).snapshots[0].name;
   return quorate('vm list');
@@ -181,7 +82,7 @@ const checkPorts = async (): Promise<string> => {
 const partitionEachHost = async (): Promise<string> => {
   for (const member of cluster.members) {
     await quorate(`cluster leader transfer ${member.name} --yes`);
-    await step(`partition ${member.name}`, () => failOver(member, member.host.setPartitioned));
+    await step(`partition ${member.name}`, () => failOver(cluster, member, member.host.setPartitioned));
     if (member !== cluster.members.at(-1)) await step('verify', () => cluster.verify());
   }
   return 'all hosts have returned';
@@ -194,7 +95,7 @@ const replaceFailedDisk = async (): Promise<string> => {
   await failed?.fail();
   await expect.poll(listChecks, POLL).toEqual(expect.arrayContaining(['STORAGE_DISK_DOWN', 'STORAGE_DEGRADED']));
   await cluster.waitForWrites();
-  const options = await selectDisks('add-disk', [`${member.name}:${spare?.id}`]);
+  const options = await selectDisks(cluster, 'add-disk', [`${member.name}:${spare?.id}`]);
   const output = await quorate(`storage replace-disk ${member.name}:${member.disk} ${options}`);
   member.disk = spare?.id ?? '';
   await cluster.waitUntilHealthy();
@@ -246,7 +147,7 @@ const powerOffAndOn = async (): Promise<string> => {
 /** The backup has other locations of the VMs, and it can have a disk that has since been replaced. */
 const restoreEtcd = async (): Promise<string> => {
   const listOsds = async () => (await cluster.waitUntilHealthy()).hosts.map(({ disks }) => disks.map(({ osd }) => osd));
-  await placeVm(cluster.members[0].writer, cluster.members[1]);
+  await placeVm(cluster, cluster.members[0].writer, cluster.members[1]);
   const before = await listOsds();
   const { generation } = await cluster.api.readCluster();
   await quorate(`restore apply ${backupName} --yes --accept`);
@@ -288,7 +189,7 @@ const replaceDeadHost = async (): Promise<string> => {
   const { members, blank } = cluster;
   const member = members[2];
   const { name } = member;
-  await placeVm(member.writer, member);
+  await placeVm(cluster, member.writer, member);
   await member.host.powerCut();
   await blank.runOrThrow(INSTALL_NODE, WAIT);
   await cluster.waitForWrites();
@@ -301,9 +202,9 @@ const replaceDeadHost = async (): Promise<string> => {
   const output = await quorate(`host replacement finish ${name} --restore-vms`);
   member.host = blank;
   member.disk = blank.disks[0]?.id ?? '';
-  await quorate(`storage add-disk ${await selectDisks('add-disk', [`${name}:${member.disk}`])}`);
+  await quorate(`storage add-disk ${await selectDisks(cluster, 'add-disk', [`${name}:${member.disk}`])}`);
   await cluster.waitUntilHealthy();
-  await placeVm(member.writer, member);
+  await placeVm(cluster, member.writer, member);
   return output;
 };
 
@@ -320,7 +221,7 @@ describe('replicated storage', INSTALLATION, () => {
   itRecovers("closes Ceph's ports to a host outside the cluster", checkPorts);
   itRecovers('survives the partition of each host', partitionEachHost);
   itRecovers('survives the freeze and thaw of a host', () =>
-    failOver(cluster.members[1], cluster.members[1].host.setFrozen),
+    failOver(cluster, cluster.members[1], cluster.members[1].host.setFrozen),
   );
   itRecovers('replaces a failed disk', replaceFailedDisk);
   itRecovers('updates and reboots all hosts', updateAllHosts);

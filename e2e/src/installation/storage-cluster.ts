@@ -62,10 +62,10 @@ const install = async (members: readonly [Member, ...Member[]]): Promise<void> =
   }
 };
 
-/** Boots three members and a blank host, each with two empty disks. `install` then creates the cluster. */
-export const createStorageCluster = async (packages: string) => {
-  const { hosts, close } = await createSystemdHosts(4, log, {
-    suite: 'trixie',
+/** Boots three members and by default a blank host, each with two empty disks. `install` then creates the cluster. */
+export const createStorageCluster = async (packages: string, { suite = 'trixie', hasBlankHost = true } = {}) => {
+  const { hosts, close } = await createSystemdHosts(hasBlankHost ? 4 : 3, log, {
+    suite,
     packages,
     areNodes: true,
     hasCephPackages: true,
