@@ -118,7 +118,7 @@ groups:
           summary: "A mirror has no redundancy"
           description: 'Run "quorate status" to see the mirror, and "quorate host disk replace" to repair it.'
       - alert: QuorateStorageUnavailable
-        expr: max(quorate_health_check_status{code=~"STORAGE_DATA_UNAVAILABLE|STORAGE_FULL|STORAGE_NOT_RESPONDING"}) == 1
+        expr: max(quorate_health_check_status{code=~"STORAGE_DATA_UNAVAILABLE|STORAGE_FULL|STORAGE_LOST|STORAGE_NOT_RESPONDING"}) == 1
         for: 2m
         labels: { severity: critical }
         annotations:

@@ -230,6 +230,15 @@ describe('changes of disks and hosts', () => {
     expect((await quorate('storage remove-disk 0 --yes --wait')).err).toContain('is no longer being removed');
   });
 
+  it('does not take the older state of another replica for a canceled removal', async () => {
+    const { storage } = await serveEnabled();
+    const before = storage.setStatus({});
+    const removed = { ...before, hosts: before.hosts.slice(1) };
+    const responses = [before, { ...before, isStale: true }, before];
+    storage.status = async () => responses.shift() ?? removed;
+    expect((await quorate('storage remove-disk 0 --yes --wait')).out).toContain('Removed disk');
+  });
+
   it('releases and restores the reserve, and acknowledges the release', async () => {
     await serveEnabled();
     const run = async (verb: string) => JSON.parse((await quorate(`storage ${verb} --json`)).out);

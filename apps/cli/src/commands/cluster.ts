@@ -3,6 +3,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { DatabaseUsageSchema } from '@quorate/core/api/database';
+import type { SimulateNodeFailureInput } from '@quorate/core/api/placement';
 import { type DefragmentStatus, DefragmentStatusSchema } from '@quorate/core/cluster/defragmentation';
 import { SimulateOutputSchema } from '@quorate/core/cluster/reports';
 import { NodeFailureSchema } from '@quorate/core/compute/placement-reports';
@@ -99,7 +100,7 @@ const simulate = async (session: Session, options: { down?: string; links?: stri
   if (down.length + links.length + nodes.length === 0)
     throw new AppError('INVALID_INPUT', { message: 'specify at least one failure with --down, --nodes or --links' });
   const client = await session.connect();
-  const simulateVms = (input: { replicas?: string[]; isQuorumLost?: boolean }) =>
+  const simulateVms = (input: Partial<SimulateNodeFailureInput>) =>
     client.request(NodeFailureSchema, (api, callOptions) =>
       api.vms.simulateFailure.query({ nodes, ...input }, callOptions),
     );
@@ -111,7 +112,11 @@ const simulate = async (session: Session, options: { down?: string; links?: stri
   );
   // The quorum simulation also works without quorum, but the VMs cannot be read then.
   const compute = simulated.now.hasQuorum
-    ? await simulateVms({ replicas: simulated.down.map(({ name }) => name), isQuorumLost: !simulated.then.hasQuorum })
+    ? await simulateVms({
+        replicas: simulated.down.map(({ name }) => name),
+        links: simulated.cut.map(({ from, to }) => ({ from: from.name, to: to.name })),
+        isQuorumLost: !simulated.then.hasQuorum,
+      })
     : null;
   printResult(session, { ...simulated, compute }, () =>
     [formatSimulation(simulated), compute && formatNodeFailure(compute)].filter(Boolean).join('\n'),

@@ -199,7 +199,7 @@ const enable = async (session: Session, options: Options): Promise<void> => {
   if (isResuming && !session.isJson) session.terminal.err('Resuming the set-up with the disks that were confirmed.\n');
   const request = isResuming
     ? { disks: [] }
-    : await confirmDisks(session, { ...options, minHosts: status.state === 'disabled' ? COPIES : 1 });
+    : await confirmDisks(session, { ...options, minHosts: status.state === 'incomplete' ? 1 : COPIES });
   if (request === null) return;
   const jobId = await startJob(session, (api, call) => api.storage.enable.mutate({ ...request, pool, network }, call));
   await finish(session, { ...options, jobId }, NEXT_STEPS);

@@ -92,22 +92,25 @@ export const waitForRemoval = async (
 ): Promise<StorageStatus> => {
   const display = createProgressDisplay(session.terminal);
   try {
+    let wasKept = false;
     for (let status = first; ; ) {
       const remaining = listDisks(status).filter(({ osd, id }) =>
         disks.some((disk) => disk.osd === osd && disk.id === id),
       );
       const hasOnlyMonitor = status.hosts.some((other) => other.name === host && other.disks.length === 0);
-      if (remaining.length === 0 && !hasOnlyMonitor && hasCephResponded(status)) return status;
-      const kept = remaining.find(({ state }) => state !== 'removing');
-      if (kept !== undefined)
+      if (remaining.length === 0 && !hasOnlyMonitor && hasCephResponded(status) && !status.isStale) return status;
+      // After a failover, the first response of another replica can come from a read that preceded the request.
+      const kept = status.isStale ? undefined : remaining.find(({ state }) => state !== 'removing');
+      if (kept !== undefined && wasKept)
         throw new AppError('CONFLICT', {
           message: `disk ${nameDisk(kept)} is no longer being removed`,
           hint: 'Run "quorate storage status" to see its state.',
         });
+      wasKept = kept !== undefined;
       if (!session.isJson) display.update(describeRemoval(status, remaining));
       await sleep(POLL_MS, undefined, { signal: session.signal });
       status = await readStatus(session).catch((error: unknown) =>
-        isRetryableQueryError(toAppError(error)) ? status : Promise.reject(error),
+        isRetryableQueryError(toAppError(error)) ? { ...status, isStale: true } : Promise.reject(error),
       );
     }
   } finally {

@@ -27,6 +27,7 @@ const STATE_NOTES = {
   incomplete: 'The set-up is running or has failed. To follow or resume it, run "quorate storage enable".',
   detached:
     'Hosts run Ceph, but the cluster has no storage pool for it. To use its data, run "quorate storage attach".',
+  lost: 'No host has the Ceph files of the storage pool.',
   enabled: null,
 } as const satisfies Record<StorageStatus['state'], string | null>;
 

@@ -8,11 +8,17 @@ import { createNodeMembership, joinAsNode } from '@quorate/agent/node-membership
 import { startAgent } from '@quorate/agent/run-agent';
 import { killQemusUnder } from '@quorate/agent/testing/test-node';
 import { ClusterStatusSchema } from '@quorate/core/api/cluster';
-import { type HostOperation, HostOperationOutputSchema } from '@quorate/core/api/host-operations';
+import {
+  type HostOperation,
+  HostOperationOutputSchema,
+  HostOperationPlanSchema,
+} from '@quorate/core/api/host-operations';
 import { HostSchema, ListHostsOutputSchema } from '@quorate/core/api/hosts';
 import { CreateJoinTokenOutputSchema } from '@quorate/core/api/join-tokens';
 import { ConfigSchema } from '@quorate/core/config/schema';
+import { AppError } from '@quorate/core/errors/app-error';
 import { parseInvitation } from '@quorate/core/join/invitation';
+import { exampleCephState } from '@quorate/core/storage/example-state';
 import { testPath } from '@quorate/etcd/testing/etcd-binary';
 import { type FakeHost, startFakeHost } from '@quorate/host/testing/fake-host';
 import { systemClock } from '@quorate/kit/clock';
@@ -189,5 +195,33 @@ describe.skipIf(installedQemu === null)('host operations', { timeout: 120_000 },
       hosts: [{ name: 'n1', state: 'skipped', notes: ['The host is up to date.'] }],
     });
     expect(actions).toEqual([]);
+  });
+
+  it('keeps the hosts of replicated storage in the cluster, and does not block them on a detached Ceph that is down', async () => {
+    const state = exampleCephState({ hosts: ['r0', 'n1'], pool: null });
+    const membership = { fsid: state.fsid, address: '10.0.0.11', hasMonitor: true, osds: [], reservedMemoryBytes: 0 };
+    let responds = false;
+    for (const { report, handlers } of Object.values(hosts)) {
+      report.ceph = membership;
+      report.updates.pending = 0;
+      handlers.readCephMembership = async () => ({ membership });
+      handlers.readCeph = async () =>
+        responds ? state : Promise.reject(new AppError('STORAGE_UNAVAILABLE', { message: 'no quorum' }));
+    }
+    // An update that has nothing to install only stores the host's new report.
+    await mutate('hostOperations.start', { kind: 'update', name: 'n1' });
+    await waitForOperation({ state: 'done' });
+    const listBlockers = async () =>
+      (await query(HostOperationPlanSchema, 'hostOperations.plan', { kind: 'reboot', name: 'n1' })).hosts[0]?.blockers;
+    expect(await listBlockers()).toEqual([]);
+    responds = true;
+    expect(await listBlockers()).toEqual([expect.stringContaining('storage attach')]);
+
+    await mutate('storage.attach', {});
+    for (const force of [false, true])
+      await expect(mutate('nodes.delete', { name: 'n1', force, confirm: 'n1' })).rejects.toThrow('STORAGE_AT_RISK');
+    const [member] = (await query(ClusterStatusSchema, 'cluster.status')).members;
+    await expect(mutate('cluster.removeMember', { id: member?.id, force: true })).rejects.toThrow('STORAGE_AT_RISK');
+    expect(Object.keys(await getNodeStates()).sort()).toEqual(['n1', 'r0']);
   });
 });

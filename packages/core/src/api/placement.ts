@@ -49,6 +49,11 @@ export const SimulateNodeFailureInputSchema = z.object({
     .max(32)
     .default([])
     .describe('Names of replicas whose hosts are down. A replica that is not a node is ignored.'),
+  links: z
+    .array(z.object({ from: z.string().max(64), to: z.string().max(64) }))
+    .max(512)
+    .optional()
+    .describe('Pairs of hosts that cannot reach each other. The links affect the VMs in replicated storage.'),
   isQuorumLost: z
     .boolean()
     .default(false)

@@ -36,9 +36,9 @@ export type StorageCapacity = z.infer<typeof StorageCapacitySchema>;
 
 export const StorageStatusSchema = z.object({
   state: z
-    .enum(['disabled', 'incomplete', 'detached', 'enabled'])
+    .enum(['disabled', 'incomplete', 'detached', 'lost', 'enabled'])
     .describe(
-      '`incomplete` means that the set-up is running or has failed. `detached` means that hosts run Ceph, but that the cluster has no record of it or no storage pool for it, as after the restore of an older backup.',
+      '`incomplete` means that the set-up is running or has failed. `detached` means that hosts run Ceph, but that the cluster has no record of it or no storage pool for it, as after the restore of an older backup. `lost` means that the storage pool exists, but that no host has the files of its Ceph cluster.',
     ),
   pool: z.string().nullable().describe('The name of the storage pool.'),
   network: z.string().nullable().describe('The separate storage network, or null.'),
@@ -66,6 +66,10 @@ export const StorageStatusSchema = z.object({
     }),
   ),
   release: CephReleaseSchema.nullable(),
+  isStale: z
+    .boolean()
+    .optional()
+    .describe('True if Ceph has not responded in time. The values are then up to 90 seconds old.'),
   jobId: JobIdSchema.nullable().describe('The latest job that enabled the storage or added disks.'),
 });
 export type StorageStatus = z.infer<typeof StorageStatusSchema>;

@@ -66,6 +66,7 @@ export const healthCheckDocumentationLinks = {
   STORAGE_DISK_DOWN: 'guides/replicated-storage#health-checks',
   STORAGE_NEARLY_FULL: 'guides/replicated-storage#health-checks',
   STORAGE_FULL: 'guides/replicated-storage#health-checks',
+  STORAGE_LOST: 'guides/replicated-storage#if-all-hosts-have-lost-ceph',
   STORAGE_DETACHED: 'guides/replicated-storage#health-checks',
   STORAGE_RESERVE_RELEASED: 'guides/replicated-storage#health-checks',
   STORAGE_RELEASE_UNSUPPORTED: 'guides/replicated-storage#health-checks',

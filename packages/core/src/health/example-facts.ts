@@ -160,6 +160,7 @@ export const exampleFacts: { readonly [Code in HealthCheckCode]: HealthCheckFact
   STORAGE_DISK_DOWN: [{ host: 'host-4', isOnline: true, osd: 2, disk: 'S4EWNX0R' }],
   STORAGE_NEARLY_FULL: [{ usedBytes: 780 * 2 ** 30, safeBytes: 850 * 2 ** 30, fullestPercent: 78, isUrgent: false }],
   STORAGE_FULL: [{ isReserveReleased: false }],
+  STORAGE_LOST: [{ pool: 'replicated' }],
   STORAGE_DETACHED: [{ hosts: ['n1', 'n2', 'n3'] }],
   STORAGE_RESERVE_RELEASED: [{ fullPercent: 97 }],
   STORAGE_RELEASE_UNSUPPORTED: [{ version: '18.2.7', notice: 'The Ceph project no longer supports Ceph 18.' }],

@@ -34,6 +34,7 @@ export type ReplicatedStorageFacts = {
   }[];
   STORAGE_FULL: readonly { readonly isReserveReleased: boolean }[];
   STORAGE_DETACHED: readonly { readonly hosts: readonly string[] }[];
+  STORAGE_LOST: readonly { readonly pool: string }[];
   STORAGE_RESERVE_RELEASED: readonly { readonly fullPercent: number }[];
   STORAGE_RELEASE_UNSUPPORTED: readonly { readonly version: string; readonly notice: string }[];
   STORAGE_CEPH_WARNING: readonly { readonly code: string; readonly isError: boolean; readonly message: string }[];
@@ -159,6 +160,15 @@ export const replicatedStorageMessages = {
     impact: 'New VMs cannot use it, and Quorate may not notice a failed disk or a pool that fills up.',
     evidence: `Ceph runs on ${formatList(first?.hosts ?? [])}, but the cluster has no record or no storage pool for it`,
     remedy: 'Run "quorate storage attach". It changes nothing in Ceph.',
+    subject: null,
+  }),
+  STORAGE_LOST: ([first]) => ({
+    severity: 'critical',
+    title: 'Replicated storage is lost.',
+    impact: 'The VMs in the pool have lost their disks, and new VMs cannot use the pool.',
+    evidence: `no host of the cluster has the Ceph files of storage pool ${first?.pool}`,
+    remedy:
+      'If the original storage hosts still exist, add them to the cluster and run "quorate storage attach". Otherwise, run "quorate storage enable" to create the pool again, empty. Then delete its VMs, and restore them with "quorate vm backup restore".',
     subject: null,
   }),
   STORAGE_RESERVE_RELEASED: ([first]) => ({

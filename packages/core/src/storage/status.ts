@@ -27,6 +27,7 @@ export const NO_STORAGE_PROBLEMS: ReplicatedStorageFacts = {
   STORAGE_NEARLY_FULL: [],
   STORAGE_FULL: [],
   STORAGE_DETACHED: [],
+  STORAGE_LOST: [],
   STORAGE_RESERVE_RELEASED: [],
   STORAGE_RELEASE_UNSUPPORTED: [],
   STORAGE_CEPH_WARNING: [],
@@ -48,17 +49,21 @@ const COVERED_CHECKS = [
   ...['PG_AVAILABILITY', 'PG_DEGRADED', 'OBJECT_MISPLACED', ...FULL_CHECKS, ...NEARLY_FULL_CHECKS],
 ];
 
+/** Returns the failing checks as the status lists them. */
+export const describeProblems = (facts: ReplicatedStorageFacts): StorageStatus['problems'] =>
+  evaluateCompute({ compute: facts }).map(({ severity, title, impact, evidence, remedy }) => ({
+    severity: severity === 'critical' ? severity : 'warning',
+    message: `${title.slice(0, -1)}: ${evidence}. ${impact}`,
+    remedy,
+  }));
+
 /** Describes a Ceph cluster that exists. The health is never `healthy` unless Ceph has current data to show it. */
 export const describeCeph = (
   view: CephView,
 ): Pick<StorageStatus, 'health' | 'problems' | 'capacity' | 'recovery' | 'hosts' | 'release'> => {
   const { state } = view;
   const facts = findStorageProblems(view);
-  const problems = evaluateCompute({ compute: facts }).map(({ severity, title, impact, evidence, remedy }) => ({
-    severity: severity === 'critical' ? severity : ('warning' as const),
-    message: `${title.slice(0, -1)}: ${evidence}. ${impact}`,
-    remedy,
-  }));
+  const problems = describeProblems(facts);
   return {
     health: state === null ? 'unknown' : rateHealth(state, facts),
     problems: problems.toSorted((a, b) => Number(b.severity === 'critical') - Number(a.severity === 'critical')),

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { exampleCephState, exampleOsd } from './example-state';
-import { describePendingRecovery, findStopBlockers, predictOutage } from './stop';
+import { describePendingRecovery, findStopBlockers, predictOutage, predictPartition } from './stop';
 
 const DEGRADED = { clean: 0, degraded: 32 };
 const healthy = exampleCephState();
@@ -63,5 +63,22 @@ describe('predictOutage', () => {
   it('ignores a lost host whose copies were restored on other hosts', () => {
     const osds = FIVE.map((host, id) => exampleOsd(id, host, host === 'n5' ? { isUp: false, isIn: false } : {}));
     expect(predictOutage(exampleCephState({ osds }), ['n1'])).toBeNull();
+  });
+});
+
+describe('predictPartition', () => {
+  const cut = (from: string, others: string[], failedHosts: string[] = []) =>
+    predictPartition(healthy, { failedHosts, links: others.map((to) => ({ from, to })) });
+
+  it('gives up a host that is cut off completely, unless another one is down', () => {
+    const { isCutOff, findProblem } = cut('n1', ['n2', 'n3']);
+    expect(FIVE.filter(isCutOff)).toEqual(['n1']);
+    expect(FIVE.filter(findProblem)).toEqual([]);
+    expect(cut('n1', ['n2'], ['n3']).findProblem('n4')).toContain('no quorum');
+  });
+
+  it("hangs all VMs for a link between two storage hosts, and only a client's VMs for its own link", () => {
+    expect(FIVE.filter(cut('n1', ['n2']).findProblem)).toEqual(FIVE);
+    expect(FIVE.filter(cut('n4', ['n2']).findProblem)).toEqual(['n4']);
   });
 });

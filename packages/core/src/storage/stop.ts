@@ -5,6 +5,8 @@ import { type CephState, COPIES, type Osd } from '../hosts/ceph';
 /** The storage pool that refers to the Ceph cluster that Quorate runs. `state` is null if Ceph does not respond. */
 export type ReplicatedPool = { readonly name: string; readonly state: CephState | null };
 
+type Link = { readonly from: string; readonly to: string };
+
 const isDown = ({ hasStarted, isUp }: Osd): boolean => hasStarted && !isUp;
 const countHosts = (osds: readonly Osd[]): number => new Set(osds.map(({ host }) => host)).size;
 
@@ -82,4 +84,36 @@ export const predictOutage = (state: CephState | null, failedHosts: readonly str
   const isCatchingUp = missing.length === 0 && (data?.degraded ?? 0) > 0;
   const isUnavailable = failing.length > 0 ? losesTwoHosts || isCatchingUp : losesTwoHosts && data?.inactive !== 0;
   return isUnavailable ? 'some data in replicated storage would have fewer than two copies' : null;
+};
+
+/**
+ * Like `predictOutage`, but also for hosts that cannot reach each other. Ceph gives up a host that no other storage host
+ * reaches. It keeps using a host that some still reach, so requests over a cut link then never finish.
+ *
+ * @returns `isCutOff` says whether a host reaches no other storage host. `findProblem` returns why the VMs on a host
+ *   hang, or null. That the host itself is down or cut off is no such reason, because its HA VMs can fail over.
+ */
+export const predictPartition = (
+  state: CephState | null,
+  { failedHosts, links }: { readonly failedHosts: readonly string[]; readonly links: readonly Link[] },
+) => {
+  const isCut = (a: string, b: string): boolean =>
+    links.some(({ from, to }) => (from === a && to === b) || (from === b && to === a));
+  const diskHosts = (state?.osds ?? []).flatMap(({ host, isUp }) => (isUp && host !== null ? host : []));
+  const monitorHosts = (state?.monitors ?? []).flatMap(({ name, isInQuorum }) => (isInQuorum ? name : []));
+  const running = [...new Set([...diskHosts, ...monitorHosts])].filter((host) => !failedHosts.includes(host));
+  const isCutOff = (host: string): boolean => {
+    const others = running.filter((other) => other !== host);
+    return others.length > 0 && others.every((other) => isCut(host, other));
+  };
+  const lost = [...failedHosts, ...running.filter(isCutOff)];
+  const serving = running.filter((host) => diskHosts.includes(host) && !lost.includes(host));
+  const findCutLink = (host: string): string | null => {
+    const other = serving.find((candidate) => isCut(host, candidate));
+    return other === undefined ? null : `replicated storage would hang without the link between ${host} and ${other}`;
+  };
+  const outage = predictOutage(state, lost) ?? serving.map(findCutLink).find((problem) => problem !== null);
+  const findProblem = (host: string): string | null =>
+    outage ?? (lost.includes(host) || isCutOff(host) ? null : findCutLink(host));
+  return { isCutOff, findProblem };
 };

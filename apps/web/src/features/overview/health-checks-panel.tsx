@@ -52,6 +52,7 @@ const FIX_LINKS: Partial<Record<HealthCheckCode, { readonly label: string; reado
   STORAGE_DISK_DOWN: { label: 'View storage', href: '/storage' },
   STORAGE_NEARLY_FULL: { label: 'View storage', href: '/storage' },
   STORAGE_FULL: { label: 'View storage', href: '/storage' },
+  STORAGE_LOST: { label: 'View storage', href: '/storage' },
   STORAGE_DETACHED: { label: 'View storage', href: '/storage' },
   STORAGE_RESERVE_RELEASED: { label: 'View storage', href: '/storage' },
   STORAGE_RELEASE_UNSUPPORTED: { label: 'View storage', href: '/storage' },

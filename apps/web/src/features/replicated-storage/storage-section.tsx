@@ -59,6 +59,7 @@ const LoadedSection = ({ status }: { readonly status: StorageStatus }) => {
           {state === 'disabled' && !isRunning && <DisabledState {...props} />}
           {state === 'incomplete' && !isRunning && job?.phase !== 'succeeded' && <IncompleteState {...props} />}
           {state === 'detached' && <DetachedState {...props} />}
+          {state === 'lost' && <LostState {...props} />}
           {state === 'enabled' && <RecoveryKitNotice />}
           {state === 'enabled' && <StorageHealth status={status} open={setOpenRequest} />}
         </div>
@@ -104,6 +105,21 @@ const DetachedState = ({ busyReason, open }: StateProps) => (
     <div className="mt-1">
       <Button size="small" variant="primary" disabledReason={busyReason} onClick={() => open({ action: 'attach' })}>
         Attach…
+      </Button>
+    </div>
+  </Notice>
+);
+
+const LostState = ({ status: { pool }, busyReason, open }: StateProps) => (
+  <Notice tone="critical" title="Replicated storage is lost">
+    <p>
+      No host of the cluster has the Ceph files of storage pool {pool}, so its VMs have lost their disks. If the
+      original storage hosts still exist, add them to the cluster. Otherwise, set up the storage again, which leaves the
+      pool empty. Then delete its VMs, and restore them from their backups.
+    </p>
+    <div className="mt-1">
+      <Button size="small" variant="primary" disabledReason={busyReason} onClick={() => open({ action: 'enable' })}>
+        Set up again…
       </Button>
     </div>
   </Notice>

@@ -15,10 +15,13 @@ type VmOutcomesPanelProps = { readonly simulated: SimulationResult; readonly sce
 export const VmOutcomesPanel = ({ simulated, scenario }: VmOutcomesPanelProps) => {
   const trpc = useTRPC();
   const replicas = simulated.members.flatMap(({ id, name }) => (scenario.down.includes(id) ? [name] : []));
+  const getName = (id: string): string => simulated.members.find((member) => member.id === id)?.name ?? '';
+  const links = [...simulated.cutNow, ...scenario.cut].map(([from, to]) => ({ from: getName(from), to: getName(to) }));
   const isQuorumLost = !simulated.projected.report.hasQuorum;
   // The VMs cannot be read while the real cluster has no quorum.
-  const enabled = simulated.current.report.hasQuorum && (replicas.length > 0 || isQuorumLost);
-  const query = useQuery(trpc.vms.simulateFailure.queryOptions({ replicas, isQuorumLost }, { enabled }));
+  const enabled =
+    simulated.current.report.hasQuorum && (replicas.length > 0 || scenario.cut.length > 0 || isQuorumLost);
+  const query = useQuery(trpc.vms.simulateFailure.queryOptions({ replicas, links, isQuorumLost }, { enabled }));
   const vms = query.data?.vms ?? [];
   if (!enabled || (vms.length === 0 && query.error === null)) return null;
   const haVms = vms.filter(({ ha }) => ha);

@@ -11,11 +11,12 @@ const healthy = exampleCephState();
 const withoutN3 = exampleCephState({ down: ['n3'], data: { clean: 0, degraded: 32 } });
 
 /** The host n3 is offline, and n4 has no Ceph. */
-const createGuards = (state: CephState | null | 'no record', isSafe = true) =>
+const createGuards = (state: CephState | null | 'no record', isSafe = true, responds = true) =>
   createStorageGuards({
     storage: {
       read: async () => (state === 'no record' ? null : { record: { hosts: STORAGE_HOSTS } as StorageRecord, state }),
       checkStop: async () => isSafe,
+      probeDetached: async () => responds,
     },
     listHosts: async () =>
       [...STORAGE_HOSTS, 'n4'].map((name) => ({ name, member: null, node: null, isOnline: name !== 'n3' })),
@@ -44,6 +45,14 @@ describe('stopping a host', () => {
     expect(await findBlockers(null)).toEqual([]);
     expect(await findBlockers(exampleCephState({ data: null }))).toEqual([]);
     expect(await findBlockers(withoutN3)).not.toEqual([]);
+  });
+
+  it('requires detached storage to be attached only if its Ceph responds', async () => {
+    const findBlockers = (responds: boolean, isInUse: boolean) =>
+      createGuards('no record', true, responds).findBlockers('n1', signal, { isInUse });
+    expect(await findBlockers(true, false)).toEqual([expect.stringContaining('storage attach')]);
+    expect(await findBlockers(false, true)).toEqual([expect.stringContaining('stop all VMs')]);
+    expect(await findBlockers(false, false)).toEqual([]);
   });
 });
 

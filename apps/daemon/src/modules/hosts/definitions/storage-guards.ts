@@ -29,11 +29,15 @@ export const createStorageGuards = (deps: GuardsDeps) => ({
     if (found?.state == null) {
       const runsCeph = found?.record.hosts.includes(name) || (await reportsCeph(deps, name, signal));
       if (!runsCeph || !(await isOnline(deps, name, signal))) return [];
-      return found === null
-        ? [`${name} runs replicated storage that the cluster has no record of. Run "quorate storage attach" first.`]
-        : [
-            `Replicated storage does not respond, so Quorate cannot confirm that it works without ${name}. To reboot the host anyway, stop all VMs in Ceph pools first.`,
-          ];
+      // A Ceph that responds can serve VMs that the cluster has no record of. Otherwise, it cannot be attached.
+      if (found === null && (await deps.storage.probeDetached(name, signal)))
+        return [
+          `${name} runs replicated storage that the cluster has no record of. Run "quorate storage attach" first.`,
+        ];
+      if (!isInUse) return [];
+      return [
+        `Replicated storage does not respond, so Quorate cannot confirm that it works without ${name}. To reboot the host anyway, stop all VMs in Ceph pools first.`,
+      ];
     }
     const { state } = found;
     const blockers = findStopBlockers(state, name);

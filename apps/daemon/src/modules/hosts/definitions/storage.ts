@@ -15,8 +15,13 @@ export const StorageRecordSchema = z.object({
   network: z.string().nullable(),
   /** The hosts that may be asked about Ceph. It is empty until the set-up has passed its commit point. */
   hosts: z.array(z.string()),
-  /** Null once the set-up has finished. `disks` may be erased only in the generation in which they were selected. */
-  setUp: z.object({ generation: z.number(), disks: z.array(SelectedDiskSchema) }).nullable(),
+  /**
+   * Null once the set-up has finished. `disks` may be erased only in the generation in which they were selected.
+   * `lostFsid` names the previous Ceph cluster, which no host has any longer.
+   */
+  setUp: z
+    .object({ generation: z.number(), disks: z.array(SelectedDiskSchema), lostFsid: z.uuid().optional() })
+    .nullable(),
   /** The latest `host.storage` job. `requestId` lets a retry of the request find it. */
   job: z.object({ id: z.string(), requestId: z.string() }).nullable(),
   /** The version of Ceph whose end of support an administrator has acknowledged. */
@@ -28,7 +33,7 @@ export type StorageRecord = z.infer<typeof StorageRecordSchema>;
 export const createStorageStore = (etcd: RecordsEtcd) =>
   createRecords(etcd, { schema: StorageRecordSchema, prefix: keys.hostStorage, getKey: () => keys.hostStorage });
 
-/** Both functions throw the errors of etcd reads. */
+/** The functions throw the errors of etcd reads. */
 export type StorageReader = {
   /** Asks Ceph for its current state. Returns null if no Ceph was set up. `state` is null if Ceph does not respond. */
   readonly read: (
@@ -36,4 +41,6 @@ export type StorageReader = {
   ) => Promise<{ readonly record: StorageRecord; readonly state: CephState | null } | null>;
   /** Returns true if all data stays available without a host's disks, and false if Ceph does not respond. */
   readonly checkStop: (host: string, signal: AbortSignal) => Promise<boolean>;
+  /** Returns true if the Ceph cluster in a host's report responds. It needs no record, and returns none of Ceph's state. */
+  readonly probeDetached: (host: string, signal: AbortSignal) => Promise<boolean>;
 };

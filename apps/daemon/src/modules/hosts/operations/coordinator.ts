@@ -116,7 +116,8 @@ const runStep = async (deps: OperationsDeps, input: StepInput): Promise<StepOutc
     const isFinal = isAppError(error, 'HOST_COMMAND_FAILED') || isAppError(error, 'UNSUPPORTED');
     return isFinal ? { kind: 'fail', message } : { kind: 'wait', detail: message };
   });
-  if (outcome.kind !== 'wait' || deps.clock.now() - visit.stepAtMs < timeoutMs) return outcome;
+  const stepAtMs = outcome.changes?.stepAtMs ?? visit.stepAtMs;
+  if (outcome.kind !== 'wait' || deps.clock.now() - stepAtMs < timeoutMs) return outcome;
   return { ...outcome, kind: 'fail', message: `no result after ${formatDuration(timeoutMs)}: ${outcome.detail}` };
 };
 

@@ -10,7 +10,7 @@ import type { ClusterHost } from '../definitions/cluster-hosts';
 import { actAs, type OperationsDeps } from './deps';
 import { checkHost } from './plan';
 import type { Step, StepInput, StepOutcome } from './step';
-import { findMissingDaemons, listWorkingDaemons, recover } from './storage-steps';
+import { extendDuringRecovery, findMissingDaemons, observeCeph, recover } from './storage-steps';
 import type { OperationRecord } from './store';
 import { drain, returnVms } from './vm-steps';
 
@@ -79,7 +79,7 @@ const probePools = async ({ compute }: OperationsDeps, { name: node }: ClusterHo
 const check: Step = async (deps, input) => {
   const { record, visit, host, signal } = input;
   const obstacle = findObstacle(record, await checkHost(deps, host, signal));
-  if (obstacle !== null) return obstacle;
+  if (obstacle !== null) return extendDuringRecovery(deps, input, obstacle);
   const { member, node } = host;
   const unlessDrained = node?.isCordoned ? 'cordoned' : 'schedulable';
   const before = visit.before ?? {
@@ -89,7 +89,7 @@ const check: Step = async (deps, input) => {
     workingPools: (await probePools(deps, host, signal)).flatMap(({ name, problem }) =>
       problem === null ? [name] : [],
     ),
-    cephDaemons: await listWorkingDaemons(deps, input),
+    ...(await observeCeph(deps, input)),
   };
   return { kind: 'continue', step: 'drain', changes: { before, drainRounds: 0 } };
 };
@@ -125,7 +125,7 @@ const confirmSafety = async (deps: OperationsDeps, input: StepInput): Promise<St
   if (isInUse) return { kind: 'continue', step: 'check' };
   const obstacle = findObstacle(record, { ...safety, drain: [] });
   if (obstacle === null && safety.losesQuorum) await suspendHa(deps, input);
-  return obstacle;
+  return obstacle && extendDuringRecovery(deps, input, obstacle);
 };
 
 const toReboot = async ({ calls }: OperationsDeps, { host, signal }: StepInput): Promise<StepOutcome> => {
@@ -222,9 +222,10 @@ const unmarkReplica = async ({ clock, duties }: OperationsDeps, { record, visit,
 const returnHost: Step = async (deps, input) => {
   const { record, visit, host, signal } = input;
   const { before } = visit;
-  const done = before?.cephDaemons?.length
-    ? ({ kind: 'continue', step: 'recover' } as const)
-    : ({ kind: 'finish', state: 'done' } as const);
+  const done =
+    before?.cephDaemons?.length || before?.isCephUnknown
+      ? ({ kind: 'continue', step: 'recover' } as const)
+      : ({ kind: 'finish', state: 'done' } as const);
   if (before === null) return done;
   const { nodes } = deps.compute.services;
   const context = actAs(record.startedBy, signal);

@@ -26,7 +26,11 @@ const hosts = NAMES.map(
 /** `fsid` names the Ceph cluster of the only storage pool, whose monitors are on the three hosts. */
 const createDeps = (state: CephState | null, fsid = healthy.fsid) => {
   const record = { fsid: healthy.fsid, hosts: NAMES } as StorageRecord;
-  const storage = { read: async () => ({ record, state }), checkStop: async () => true };
+  const storage = {
+    read: async () => ({ record, state }),
+    checkStop: async () => true,
+    probeDetached: async () => true,
+  };
   const listHosts = async () => hosts;
   const readRecords = async () =>
     new Map(NAMES.map((name) => [name, { v: 1 as const, name, problem: null, report: exampleHostReport(name) }]));
@@ -41,19 +45,24 @@ const createDeps = (state: CephState | null, fsid = healthy.fsid) => {
       services: { nodes: { planDrain: async () => ({ vms: [] }) } },
     },
     inventory: { readRecords, refresh: async () => undefined },
-    observer: { feed: { get: () => ({ members: [], healthChecks: [] }) } },
+    observer: { feed: { get: () => ({ members: [], healthChecks: [], quorum: { voters: 3 } }) } },
     resources: { of: (kind: unknown) => ({ read: async () => ({ all: () => (kind === poolResource ? pools : []) }) }) },
   } as unknown as OperationsDeps;
 };
 
-const run = (step: HostStep, state: CephState | null, { isCanceled = false, isFirst = false } = {}) => {
+const run = (
+  step: HostStep,
+  state: CephState | null,
+  { isCanceled = false, isFirst = false, isCephUnknown = false, minutes = 0 } = {},
+) => {
   const before: Visit['before'] = {
     ...{ scheduling: 'schedulable', maintenance: null, accel: null, workingPools: [] },
-    cephDaemons: ['mon.n1', 'osd.0'],
+    cephDaemons: isCephUnknown ? [] : ['mon.n1', 'osd.0'],
+    isCephUnknown,
   };
   const input = {
     record: { kind: 'reboot', confirmed: [], isCanceled },
-    visit: { before: isFirst ? null : before, vms: [] },
+    visit: { before: isFirst ? null : before, vms: [], stepAtMs: -minutes * 60_000 },
     host: { ...hosts[0], node: null },
     signal,
   } as unknown as StepInput;
@@ -88,4 +97,26 @@ it('finishes with a host only when Ceph has recovered, or when the operation is 
   expect(STEPS.recover.timeoutMs).toBe(Number.POSITIVE_INFINITY);
   expect(await run('recover', healthy)).toMatchObject({ kind: 'finish' });
   expect(await run('recover', catchingUp, { isCanceled: true })).toMatchObject({ kind: 'finish' });
+});
+
+it.each(['check', 'prepare'] as const)(
+  'restarts the timeout of %s only while a recovery makes progress',
+  async (step) => {
+    const copying = exampleCephState({ data: { clean: 16, recovering: 16, recoveredPerSecond: 5 } });
+    expect(await run(step, copying, { minutes: 9 })).toMatchObject({ kind: 'wait', changes: { stepAtMs: 0 } });
+    expect(await run(step, catchingUp, { minutes: 9 })).toEqual({ kind: 'wait', detail: expect.any(String) });
+  },
+);
+
+it('gives a Ceph that did not respond before the reboot time to start, and then waits for its recovery', async () => {
+  const isCephUnknown = true;
+  expect(await run('check', null, { isFirst: true })).toMatchObject({ changes: { before: { isCephUnknown } } });
+  expect(await run('return', null, { isCephUnknown })).toMatchObject({ step: 'recover' });
+  expect(await run('recover', null, { isCephUnknown, minutes: 4 })).toMatchObject({ kind: 'wait' });
+  expect(await run('recover', null, { isCephUnknown, minutes: 6 })).toMatchObject({ kind: 'finish' });
+  expect(await run('recover', null, { minutes: 6 })).toMatchObject({ kind: 'wait' });
+  expect(await run('recover', catchingUp, { isCephUnknown, minutes: 6 })).toMatchObject({
+    kind: 'wait',
+    changes: { before: { isCephUnknown: false } },
+  });
 });

@@ -23,6 +23,7 @@ export type DisplacedVm = z.infer<typeof DisplacedVmSchema>;
 /** The progress on the host whose state is `current`. */
 const VisitSchema = z.object({
   step: HostStepSchema,
+  /** The start of the step's timeout. A step moves it forward while it waits for work that makes progress. */
   stepAtMs: z.number(),
   detail: z.string().nullable(),
   /** The host's state before the operation changed it. Null until the safety check has passed. */
@@ -35,6 +36,8 @@ const VisitSchema = z.object({
       workingPools: z.array(z.string()),
       /** The host's daemons of replicated storage that were up, such as "osd.2". */
       cephDaemons: z.array(z.string()).optional(),
+      /** True for a storage host if Ceph did not report the state of its data. */
+      isCephUnknown: z.boolean().optional(),
     })
     .nullable(),
   vms: z.array(DisplacedVmSchema),

@@ -15,6 +15,7 @@ import { createStorageStore, type StorageRecord } from '../definitions/storage';
 export type StorageContext = Pick<
   ServiceContext,
   | 'clock'
+  | 'clusterKey'
   | 'etcd'
   | 'events'
   | 'gate'
@@ -32,7 +33,7 @@ export type StorageServices = {
   readonly links: Pick<NodeLinks, 'call'>;
   readonly listHosts: ListClusterHosts;
   readonly lock: HostLockStore;
-  readonly pools: Pick<PoolsService, 'pools' | 'known'>;
+  readonly pools: Pick<PoolsService, 'pools' | 'known' | 'getFreeBytes'>;
   readonly publishProblems: (problems: ReplicatedStorageFacts) => void;
   readonly queue: Pick<JobsModule['queue'], 'jobFactory'>;
   readonly readRecords: (signal: AbortSignal) => Promise<ReadonlyMap<string, HostRecord>>;

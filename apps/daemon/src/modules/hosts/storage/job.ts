@@ -6,11 +6,11 @@ import { keys } from '../../../platform/store/keys';
 import { commit } from '../../../platform/store/txn';
 import { defineVmJobKind } from '../../compute/vm-job';
 import type { CommittingRun, UndoRun } from '../../jobs/job-kind';
-import { SelectedDiskSchema, type StorageRecord } from '../definitions/storage';
+import { createStorageStore, SelectedDiskSchema, type StorageRecord } from '../definitions/storage';
 import { listNodes, readMemberships, readRecord, type StorageDeps, updateRecord } from './deps';
 import { joinHosts } from './join';
 import { type Ceph, changeCeph, requireCeph } from './observe';
-import { registerPool } from './pool';
+import { registerPool, reuseLostPool } from './pool';
 
 export const STORAGE_JOB = 'host.storage';
 const JOB_TIMEOUT_MS = 6 * 3_600_000;
@@ -54,14 +54,17 @@ export const createStorageJobKind = (deps: StorageDeps) =>
     undo: (_, run) => forgetCanceledSetUp(deps, run),
   });
 
-/** A failed set-up keeps its record, so that the status shows the job. */
+/** A failed set-up keeps its record, so that the status shows the job. Lost storage is reported as lost again. */
 const forgetCanceledSetUp = async (deps: StorageDeps, { id, cause, signal }: UndoRun): Promise<void> => {
   for (;;) {
     const stored = await readRecord(deps, signal);
     if (cause !== 'canceled' || stored?.value.job?.id !== id || stored.value.hosts.length > 0) return;
     const key = keys.hostStorage;
     const compares = [{ kind: 'mod-revision', key, equals: stored.modRevision } as const];
-    if ((await commit(deps, { compares, then: [{ kind: 'delete', key }] }, { signal })).ok) return;
+    const fsid = stored.value.setUp?.lostFsid;
+    const value = fsid && createStorageStore(deps.etcd).codec.encode({ ...stored.value, fsid, setUp: null });
+    const op = value ? ({ kind: 'put', key, value } as const) : ({ kind: 'delete', key } as const);
+    if ((await commit(deps, { compares, then: [op] }, { signal })).ok) return;
   }
 };
 
@@ -161,6 +164,7 @@ const finishSetUp = async (deps: StorageDeps, { fsid, record, by }: Work, { prog
   progress({ percent: 85, message: 'waiting until the pool is ready' });
   const ceph = await waitUntilClean(deps, record, signal);
   progress({ percent: 95, message: `creating storage pool ${record.pool}` });
+  await reuseLostPool(deps, { ceph, name: record.pool, lostFsid: record.setUp?.lostFsid }, signal);
   const pool = await registerPool(deps, { ceph, name: record.pool, by }, signal);
   await updateRecord(deps, { fsid, edit: () => ({ pool, setUp: null }) }, signal);
   deps.events.record({ type: 'storage.enabled', subject: pool, detail: `${by} set up the Ceph cluster ${fsid}` });

@@ -13,6 +13,8 @@ type Reading = {
   readonly ceph: Ceph | null;
   /** True if each recorded host has left the cluster, or has confirmed that it is not in this Ceph cluster. */
   readonly isAbsent: boolean;
+  /** True for an earlier result that stands in for a slow read. */
+  readonly isStale?: boolean;
 };
 export type Observation = Reading & { readonly record: StorageRecord };
 
@@ -110,7 +112,9 @@ export const createObserver = (deps: StorageDeps) => {
         return raceAbort(share(record), deadline).catch((error: unknown) => {
           if (signal.aborted || !deadline.aborted) throw error;
           const previous = getLast();
-          return previous?.fsid === record.fsid ? previous.reading : { ceph: null, isAbsent: false };
+          return previous?.fsid === record.fsid
+            ? { ...previous.reading, isStale: true }
+            : { ceph: null, isAbsent: false };
         });
       })(signal),
     /** Returns the latest result without a call, or null if there is no recent one. */

@@ -1,16 +1,62 @@
 /** Keeps the ordinary RBD storage pool through which VMs use the replicated storage. */
 import { poolKind } from '@quorate/core/api/pools';
+import { cephSecretContext } from '@quorate/core/compute/rbd';
 import { AppError } from '@quorate/core/errors/app-error';
 import { CEPH_POOL } from '@quorate/core/hosts/ceph';
 import { listRunningHosts } from '@quorate/core/storage/reconcile';
+import { poolResource } from '../../compute/definitions/pool';
 import type { KnownPool } from '../../compute/pools/deps';
 import { toJobMutation } from '../../compute/resources/writer';
 import { listNodes, type StorageDeps } from './deps';
-import type { Ceph } from './observe';
+import type { Ceph, Observation } from './observe';
 
 /** Finds the pool by its Ceph cluster, whatever its name is. */
 export const findStoragePool = async ({ pools }: StorageDeps, fsid: string, signal: AbortSignal) =>
   (await pools.known(signal)).find(({ ceph, place }) => ceph?.fsid === fsid && place.path === CEPH_POOL);
+
+/** Returns the ID of the Ceph cluster that was once set up and that no recorded host has any longer. */
+export const getLostFsid = (observation: Observation | null): string | undefined => {
+  if (observation === null) return undefined;
+  const { record, isAbsent } = observation;
+  return record.setUp === null && isAbsent ? record.fsid : record.setUp?.lostFsid;
+};
+
+/** Returns the storage pool of a lost Ceph cluster, unless a node can still use it, as from hosts outside the cluster. */
+export const findLostPool = async (deps: StorageDeps, fsid: string | undefined, signal: AbortSignal) => {
+  const pool = fsid === undefined ? undefined : await findStoragePool(deps, fsid, signal);
+  if (pool === undefined) return undefined;
+  const sizes = await Promise.all(pool.nodes.map((node) => deps.pools.getFreeBytes(pool.place, node, signal)));
+  return sizes.every((freeBytes) => freeBytes === null) ? pool : undefined;
+};
+
+/**
+ * Connects the storage pool of a lost Ceph cluster to the new one, if it has this name. Its VMs can then be deleted and
+ * restored, which requires a pool that responds. The API never lets a pool change its Ceph cluster.
+ */
+export const reuseLostPool = async (
+  deps: StorageDeps,
+  { ceph, name, lostFsid }: { readonly ceph: Ceph; readonly name: string; readonly lostFsid: string | undefined },
+  signal: AbortSignal,
+): Promise<void> => {
+  if ((await findLostPool(deps, lostFsid, signal))?.place.name !== name) return;
+  const { fsid, source, state } = ceph;
+  const key = deps.clusterKey();
+  if (key === null)
+    throw new AppError('CLUSTER_KEY_MISSING', { message: 'this replica does not have the cluster key' });
+  const { secret, ...settings } = await deps.calls(source).call('readCephConnection', { fsid }, signal);
+  const fields = { ceph: { fsid, ...settings }, encryptedSecret: key.cipher.encrypt(secret, cephSecretContext(name)) };
+  await deps.resources.of(poolResource).modify(
+    name,
+    (current) => {
+      if (current === null || current.value.ceph?.fsid !== lostFsid) return null;
+      const nodes = [...new Set([...current.value.nodes, ...listRunningHosts(state)])];
+      return { record: { ...current.value, ...fields, nodes } };
+    },
+    { signal },
+  );
+  const detail = `The pool now uses the empty Ceph cluster ${fsid} instead of the lost cluster ${lostFsid}`;
+  deps.events.record({ type: 'pool.changed', subject: name, detail });
+};
 
 /** Throws `CONFLICT` if the storage pool has yet to be created, and another one has its name. */
 export const requirePoolName = async (

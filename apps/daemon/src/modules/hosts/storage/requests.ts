@@ -26,7 +26,7 @@ import {
 import { STORAGE_JOB, type StoragePayload, toLockHolder } from './job';
 import { type Observation, readCeph, unavailableError } from './observe';
 import { ERASED_FINGERPRINT, getLiveRecord, planStorage } from './plan';
-import { requirePoolName } from './pool';
+import { findLostPool, getLostFsid, requirePoolName } from './pool';
 
 type Prepared = Pick<StoragePayload, 'disks' | 'replaces'> & { readonly record: StorageRecord };
 type Checked = { readonly plan: StoragePlan; readonly addresses: ReadonlyMap<string, string> };
@@ -49,12 +49,17 @@ export const enableStorage = (deps: StorageDeps, input: EnableStorageInput, muta
         hint: 'Run "quorate storage add-disk" to add a disk, or "quorate storage attach" if its pool is missing.',
       });
     const isResumed = before !== null && input.disks.length === 0;
+    const orphans = await planRestart(deps, { observation, isResumed }, signal);
     const earlier = before?.setUp?.generation === deps.generation ? before.setUp.disks : [];
     const selection = isResumed ? earlier : input.disks;
-    const fsid = before?.fsid ?? randomUUID();
-    const pool = before !== null && input.pool === DEFAULT_STORAGE_POOL ? before.pool : input.pool;
+    // A set-up that starts again gets another ID, so that the lost host is not taken for a member if it returns.
+    const kept = orphans === null ? before : null;
+    const fsid = kept?.fsid ?? randomUUID();
+    const lostFsid = getLostFsid(observation);
+    const lostPool = (await findLostPool(deps, lostFsid, signal))?.place.name;
+    const pool = input.pool === DEFAULT_STORAGE_POOL ? (before?.pool ?? lostPool ?? input.pool) : input.pool;
     await requireNoOtherCeph(deps, { before, selection }, signal);
-    await requirePoolName(deps, { fsid, pool }, signal);
+    if (pool !== lostPool) await requirePoolName(deps, { fsid, pool }, signal);
     const request = {
       disks: selection,
       observation,
@@ -67,8 +72,12 @@ export const enableStorage = (deps: StorageDeps, input: EnableStorageInput, muta
       ({ topic, host }) => !isCountUnknown || topic !== 'hosts' || host !== null,
     );
     requirePassed({ ...checked.plan, checks }, input.acceptWarnings || isResumed);
-    const record = { v: 1 as const, hosts: [], job: null, acknowledgedVersion: null, ...before, fsid, pool, network };
-    const setUp = { generation: deps.generation, disks: selection };
+    for (const orphan of orphans ?? []) {
+      await deps.calls(orphan.host).call('cleanUpCeph', { fsid: orphan.fsid, mayLeave: true }, signal);
+      await deps.refresh(orphan.host, signal);
+    }
+    const record = { v: 1 as const, hosts: [], job: null, acknowledgedVersion: null, ...kept, fsid, pool, network };
+    const setUp = { generation: deps.generation, disks: selection, lostFsid };
     return { record: { ...record, setUp }, disks: toJobDisks(selection, checked), replaces: null };
   });
 };
@@ -134,6 +143,41 @@ const enqueue = async (
     });
     if (jobId !== null) return { jobId };
   }
+};
+
+/** Like `findOrphans`, but also throws `CONFIRMATION_REQUIRED` if a set-up that must start again names no disks. */
+const planRestart = async (
+  deps: StorageDeps,
+  { observation, isResumed }: { readonly observation: Observation | null; readonly isResumed: boolean },
+  signal: AbortSignal,
+) => {
+  if (!observation?.record.setUp || observation.ceph !== null) return null;
+  const orphans = await findOrphans(deps, observation.record, signal);
+  if (orphans === null || !isResumed) return orphans;
+  throw new AppError('CONFIRMATION_REQUIRED', {
+    message: "the set-up must start again, because no host has Ceph's first monitor",
+    hint: 'Select and confirm the disks again. Run "quorate storage enable --dry-run", and pass each disk with --disk.',
+  });
+};
+
+/**
+ * Decides whether a set-up whose Ceph does not respond has lost its only monitor. It has if no recorded node has a daemon.
+ *
+ * @returns The hosts that only have the key of that Ceph cluster, or null if the set-up can resume.
+ * @throws AppError `HOST_SERVICE_UNREACHABLE` if only a node that does not respond can have the monitor.
+ */
+const findOrphans = async (deps: StorageDeps, { fsid, hosts }: StorageRecord, signal: AbortSignal) => {
+  if (hosts.length === 0) return null;
+  const nodes = (await listNodes(deps, signal)).flatMap(({ name }) => (hosts.includes(name) ? name : []));
+  const memberships = await readMemberships(deps, nodes, signal);
+  const members = [...memberships].flatMap(([host, found]) => (found?.fsid === fsid ? { host, ...found } : []));
+  if (members.some(({ hasMonitor, osds }) => hasMonitor || osds.length > 0)) return null;
+  const silent = nodes.find((name) => !memberships.has(name));
+  if (silent === undefined) return members;
+  throw new AppError('HOST_SERVICE_UNREACHABLE', {
+    message: `host ${silent} does not respond, and it may have Ceph's only monitor`,
+    hint: `Start the host. If it is lost, run "quorate host replace ${silent}" or "quorate node delete ${silent} --force", and select the disks again.`,
+  });
 };
 
 /** A restored cluster can have no record, or an older one, of a Ceph cluster that its hosts run. */

@@ -12,6 +12,7 @@ import type { StorageReader } from '../definitions/storage';
 import { attachStorage } from './attach';
 import {
   isJobRunning,
+  isTrusted,
   listNodes,
   notEnabledError,
   readRecord,
@@ -22,12 +23,12 @@ import {
 } from './deps';
 import { createStorageJobKind } from './job';
 import { renderStorageMetrics } from './metrics';
-import { type CephObserver, changeCeph, createObserver } from './observe';
+import { type CephObserver, changeCeph, createObserver, readCeph } from './observe';
 import { planStorage } from './plan';
 import { findStoragePool } from './pool';
 import { createReconciler } from './reconciler';
 import { addStorageDisks, enableStorage, findOsd } from './requests';
-import { describeStorage, findDetachedStorage, toCephView } from './status';
+import { describeStorage, findPoolProblems, toCephView } from './status';
 
 type Mutation = AuditedMutationContext;
 
@@ -56,6 +57,12 @@ export const startHostStorage = (context: StorageContext, services: StorageServi
         .catch(() => null);
       signal.throwIfAborted();
       return response?.isSafe === true;
+    },
+    probeDetached: async (host, signal) => {
+      const fsid = (await deps.readRecords(signal)).get(host)?.report?.ceph?.fsid;
+      if (fsid === undefined) return false;
+      const trusted = (await listNodes(deps, signal)).filter(isTrusted).map(({ name }) => name);
+      return (await readCeph(deps, { fsid, hosts: [host, ...trusted] }, signal)).ceph !== null;
     },
   };
   return {
@@ -94,16 +101,16 @@ const startLoops = (deps: StorageDeps, observer: CephObserver) => {
     failures = isObserving && observation?.ceph === null ? failures + 1 : 0;
     // A single failure is usually a replica that is still connecting to the hosts, so the next tick decides.
     if (failures === 1) return;
-    const detached = { STORAGE_DETACHED: isOpen ? await findDetachedStorage(deps, observation, signal) : [] };
+    const poolProblems = isOpen ? await findPoolProblems(deps, observation, signal) : {};
     // A running set-up passes through states that would raise alerts.
     if (
       !observation ||
       !isObserving ||
       (observation.record.setUp && (await isJobRunning(deps, observation.record, signal)))
     )
-      return publishProblems({ ...NO_STORAGE_PROBLEMS, ...detached });
+      return publishProblems({ ...NO_STORAGE_PROBLEMS, ...poolProblems });
     const view = toCephView(deps, observation, await listNodes(deps, signal));
-    publishProblems({ ...findStorageProblems(view), ...detached });
+    publishProblems({ ...findStorageProblems(view), ...poolProblems });
   };
   const reconcile = createReconciler(deps, observer);
   // Ceph changes without a write to etcd, so the loops can skip ticks only while there is no record.

@@ -1,10 +1,11 @@
 /** Describes the replicated storage for the API. */
 import type { StorageStatus } from '@quorate/core/api/storage';
-import { type CephView, describeCeph } from '@quorate/core/storage/status';
+import type { ReplicatedStorageFacts } from '@quorate/core/health/replicated-storage-messages';
+import { type CephView, describeCeph, describeProblems, NO_STORAGE_PROBLEMS } from '@quorate/core/storage/status';
 import type { ClusterHost } from '../definitions/cluster-hosts';
 import { isTrusted, listNodes, type StorageDeps } from './deps';
 import type { Observation } from './observe';
-import { findStoragePool } from './pool';
+import { findLostPool, findStoragePool, getLostFsid } from './pool';
 
 type Problem = StorageStatus['problems'][number];
 
@@ -41,6 +42,22 @@ export const describeStorage = async (
   observation: Observation | null,
   signal: AbortSignal,
 ): Promise<StorageStatus> => {
+  const status = {
+    ...(await describeState(deps, observation, signal)),
+    ...(observation?.isStale && { isStale: true }),
+  };
+  const [loss] = status.state === 'detached' || !deps.gate.isOpen() ? [] : await findLoss(deps, observation, signal);
+  if (loss === undefined) return status;
+  const problems = [...describeProblems({ ...NO_STORAGE_PROBLEMS, STORAGE_LOST: [loss] }), ...status.problems];
+  if (status.state !== 'disabled') return { ...status, problems };
+  return { ...status, state: 'lost', pool: loss.pool, network: observation?.record.network ?? null, problems };
+};
+
+const describeState = async (
+  deps: StorageDeps,
+  observation: Observation | null,
+  signal: AbortSignal,
+): Promise<StorageStatus> => {
   const nodes = await listNodes(deps, signal);
   if (observation === null || observation.isAbsent) return describeWithoutCeph(deps, { observation, nodes }, signal);
   const { record } = observation;
@@ -54,12 +71,26 @@ export const describeStorage = async (
   return { ...status, state: 'enabled', pool: pool.place.name, problems: [...problems, ...describeMissing(missing)] };
 };
 
-/** Returns the facts of `STORAGE_DETACHED`. A cluster without Ceph reads only the hosts' reports. */
-export const findDetachedStorage = async (deps: StorageDeps, observation: Observation | null, signal: AbortSignal) => {
+/** Returns the facts of `STORAGE_DETACHED` and `STORAGE_LOST`. A cluster without Ceph reads only the hosts' reports. */
+export const findPoolProblems = async (
+  deps: StorageDeps,
+  observation: Observation | null,
+  signal: AbortSignal,
+): Promise<Partial<ReplicatedStorageFacts>> => {
   if (observation === null && ![...(await deps.readRecords(signal)).values()].some(({ report }) => report?.ceph))
-    return [];
-  const { state, hosts } = await describeStorage(deps, observation, signal);
-  return state === 'detached' ? [{ hosts: hosts.map(({ name }) => name) }] : [];
+    return {};
+  const { state, hosts } = await describeState(deps, observation, signal);
+  if (state === 'detached') return { STORAGE_DETACHED: [{ hosts: hosts.map(({ name }) => name) }] };
+  return { STORAGE_LOST: await findLoss(deps, observation, signal) };
+};
+
+/** Hosts that have left the cluster can still serve the pool. Daemons whose files are gone do not survive a restart. */
+const findLoss = async (deps: StorageDeps, observation: Observation | null, signal: AbortSignal) => {
+  const fsid = getLostFsid(observation);
+  if (observation === null || fsid === undefined) return [];
+  const hasHost = (await listNodes(deps, signal)).some(({ name }) => observation.record.hosts.includes(name));
+  const pool = await (hasHost && !observation.record.setUp ? findStoragePool : findLostPool)(deps, fsid, signal);
+  return pool === undefined ? [] : [{ pool: pool.place.name }];
 };
 
 const describeMissing = (nodes: readonly ClusterHost[]): Problem[] =>

@@ -18,7 +18,7 @@ import {
 import type { NodeFailure, RebalancePlan, VmFailureOutcome } from '@quorate/core/compute/placement-reports';
 import { planRebalance } from '@quorate/core/compute/rebalance';
 import { AppError } from '@quorate/core/errors/app-error';
-import { predictOutage } from '@quorate/core/storage/stop';
+import { predictPartition } from '@quorate/core/storage/stop';
 import type { VmsDeps } from '../state/deps';
 import { findVm } from '../state/tasks';
 import { addFailoverChecks } from './failover-checks';
@@ -58,7 +58,8 @@ export const createPlacementQueries = (deps: VmsDeps) => ({
       .filter(({ name, isReplica }) => input.nodes.includes(name) || (isReplica && input.replicas.includes(name)))
       .map(({ name, isReplica }) => ({ name, isReplica }));
     const failedNodes = nodes.map(({ name }) => name);
-    const hanging = await listHangingVms(deps, { state, failedNodes }, signal);
+    const failure = { state, failedHosts: failedNodes, links: input.links ?? [] };
+    const { hanging, displaced, cutOffNodes } = await predictStorageLoss(deps, failure, signal);
     const running = state.inventory.vms.flatMap(({ value: { spec, node, desired } }) =>
       desired === 'running' && !hanging.has(spec.name)
         ? [{ name: spec.name, node, ha: spec.ha, startOrder: spec.startOrder }]
@@ -68,29 +69,40 @@ export const createPlacementQueries = (deps: VmsDeps) => ({
       ? running
           .filter(({ ha, node }) => ha || failedNodes.includes(node))
           .map(({ name, node, ha }) => ({ name, node, ha, restartsOn: null, problem: ha ? NO_QUORUM_PROBLEM : null }))
-      : simulateNodeFailure(await addFailoverChecks(deps, state, signal), { failedNodes, vms: running });
+      : simulateNodeFailure(await addFailoverChecks(deps, state, signal), {
+          failedNodes: [...failedNodes, ...cutOffNodes],
+          vms: running.filter(({ name, node }) => displaced.has(name) || !cutOffNodes.includes(node)),
+        });
     const vms = [...hanging.values(), ...others];
     return { nodes, vms, canRestartAllHaVms: vms.every(({ ha, problem }) => !ha || problem === null) };
   },
 });
 
-/** Returns the running VMs of all nodes that would lose their replicated storage, by name. */
-const listHangingVms = async (
+/**
+ * Returns the running VMs that would lose their replicated storage. `hanging` has those that stay down, by name.
+ * `displaced` has the HA VMs on nodes that are cut off from the storage, which can fail over.
+ */
+const predictStorageLoss = async (
   deps: VmsDeps,
-  { state, failedNodes }: { readonly state: PlacementState; readonly failedNodes: readonly string[] },
+  { state, ...failure }: { readonly state: PlacementState } & Parameters<typeof predictPartition>[1],
   signal: AbortSignal,
-): Promise<Map<string, VmFailureOutcome>> => {
+) => {
   const pool = await deps.readReplicatedPool(signal);
-  const problem = pool && predictOutage(pool.state, failedNodes);
-  if (pool === null || problem === null) return new Map();
-  return new Map(
-    state.inventory.vms
-      .map(({ value }) => value)
-      .filter(
-        ({ spec, desired }) => desired === 'running' && spec.disks.some(({ volume }) => volume.pool.name === pool.name),
-      )
-      .map(({ spec: { name, ha }, node }) => [name, { name, node, ha, restartsOn: null, problem }]),
+  const { isCutOff, findProblem } = predictPartition(pool?.state ?? null, failure);
+  const hanging = new Map<string, VmFailureOutcome>();
+  const displaced = new Set<string>();
+  const cutOffNodes = state.nodes.flatMap(({ name }) =>
+    isCutOff(name) && !failure.failedHosts.includes(name) ? name : [],
   );
+  for (const { spec, desired, node } of state.inventory.vms.map(({ value }) => value)) {
+    const { name, ha } = spec;
+    if (desired !== 'running' || !spec.disks.some(({ volume }) => volume.pool.name === pool?.name)) continue;
+    const isNodeCutOff = cutOffNodes.includes(node);
+    const problem = findProblem(node) ?? (isNodeCutOff && !ha ? `${node} would not reach replicated storage` : null);
+    if (problem !== null) hanging.set(name, { name, node, ha, restartsOn: null, problem });
+    else if (isNodeCutOff) displaced.add(name);
+  }
+  return { hanging, displaced, cutOffNodes };
 };
 
 /**

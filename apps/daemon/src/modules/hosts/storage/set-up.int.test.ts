@@ -1,0 +1,163 @@
+// Tests a set-up after the loss of Ceph's files, with a real etcd and simulated hosts.
+import { randomBytes, randomUUID } from 'node:crypto';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { cephSecretContext } from '@quorate/core/compute/rbd';
+import { AppError } from '@quorate/core/errors/app-error';
+import { exampleCephState } from '@quorate/core/storage/example-state';
+import { startTestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { systemClock } from '@quorate/kit/clock';
+import { loadOrCreateClusterKey } from '@quorate/pki/cluster-key';
+import { expect, it, onTestFinished } from 'vitest';
+import { createResources } from '../../../platform/resources/resource-store';
+import type { AuditedMutationContext, Txn } from '../../../platform/store/txn';
+import { poolResource } from '../../compute/definitions/pool';
+import { createStorageStore, type StorageRecord } from '../definitions/storage';
+import { readRecord, type StorageDeps } from './deps';
+import { createStorageJobKind } from './job';
+import { createObserver } from './observe';
+import { enableStorage } from './requests';
+import { describeStorage, findPoolProblems } from './status';
+
+const { signal } = new AbortController();
+const GIB = 2 ** 30;
+const NAMES = ['n1', 'n2', 'n3'];
+const OLD_FSID = randomUUID();
+const DISK = { id: 'A', fingerprint: 'a'.repeat(32) };
+const DISKS = NAMES.map((host) => ({ host, ...DISK }));
+const NEW_KEY = randomBytes(28).toString('base64');
+const noop = () => undefined;
+
+/** `members` has the Ceph cluster of each host. Only a cluster that the test's job has created responds. */
+const createHosts = () => {
+  const members = new Map<string, string>();
+  const offline = new Set<string>();
+  const created = new Set<string>();
+  const call = async (host: string, name: string, { fsid = '' }: { fsid?: string }) => {
+    if (offline.has(host)) throw new AppError('HOST_SERVICE_UNREACHABLE', { message: host });
+    const address = `10.0.0.1${host.at(-1)}`;
+    const own = members.get(host);
+    const membership = own === undefined ? null : { fsid: own, address, hasMonitor: created.has(own), osds: [] };
+    if (name === 'readCephMembership') return { membership };
+    if (name === 'runUpdate') return { state: 'succeeded' };
+    if (name === 'listDisks') return { disks: [{ ...DISK, use: null, sizeBytes: 100 * GIB, contents: [] }] };
+    if (name === 'preflightCeph')
+      return {
+        ...{ problem: null, membership, version: '20.2.4', memoryBytes: 64 * GIB, nowMs: Date.now() },
+        ...{ syncLatencyMs: 1, freeBytes: 50 * GIB, addresses: [{ address, prefixLength: 24, speedMbps: null }] },
+      };
+    if (name === 'createCeph' && own === undefined) created.add(fsid);
+    if (name === 'createCeph' || name === 'joinCeph') return members.set(host, own ?? fsid);
+    if (own !== fsid) throw new AppError('NOT_FOUND', { message: host });
+    if (name === 'cleanUpCeph') return members.delete(host);
+    if (!created.has(fsid)) throw new AppError('STORAGE_UNAVAILABLE', { message: host });
+    if (name === 'readCephConnection') return { monitors: [address], user: 'quorate', secret: NEW_KEY };
+    return exampleCephState({ fsid });
+  };
+  const calls = (host: string) => ({ call: call.bind(null, host) });
+  return { calls, members, offline };
+};
+
+const start = async (setUp: StorageRecord['setUp']) => {
+  const server = await startTestEtcd({ address: '127.0.167.42' });
+  onTestFinished(() => server.stop());
+  const dir = await mkdtemp(join(tmpdir(), 'quorate-storage-'));
+  onTestFinished(() => rm(dir, { recursive: true }));
+  const { key } = await loadOrCreateClusterKey(join(dir, 'cluster.key'));
+  const etcd = server.client;
+  const resources = createResources({ etcd });
+  const pools = resources.of(poolResource);
+  const known = async () => (await pools.read(signal)).all().map(({ value }) => value);
+  const hosts = createHosts();
+  const job = { id: 'job', payload: {} };
+  const space: { freeBytes: number | null } = { freeBytes: null };
+  const prepare = async ({ payload }: { payload: object }) => ({
+    enqueue: async ({ compares, ops }: { compares: Txn['compares']; ops: (id: string) => Txn['then'] }) => {
+      job.payload = payload;
+      await etcd.txn({ compares, then: ops(job.id) });
+      return job.id;
+    },
+  });
+  const deps = {
+    ...{ etcd, resources, signal, calls: hosts.calls, clock: systemClock, clusterKey: () => key, generation: 0 },
+    ...{ events: { record: noop }, refresh: noop, self: () => ({ name: 'n1' }), readRecords: async () => new Map() },
+    gate: { isOpen: () => true, pass: () => signal },
+    listHosts: async () => NAMES.map((name) => ({ name, node: { isAlive: true }, member: null, isOnline: false })),
+    lock: { acquire: noop, planAcquire: noop },
+    pools: { known, getFreeBytes: async () => space.freeBytes, pools: { create: noop } },
+    queue: { jobFactory: { prepare, isFinished: async () => true } },
+  } as unknown as StorageDeps;
+  const record = { fsid: OLD_FSID, pool: 'fast', network: null, hosts: NAMES, setUp, job: null };
+  await createStorageStore(etcd).create('', { v: 1, ...record, acknowledgedVersion: null }, { signal });
+  const kind = createStorageJobKind(deps);
+  const run = { id: job.id, signal, allowFailure: noop, commit: noop, isCommitted: () => false, progress: noop };
+  const mutation = { actor: { name: 'admin' }, audit: { change: noop }, idempotency: { seed: () => randomBytes(8) } };
+  const observe = () => createObserver(deps).readFresh(signal);
+  return {
+    ...{ ...hosts, key, known, space },
+    addPool: () => {
+      const put = pools.put({
+        ...{ v: 1, id: randomUUID(), name: 'fast', createdAt: null, createdBy: null, supportsLocks: null },
+        ...{ place: { name: 'fast', type: 'rbd', path: 'vms' }, nodes: NAMES, isShared: true },
+        ceph: { fsid: OLD_FSID, monitors: ['10.0.0.1'], user: 'quorate' },
+      });
+      return etcd.txn({ compares: [], then: [put] });
+    },
+    enable: (disks = DISKS, pool = 'replicated') =>
+      enableStorage(deps, { disks, pool, acceptWarnings: true }, {
+        ...mutation,
+        signal,
+      } as unknown as AuditedMutationContext),
+    runJob: () => kind.run(job.payload, run as never),
+    cancelJob: () => kind.undo?.(job.payload, { ...run, cause: 'canceled' } as never),
+    readRecord: async () => (await readRecord(deps, signal))?.value,
+    readStatus: async () => describeStorage(deps, await observe(), signal),
+    readProblems: async () => findPoolProblems(deps, await observe(), signal),
+  };
+};
+
+it('starts again after the loss of the first monitor, but only with a new selection of disks', async () => {
+  const { enable, members, offline, readRecord, runJob } = await start({ generation: 0, disks: DISKS });
+  members.set('n2', OLD_FSID).set('n3', OLD_FSID);
+  offline.add('n1');
+  await expect(enable()).rejects.toMatchObject({ code: 'HOST_SERVICE_UNREACHABLE' });
+  offline.clear();
+  await expect(enable([])).rejects.toMatchObject({ code: 'CONFIRMATION_REQUIRED' });
+  expect(members.size).toBe(2);
+
+  await enable();
+  await runJob();
+  const record = await readRecord();
+  expect(record?.setUp).toBeNull();
+  expect(record?.fsid).not.toBe(OLD_FSID);
+  expect([...members.values()]).toEqual(NAMES.map(() => record?.fsid));
+});
+
+it('reports lost storage until a new set-up has taken over its storage pool', async () => {
+  const { addPool, cancelJob, enable, key, known, readProblems, readRecord, readStatus, runJob, space } =
+    await start(null);
+  expect(await readStatus()).toMatchObject({ state: 'disabled' });
+  await addPool();
+  const problems = [{ severity: 'critical', remedy: expect.stringContaining('quorate storage enable') }];
+  expect(await readStatus()).toMatchObject({ state: 'lost', pool: 'fast', problems });
+  expect(await readProblems()).toEqual({ STORAGE_LOST: [{ pool: 'fast' }] });
+
+  // A pool that still works must keep its Ceph cluster.
+  space.freeBytes = GIB;
+  await expect(enable(DISKS, 'fast')).rejects.toMatchObject({ code: 'CONFLICT' });
+  space.freeBytes = null;
+
+  await enable();
+  expect(await readStatus()).toMatchObject({ state: 'incomplete', problems });
+  await cancelJob();
+  expect(await readStatus()).toMatchObject({ state: 'lost' });
+
+  await enable();
+  await runJob();
+  expect(await readStatus()).toMatchObject({ state: 'enabled', pool: 'fast' });
+  expect(await readProblems()).toEqual({ STORAGE_LOST: [] });
+  const [pool] = await known();
+  expect(pool?.ceph?.fsid).toBe((await readRecord())?.fsid);
+  expect(key.cipher.decrypt(pool?.encryptedSecret ?? '', cephSecretContext('fast')).toString()).toBe(NEW_KEY);
+});
