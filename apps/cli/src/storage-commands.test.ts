@@ -1,6 +1,7 @@
 // Tests `quorate storage` against the daemon's admin socket with fake services.
 
 import { EnableStorageInputSchema, StoragePlanSchema, StorageStatusSchema } from '@quorate/core/api/storage';
+import { AppError } from '@quorate/core/errors/app-error';
 import { fakeJobs, job } from '@quorate/daemon/api/testing/fake-jobs';
 import { fakeReplicatedStorage } from '@quorate/daemon/api/testing/fake-replicated-storage';
 import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
@@ -251,7 +252,12 @@ describe('changes of disks and hosts', () => {
 describe('quorate storage move-vms', () => {
   /** db1 has a snapshot, logs can be live-migrated, old is stopped, and web1 has pending changes. */
   const serveVms = async (overrides: Partial<Vms> = {}) => {
-    const vms = { ...fakeVms(true), ...overrides };
+    const fake = fakeVms(true);
+    const planMigration: Vms['planMigration'] = async (input, signal) => {
+      if (input.name === 'db1') throw new AppError('VM_STATE', { message: 'snapshots cannot be copied' });
+      return fake.planMigration(input, signal);
+    };
+    const vms = { ...fake, planMigration, ...overrides };
     await serveEnabled({ vms });
     await quorate('vm set web1 --cpus 2 --no-wait');
     return async (): Promise<string[]> => {
@@ -273,7 +279,9 @@ describe('quorate storage move-vms', () => {
     const listMoved = await serveVms();
     expect(await quorate('storage move-vms --live-only --yes')).toMatchObject({
       status: 65,
-      out: expect.stringMatching(/do not fail over yet: logs, old.*vm set NAME --ha/s),
+      out: expect.stringMatching(
+        /do not fail over yet: logs, old.*vm shutdown logs && .*vm start logs\n +quorate vm set old --ha/s,
+      ),
       err: expect.stringMatching(/were not moved: db1 \(snapshots.*web1 \(it requires a restart/),
     });
     expect(await listMoved()).toEqual(['logs', 'old']);
@@ -282,6 +290,23 @@ describe('quorate storage move-vms', () => {
       questions: [expect.stringContaining('move 1 VM to this pool, with downtime for 1 VM')],
     });
     expect(await listMoved()).toEqual(['logs', 'old', 'web1']);
+  });
+
+  it('enables HA only on request, and only for a stopped VM', async () => {
+    await serveVms();
+    expect((await quorate('storage move-vms old --dry-run')).out).toMatch(/old +offline .* stays off/);
+    const { status, out } = await quorate('storage move-vms logs old --ha --yes');
+    expect(status).toBe(0);
+    expect(out).toMatch(/logs +live .* stays off\nold +offline .* will be enabled\n.*fail over yet: logs\./s);
+    const hasHa = async (name: string) => JSON.parse((await quorate(`vm show ${name} --json`)).out).spec.ha;
+    expect([await hasHa('logs'), await hasHa('old')]).toEqual([false, true]);
+  });
+
+  it('fails if a VM was moved, but did not get HA', async () => {
+    await serveVms({ update: () => Promise.reject(new AppError('VM_STATE', { message: 'it was started' })) });
+    const { status, out } = await quorate('storage move-vms old --ha --yes --json');
+    expect(status).toBe(65);
+    expect(JSON.parse(out).vms).toMatchObject([{ isMoved: true, ha: 'off', problem: 'it was started' }]);
   });
 
   it('never restarts a VM that was planned as live, and continues with the next VM', async () => {

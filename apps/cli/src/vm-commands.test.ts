@@ -310,6 +310,17 @@ describe('notices about the backups in storage pools', () => {
   });
 });
 
+describe('the warning about high availability', () => {
+  it.each(['dir', 'rbd'] as const)('mentions late writes only for a directory pool (type %s)', async (type) => {
+    const { quorate, services } = await connect();
+    const pool = await services.pools.get('local', new AbortController().signal);
+    vi.spyOn(services.pools, 'get').mockResolvedValue({ ...pool, spec: { ...pool.spec, type } });
+    const { err } = await quorate('vm create app --ha --no-wait');
+    expect(err).toContain('self-fencing');
+    expect(err.includes('directory pool')).toBe(type === 'dir');
+  });
+});
+
 describe('the default storage pool', () => {
   it('is left to the cluster by "vm create", as is high availability', async () => {
     const { quorate, services } = await connect();

@@ -1,6 +1,13 @@
 /** `quorate storage move-vms`, which plans the migration of each VM to replicated storage, and runs one at a time. */
 import type { StorageStatus } from '@quorate/core/api/storage';
-import { type ListVmsOutput, ListVmsOutputSchema, type Vm, VmTaskSchema, vmKind } from '@quorate/core/api/vms';
+import {
+  type ListVmsOutput,
+  ListVmsOutputSchema,
+  type Vm,
+  VmChangeSchema,
+  VmTaskSchema,
+  vmKind,
+} from '@quorate/core/api/vms';
 import {
   downtimeError,
   isDowntime,
@@ -21,14 +28,20 @@ import { getResource } from './resource-requests';
 import { readEnabledStatus } from './storage-requests';
 import { followTask, parseSize, printWarnings, YES_OPTION } from './vm-task';
 
-type MoveOptions = Partial<Record<'yes' | 'allowDowntime' | 'liveOnly' | 'dryRun', boolean>> & {
+type MoveOptions = Partial<Record<'yes' | 'allowDowntime' | 'liveOnly' | 'dryRun' | 'ha', boolean>> & {
   readonly bandwidth?: string;
 };
 /**
  * The method is `stay` if the VM cannot be moved. A move has no target node, because each migration changes which node
  * is best for the next one. `sizeBytes` is the size of the disks to copy, as the guest sees it.
  */
-type Move = Pick<PlannedMigration, 'name' | 'method' | 'reason'> & { readonly sizeBytes: number; readonly ha: boolean };
+type Move = Pick<PlannedMigration, 'name' | 'method' | 'reason'> & {
+  readonly sizeBytes: number;
+  /** `on` and `off` keep the VM's HA setting, and `enable` turns HA on after the migration. */
+  readonly ha: 'on' | 'off' | 'enable';
+};
+
+const HA_TEXTS = { on: 'stays on', off: 'stays off', enable: 'will be enabled' } as const;
 
 export const moveVmsCommand: CommandFactory = (run) =>
   defineCommand(
@@ -36,12 +49,13 @@ export const moveVmsCommand: CommandFactory = (run) =>
     'Move the disks of VMs to replicated storage, one VM at a time. Requires the admin role. A running VM is live-migrated to another node. If that is not possible, the VM is restarted or paused only after your confirmation, or with --allow-downtime.',
     [
       'quorate storage move-vms --dry-run',
-      'quorate storage move-vms web1 db1',
+      'quorate storage move-vms web1 db1 --ha',
       'quorate storage move-vms --all-projects --live-only --yes',
     ],
   )
     .argument('[vms...]', 'names of the VMs (default: all VMs of the selected project, or of all projects)')
     .option('--dry-run', 'show the plan without moving a VM')
+    .option('--ha', 'also enable high availability for the VMs that are stopped')
     .option('--allow-downtime', 'accept the plan without a prompt, including its restarts and pauses')
     .addOption(new Option('--live-only', 'skip the VMs that would have downtime').conflicts('allowDowntime'))
     .option('--bandwidth <size>', 'bandwidth limit per second for a live migration, such as 100M')
@@ -55,7 +69,8 @@ const moveVms = async (session: Session, options: MoveOptions, names: readonly s
   const pool = poolName ?? '';
   const vms: Move[] = [];
   for (const vm of await readVms(session, names))
-    if (listDisksOutside(vm, pool).length > 0) vms.push(await planMove(session, vm, pool));
+    if (listDisksOutside(vm, pool).length > 0)
+      vms.push(await planMove(session, vm, { pool, enablesHa: options.ha === true }));
   const moves = vms.filter(({ method }) => method !== 'stay' && !(liveOnly && isDowntime(method)));
   const text =
     vms.length === 0 ? `No VM needs to be moved to ${pool}.\n` : formatPlan(session, { vms, moves, capacity });
@@ -76,18 +91,19 @@ const moveVms = async (session: Session, options: MoveOptions, names: readonly s
     });
   else if (interrupted.length > 0 && !allowDowntime) throw downtimeError(interrupted);
 
-  const failures = await runMoves(session, moves, { pool, bytesPerSecond });
+  const { failures, haFailures } = await runMoves(session, moves, { pool, bytesPerSecond });
   const results = vms.map((vm) => {
     const skipped = vm.method === 'stay' ? vm.reason : `it requires a ${vm.method}`;
     const problem = moves.includes(vm) ? (failures.get(vm.name) ?? null) : skipped;
-    return { ...vm, isMoved: problem === null, problem };
+    const ha = vm.ha === 'enable' && (problem !== null || haFailures.has(vm.name)) ? 'off' : vm.ha;
+    return { ...vm, ha, isMoved: problem === null, problem: problem ?? haFailures.get(vm.name) ?? null };
   });
   const moved = results.filter(({ isMoved }) => isMoved);
   printResult(session, { pool, vms: results }, () => formatMoved(moved, pool));
-  const remaining = results.filter(({ isMoved }) => !isMoved);
+  const remaining = results.filter(({ problem }) => problem !== null);
   if (remaining.length === 0) return;
   throw new AppError('VM_STATE', {
-    message: `these VMs were not moved: ${remaining.map(({ name, problem }) => `${name} (${problem})`).join('; ')}`,
+    message: `these VMs were not moved${haFailures.size > 0 ? ', or did not get HA' : ''}: ${remaining.map(({ name, problem }) => `${name} (${problem})`).join('; ')}`,
     hint: 'Fix the causes, and run the command again. It skips the VMs that have been moved.',
     data: { vms: remaining.map(({ name }) => name) },
   });
@@ -115,53 +131,62 @@ const readVms = async (session: Session, names: readonly string[]): Promise<Vm[]
   return vms;
 };
 
-const planMove = async (session: Session, vm: Vm, pool: string): Promise<Move> => {
+type MoveTarget = { readonly pool: string; readonly enablesHa: boolean };
+
+const planMove = async (session: Session, vm: Vm, { pool, enablesHa }: MoveTarget): Promise<Move> => {
   const name = vm.metadata.fullName;
   const sizeBytes = listDisksOutside(vm, pool).reduce((sum, disk) => sum + disk.sizeBytes, 0);
-  const move = { name, sizeBytes, ha: vm.spec.ha };
-  // Only the migration's job checks this, and not its plan.
-  if (vm.status.snapshots.length > 0)
-    return { ...move, method: 'stay', reason: 'snapshots cannot be copied into Ceph, so delete them first' };
+  const move = { name, sizeBytes, ha: vm.spec.ha ? 'on' : 'off' } as const;
   const client = await session.connect();
   try {
     const { method, reason } = await client.request(PlannedMigrationSchema, (api, call) =>
       api.vms.planMigration.query({ name, pool }, withFullNames(call)),
     );
-    return { ...move, method, reason };
+    // A node takes an HA VM's lease and arms its watchdog when the VM starts, so a running guest would not be fenced.
+    const isEnabled = enablesHa && !vm.spec.ha && method === 'offline';
+    return { ...move, method, reason, ...(isEnabled && { ha: 'enable' }) };
   } catch (error) {
     session.signal.throwIfAborted();
     return { ...move, method: 'stay', reason: toAppError(error).message };
   }
 };
 
-/** Runs the migrations in order, also after a failure. Returns the error message of each VM that has failed. */
+/** Runs the migrations in order, also after a failure. Returns the error messages by VM name. */
 const runMoves = async (
   session: Session,
   moves: readonly Move[],
   target: { readonly pool: string; readonly bytesPerSecond: number | undefined },
-): Promise<ReadonlyMap<string, string>> => {
+): Promise<Record<'failures' | 'haFailures', ReadonlyMap<string, string>>> => {
   const client = await session.connect();
   const failures = new Map<string, string>();
+  const haFailures = new Map<string, string>();
   const report = (line: string): void => session.terminal.err(session.isJson ? '' : formatLines([line]));
-  for (const [index, { name, method }] of moves.entries()) {
+  for (const [index, { name, method, ha }] of moves.entries()) {
     const label = `[${index + 1}/${moves.length}] ${name}`;
     report(`${label}: moving`);
     // Only the downtime that was shown is accepted, so a VM that was planned as live is never restarted.
     const input = { name, ...target, acceptedDowntime: toDowntime(method) };
+    let isMoved = false;
     try {
       const task = await client.request(VmTaskSchema, (api, call) =>
         api.vms.migrate.mutate(input, withFullNames(call)),
       );
       printWarnings(session, task);
       await followTask(session, client, task.jobId);
+      isMoved = true;
+      if (ha === 'enable')
+        await client.request(VmChangeSchema, (api, call) =>
+          api.vms.update.mutate({ name, spec: { ha: true } }, withFullNames(call)),
+        );
       report(`${label}: done`);
     } catch (error) {
       session.signal.throwIfAborted();
-      failures.set(name, toAppError(error).message);
-      report(`${label}: failed: ${failures.get(name)}`);
+      const { message } = toAppError(error);
+      (isMoved ? haFailures : failures).set(name, message);
+      report(`${label}: ${isMoved ? 'moved, but enabling HA failed' : 'failed'}: ${message}`);
     }
   }
-  return failures;
+  return { failures, haFailures };
 };
 
 type Plan = Pick<StorageStatus, 'capacity'> & Record<'vms' | 'moves', readonly Move[]>;
@@ -172,12 +197,15 @@ const formatPlan = ({ terminal }: Session, { vms, moves, capacity }: Plan): stri
       { title: 'VM', cell: ({ name }) => name },
       { title: 'METHOD', cell: (vm) => (isDowntime(vm.method) && !moves.includes(vm) ? 'skipped' : vm.method) },
       { title: 'DISKS', cell: ({ sizeBytes }) => formatBytes(sizeBytes), align: 'right' },
+      { title: 'HA', cell: ({ ha }) => HA_TEXTS[ha] },
     ],
     vms,
     terminal,
   );
   const notes = vms.flatMap(({ name, method, reason }) => (reason === null ? [] : [`${name} (${method}): ${reason}`]));
   if (moves.some(({ method }) => method === 'live')) notes.push('A live migration also moves the VM to another node.');
+  if (moves.some(({ ha }) => ha === 'off'))
+    notes.push('A VM without HA does not fail over. --ha enables HA for stopped VMs. A running VM needs a restart.');
   const totalBytes = moves.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
   const freeBytes = capacity === null ? totalBytes : Math.max(0, capacity.safeBytes - (capacity.usedBytes ?? 0));
   if (totalBytes > freeBytes)
@@ -189,10 +217,16 @@ const formatPlan = ({ terminal }: Session, { vms, moves, capacity }: Plan): stri
 
 const formatMoved = (moved: readonly Move[], pool: string): string => {
   if (moved.length === 0) return '';
-  const withoutHa = moved.filter(({ ha }) => !ha).map(({ name }) => name);
+  const withoutHa = moved.filter(({ ha }) => ha === 'off');
   const advice = [
-    `These VMs do not fail over yet: ${withoutHa.join(', ')}.`,
-    'To enable high availability, shut a VM down, run "quorate vm set NAME --ha", and start it again.',
+    `These VMs do not fail over yet: ${withoutHa.map(({ name }) => name).join(', ')}.`,
+    'To enable high availability, run these commands. They restart the VMs that are running.',
+    ...withoutHa.map(({ name, method }) => {
+      const enable = `quorate vm set ${name} --ha`;
+      return method === 'offline'
+        ? `  ${enable}`
+        : `  quorate vm shutdown ${name} && ${enable} && quorate vm start ${name}`;
+    }),
   ];
   return formatLines([`Moved ${pluralize(moved.length, 'VM')} to ${pool}.`, ...(withoutHa.length > 0 ? advice : [])]);
 };

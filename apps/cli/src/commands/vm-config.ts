@@ -1,7 +1,9 @@
 /** `quorate vm create` and `quorate vm set`, which share their hardware and network options. */
 
+import { poolKind } from '@quorate/core/api/pools';
 import type { NicRequest } from '@quorate/core/api/vm-spec';
 import { UpdateVmInputSchema, vmKind } from '@quorate/core/api/vms';
+import { getPoolCapabilities } from '@quorate/core/compute/pool-types';
 import { AppError } from '@quorate/core/errors/app-error';
 import { getLocalName } from '@quorate/core/resources/names';
 import { toSize } from '@quorate/core/resources/size';
@@ -60,14 +62,27 @@ const parseHardwareOptions = ({ cpus, memory, ha, ...others }: HardwareOptions) 
   ha,
 });
 
-const HA_WARNING = `Warning: high availability uses self-fencing. If the node cannot reach a quorum for most of the node.lease period,
-the node powers off this VM, even if the VM is healthy. Quorate does not fence hosts in hardware, so a host that freezes
-and later resumes can briefly write to a disk in a directory pool. See "VM high availability" in the documentation.
-To disable high availability, stop the VM and run "quorate vm set NAME --no-ha".
+const SELF_FENCING_WARNING = `Warning: high availability uses self-fencing. If the node cannot reach a quorum for most of the node.lease period,
+the node powers off this VM, even if the VM is healthy. See "VM high availability" in the documentation.
 `;
+const FROZEN_HOST_WARNING = `Quorate does not fence hosts in hardware, so a host that freezes and later resumes can briefly write to a disk in a
+directory pool.
+`;
+const DISABLE_HA_HINT = 'To disable high availability, stop the VM and run "quorate vm set NAME --no-ha".\n';
 
-const warnAboutHa = ({ terminal, isJson }: Session, { ha }: { readonly ha?: boolean | undefined }): void => {
-  if (ha && !isJson) terminal.err(HA_WARNING);
+/** Returns true if the storage of every disk rejects the writes of a VM's previous process. */
+const hasStorageFencing = async (session: Session, name: string): Promise<boolean> => {
+  const { status } = await getResource(session, vmKind, name);
+  const names = [...new Set(status.disks.map(({ pool }) => pool))];
+  const pools = await Promise.all(names.map((pool) => getResource(session, poolKind, pool)));
+  return pools.every(({ spec }) => getPoolCapabilities(spec).fencing === 'blocklist');
+};
+
+const warnAboutHa = async (session: Session, name: string): Promise<void> => {
+  if (session.isJson) return;
+  // The request has succeeded, so a failed read must not make the command fail.
+  const isFenced = await hasStorageFencing(session, name).catch(() => false);
+  session.terminal.err(`${SELF_FENCING_WARNING}${isFenced ? '' : FROZEN_HOST_WARNING}${DISABLE_HA_HINT}`);
 };
 
 /**
@@ -200,7 +215,7 @@ export const vmCreateCommand: CommandFactory = (run) =>
               () => `Created VM ${name} on node ${task.node}. For details, run "quorate vm show ${name}".`,
             ),
         });
-        warnAboutHa(session, { ha });
+        if (ha) await warnAboutHa(session, name);
       }),
     );
 
@@ -252,7 +267,7 @@ export const vmSetCommand: CommandFactory = (run) =>
             request: (api, callOptions) => api.vms.update.mutate(input, callOptions),
             formatSuccess,
           });
-          warnAboutHa(session, options);
+          if (options.ha) await warnAboutHa(session, name);
         },
       ),
     );

@@ -25,7 +25,7 @@ import { followTask, NO_WAIT_OPTION, parseSize, type TaskOptions } from './vm-ta
 type ImportOptions = TaskOptions &
   SettingOptions &
   Partial<Record<'name' | 'configuration' | 'cpus' | 'memory' | 'node' | 'pool', string>> &
-  Partial<Record<'keepMacs' | 'dryRun' | 'start', boolean>> & { readonly network?: readonly string[] };
+  Partial<Record<'keepMacs' | 'ha' | 'dryRun' | 'start', boolean>> & { readonly network?: readonly string[] };
 
 /** Parses the values of `--network`. A source name can contain "=", but the name of a cluster network cannot. */
 const parseNetworks = (values: readonly string[] = []) => {
@@ -41,14 +41,14 @@ const parseNetworks = (values: readonly string[] = []) => {
 };
 
 const parseOptions = (name: string, options: ImportOptions): ImportVmInput => {
-  const { configuration, cpus, memory, keepMacs, node, pool, start } = options;
+  const { configuration, cpus, memory, keepMacs, node, pool, ha, start } = options;
   const size = {
     cpus: cpus === undefined ? undefined : parseWholeNumber('--cpus', cpus),
     memoryBytes: memory === undefined ? undefined : parseSize('--memory', memory),
   };
   const upload = { file: importFileName(suggestVmName(name)), deleteFile: true };
   const parsed = { ...size, ...upload, ...parseSettingOptions(options), ...parseNetworks(options.network) };
-  const input = { ...parsed, name, configuration, keepMacs, node, pool, start };
+  const input = { ...parsed, name, configuration, keepMacs, node, pool, ha, start };
   return ImportVmInputSchema.parse(validateInput(ImportVmInputSchema, input, 'vm import'));
 };
 
@@ -66,6 +66,7 @@ const formatPlan = (plan: VmImportPlan): string => {
       plan.disks.map(({ sizeBytes }) => (sizeBytes === null ? 'unknown size' : formatBytes(sizeBytes))).join(', '),
     ],
     ['Storage pool', plan.pool],
+    ['High availability', plan.ha ? 'enabled' : 'disabled'],
     ['NICs', sanitizeLine(nics.join(', ')) || 'none'],
   ]);
   const notes = plan.notes.map((note) => `- ${sanitizeLine(note)}\n`).join('');
@@ -134,6 +135,8 @@ export const vmImportCommand: CommandFactory = (run) =>
       .option('--keep-macs', 'keep the exported MAC addresses')
       .option('--node <node>', 'node to create the VM on (default: chosen by the scheduler)')
       .option('--pool <pool>', 'storage pool for the disks (default: the default pool, or "local")')
+      .option('--ha', 'enable high availability (default: enabled if the VM gets a shared default pool)')
+      .option('--no-ha', 'import the VM without high availability, even into a shared default pool')
       .option('--configuration <id>', 'deployment option of the export (default: the option that the export prefers)')
       .option('--cpus <n>', 'number of vCPUs')
       .option('--memory <size>', 'amount of memory, such as 512M or 4G')

@@ -1,10 +1,10 @@
 // Tests how nodes join, authenticate and report their state. Real agents connect to an in-process replica.
 
-import { X509Certificate } from 'node:crypto';
+import { randomUUID, X509Certificate } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { tmpdir, totalmem } from 'node:os';
 import { join } from 'node:path';
 import { connect } from 'node:tls';
 import { createDialer } from '@quorate/agent/dialer';
@@ -20,6 +20,7 @@ import { type Invitation, parseInvitation } from '@quorate/core/join/invitation'
 import { ORIGINAL_CLUSTER } from '@quorate/core/suspension/lineage';
 import { testPath } from '@quorate/etcd/testing/etcd-binary';
 import { createReplicaClient, openUpgradedConnection } from '@quorate/host/replica-client';
+import { startFakeHost } from '@quorate/host/testing/fake-host';
 import { systemClock } from '@quorate/kit/clock';
 import { createCloser } from '@quorate/kit/closer';
 import { requestJson } from '@quorate/kit/http-json';
@@ -100,7 +101,7 @@ const newDir = async (): Promise<string> => {
 const runAgent = async (
   dir: string,
   joined: NodeIdentity,
-  { node = NODE, searchPath = '' } = {},
+  { node = NODE, searchPath = '', hostServiceDir = null as string | null } = {},
 ): Promise<() => Promise<void>> => {
   const controller = new AbortController();
   const closer = createCloser();
@@ -115,6 +116,7 @@ const runAgent = async (
     await startAgent(agentContext, {
       config: ConfigSchema.parse({ node }).node,
       membership: createNodeMembership(agentContext, joined),
+      hostServiceDir,
       readLog: ({ text }) => ({ lines: [], cursor: `${joined.name} ${text}`, hasGap: false }),
     })
   )(joined.replicaUrls);
@@ -313,6 +315,39 @@ describe('nodes of a running replica', { timeout: 60_000 }, () => {
       kind: 'node',
       memberName: 'h4',
     });
+  });
+
+  it.runIf(installedQemu !== null)("keeps VMs out of the memory that a host's Ceph daemons need", async () => {
+    const host = await startFakeHost('ceph1');
+    onTestFinished(host.close);
+    const reservedMemoryBytes = totalmem() - 2 ** 20;
+    const membership = { fsid: randomUUID(), address: '10.0.0.1', hasMonitor: true, osds: [], reservedMemoryBytes };
+    host.handlers.readCephMembership = async () => ({ membership });
+    const dir = await newDir();
+    const joined = await joinAsNode({ dir, name: 'ceph1', invitation: await invite() }, never);
+    const options = { searchPath: testPath(), hostServiceDir: host.dir };
+    const stop = await runAgent(dir, joined, options);
+    const waitForReservation = (storageMemoryBytes: number) =>
+      expect
+        .poll(() => replica.call('query', 'nodes.get', { name: 'ceph1' }), POLL_OPTIONS)
+        .toMatchObject({ status: { state: 'ready', storageMemoryBytes } });
+    const arch = process.arch === 'arm64' ? 'aarch64' : 'x86_64';
+    const hardware = {
+      ...{ cpus: 1, memoryBytes: 2 ** 26, isWindows: false, arch, firmware: 'bios' },
+      ...{ secureBoot: false, tpm: false, disks: [{ capacityBytes: 2 ** 20 }], nics: [] },
+    };
+    // The preview of an import runs the scheduler, and creates nothing.
+    const place = () => replica.call('query', 'vms.planImport', { name: 'web', node: 'ceph1', start: true, hardware });
+    await waitForReservation(reservedMemoryBytes);
+    await expect(place()).rejects.toThrow(/NODE_UNSCHEDULABLE.*memory/s);
+
+    // An agent reads the value when it starts, and otherwise only every ten seconds.
+    await stop();
+    host.handlers.readCephMembership = async () => ({ membership: null });
+    const stopAgain = await runAgent(dir, joined, options);
+    await waitForReservation(0);
+    await expect.poll(place, POLL_OPTIONS).toMatchObject({ node: 'ceph1' });
+    await stopAgain();
   });
 
   it('limits the writes for a node whose host facts change constantly', async () => {

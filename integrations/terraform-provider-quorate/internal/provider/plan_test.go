@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
+
 	"terraform-provider-quorate/internal/api"
 )
 
@@ -67,5 +69,12 @@ func TestParseMiB(t *testing.T) {
 	}
 	if _, err := parseMiB("2GB"); err == nil {
 		t.Error("a decimal unit was accepted")
+	}
+}
+
+func TestOmittedHAIsLeftToTheCluster(t *testing.T) {
+	ha := vmAttributes()["ha"].(schema.BoolAttribute)
+	if ha.Default != nil || !ha.Computed || !ha.Optional {
+		t.Error("the provider overrides the HA setting that the default pool implies")
 	}
 }

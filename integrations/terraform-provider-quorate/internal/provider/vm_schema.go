@@ -87,7 +87,7 @@ func vmAttributes() attributes {
 			"network_config": optional.secret("Network configuration that replaces the generated configuration."),
 		}),
 		"power_state":          withDefault(running, optional.enum("Power state. A paused VM counts as running.", running, stopped)),
-		"ha":                   boolWithDefault(false, "Whether the VM restarts on another node if its node fails."),
+		"ha":                   automatic.bool("Whether the VM restarts on another node if its node fails. A new VM has HA if it gets a shared default pool."),
 		"deletion_protection":  automatic.bool("Whether Quorate rejects the deletion of the VM."),
 		"isolated":             automatic.bool("Whether the VM is kept out of load balancers and bridge networks."),
 		"on_panic":             automatic.enum("Action after a kernel panic in the guest.", "restart", "pause"),

@@ -50,8 +50,9 @@ const ImportOptionsSchema = z.object({
   keepMacs: z.boolean().default(false).describe('Keep the exported MAC addresses.'),
   node: MemberNameSchema.optional().describe('Target node. Default: chosen by the scheduler.'),
   pool: ComputeNameSchema.optional().describe(
-    "Storage pool for the disks. Default: `local`, or the project's first pool.",
+    "Storage pool for the disks. Default: the default pool, `local`, or the project's first pool.",
   ),
+  ha: VmRequestSpecSchema.shape.ha,
   ...VM_SETTING_FIELDS,
   start: z.boolean().default(false),
 });
@@ -77,6 +78,7 @@ export const VmImportPlanSchema = z.object({
   name: z.string(),
   node: z.string(),
   pool: z.string(),
+  ha: z.boolean(),
   cpus: z.number().int(),
   memoryBytes: z.number(),
   ...VM_SETTING_FIELDS,

@@ -43,6 +43,7 @@ const createView = (cluster: Cluster = {}): ReconcileView => {
   return {
     ...{ state, isComplete: true, recordedHosts: names, configuredHosts: new Set(names), maintenanceHost: null },
     memberships: new Map(online.map((name) => [name, createMembership(name, state)])),
+    trustedNodes: [],
     nodes: names.map((name) => ({ name, isAlive: online.includes(name), hasClient: true })),
     pool: { monitors: state.monitors.map(({ address }) => `${address}:3300`), nodes: names },
   };
@@ -128,12 +129,19 @@ describe('planStorageChanges', () => {
   });
 
   it('admits a new node before it joins the pool, and installs its client first', () => {
-    const view = { ...createView(), configuredHosts: new Set(['n1', 'n2']) };
+    const view = { ...createView(), configuredHosts: new Set(['n1', 'n2']), trustedNodes: ['n9'] };
     const plan = (hasClient: boolean) =>
       planStorageChanges({ ...view, nodes: [...view.nodes, { name: 'n9', isAlive: true, hasClient }] });
     const configure = { kind: 'configure', host: 'n3' };
     expect(plan(false)).toEqual([configure, { kind: 'installClient', host: 'n9' }]);
     expect(plan(true)).toEqual([configure, { kind: 'addPoolNode', host: 'n9' }]);
+  });
+
+  it('adds a storage host to the pool, but no other node that is not trusted', () => {
+    const view = createView();
+    const nodes = [...view.nodes, { name: 'n9', isAlive: true, hasClient: true }];
+    const pool = { monitors: THREE.map(getAddress), nodes: ['n1', 'n2'] };
+    expect(planStorageChanges({ ...view, nodes, pool })).toEqual([{ kind: 'addPoolNode', host: 'n3' }]);
   });
 
   it("updates the pool's monitors, and never creates a missing pool", () => {

@@ -13,6 +13,8 @@ export type ReconcileView = {
   readonly configuredHosts: ReadonlySet<string>;
   /** All nodes of the cluster. `hasClient` is false until the installation of Ceph's client has been checked. */
   readonly nodes: readonly { readonly name: string; readonly isAlive: boolean; readonly hasClient: boolean }[];
+  /** The replicas and the trusted nodes, which get the pool's key without a request of an administrator. */
+  readonly trustedNodes: readonly string[];
   /** The host that a maintenance, a reboot or an update is taking out of service. */
   readonly maintenanceHost: string | null;
   /** The storage pool, whose monitors can have ports. */
@@ -131,7 +133,8 @@ const planManagers = (view: ReconcileView): StorageChange[] =>
     return membership.isMonitorIncomplete && isInQuorum ? { kind: 'addMonitor', host } : [];
   });
 
-const planPool = ({ maintenanceHost, nodes, pool, state }: ReconcileView): StorageChange[] => {
+const planPool = (view: ReconcileView): StorageChange[] => {
+  const { maintenanceHost, nodes, pool, recordedHosts, state, trustedNodes } = view;
   if (pool === null) return [];
   const hasMonitors = isSameSet(
     pool.monitors.map((monitor) => monitor.replace(/:\d+$/, '')),
@@ -140,7 +143,9 @@ const planPool = ({ maintenanceHost, nodes, pool, state }: ReconcileView): Stora
   const nodeChanges = nodes.flatMap(({ name: host, isAlive, hasClient }): StorageChange[] => {
     if (!isAlive || host === maintenanceHost) return [];
     if (!hasClient) return [{ kind: 'installClient', host }];
-    return pool.nodes.includes(host) ? [] : [{ kind: 'addPoolNode', host }];
+    // The pool's key gives access to all VM disks. A storage host has that access anyway.
+    const isAutomatic = trustedNodes.includes(host) || recordedHosts.includes(host);
+    return isAutomatic && !pool.nodes.includes(host) ? [{ kind: 'addPoolNode', host }] : [];
   });
   return hasMonitors ? nodeChanges : [{ kind: 'setPoolMonitors' }, ...nodeChanges];
 };

@@ -236,9 +236,9 @@ export const fakeVms = (hasSampleData = false, networks = fakeNetworks(hasSample
       const rules = { placement: omitEmptyLists(placement), spread: spread?.length ? spread : undefined };
       return add(metadata, powerState !== 'stopped', { cpus, memory, ha, ...rules });
     },
-    planImport: async ({ name, pool = 'local', hardware }) => {
+    planImport: async ({ name, pool = 'local', ha = false, hardware }) => {
       const { cpus = 1, memoryBytes = 256 * MIB } = hardware ?? {};
-      return { name, node: 'n1', pool, cpus, memoryBytes, disks: [], nics: [], notes: [] };
+      return { name, node: 'n1', pool, ha, cpus, memoryBytes, disks: [], nics: [], notes: [] };
     },
     import: async ({ name, project, start }) => add({ name, project }, start),
     restore: async ({ as, project, start, isolated = true }) => add({ name: as, project }, start, { isolated }),

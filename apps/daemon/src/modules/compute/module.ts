@@ -84,7 +84,13 @@ const startVmServices = (
     trusted: cluster.certs.ca.trusted,
   });
   const { links } = nodes;
-  const pools = createPoolsService(context, { links, nodes: nodes.all, files: data.files.internalApi, queue });
+  const pools = createPoolsService(context, {
+    links,
+    nodes: nodes.all,
+    files: data.files.internalApi,
+    queue,
+    readReplicatedPool: storageGuards.readPool,
+  });
   const catalogs = createCatalogsService(context, { parsing, nodes: nodes.all, pools, queue });
   const listNodes = async (signal: AbortSignal) => nodes.last() ?? nodes.all(signal);
   const health = startComputeHealth(context, {

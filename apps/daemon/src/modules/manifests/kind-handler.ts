@@ -29,6 +29,8 @@ export type Existing<Kind extends ManifestKind> = Described<Kind> & {
   readonly isBuiltIn?: boolean;
   /** True for a resource that users have not configured, which is exported only if it is requested by name. */
   readonly isImplicit?: boolean;
+  /** True for the storage pool of the replicated storage, which a manifest can neither create nor delete. */
+  readonly isManaged?: boolean;
   /** True if the creation has failed. An apply then creates the resource again. */
   readonly isIncomplete?: boolean;
   /** The active job of the resource. Changes wait for that job. */

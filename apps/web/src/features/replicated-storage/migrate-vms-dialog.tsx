@@ -56,8 +56,7 @@ export const MigrateVmsDialog = ({ pool, onClose }: DialogProps) => {
   });
   const { items, selected, has, set } = useSelection(vms ?? [], getName);
   const [isPlanning, setIsPlanning] = useState(false);
-  if (isPlanning)
-    return <PlanStep pool={pool} names={selected.map(getName)} onBack={() => setIsPlanning(false)} onClose={onClose} />;
+  if (isPlanning) return <PlanStep pool={pool} vms={selected} onBack={() => setIsPlanning(false)} onClose={onClose} />;
   return (
     <ActionDialog
       title={`Migrate VMs to storage pool ${pool}`}
@@ -94,7 +93,7 @@ export const MigrateVmsDialog = ({ pool, onClose }: DialogProps) => {
   );
 };
 
-type PlanProps = DialogProps & { readonly names: readonly string[]; readonly onBack: () => void };
+type PlanProps = DialogProps & { readonly vms: readonly Vm[]; readonly onBack: () => void };
 
 const usePlans = (pool: string, names: readonly string[]) => {
   const api = useApi();
@@ -114,12 +113,12 @@ const usePlans = (pool: string, names: readonly string[]) => {
   }).data;
 };
 
-const PlanStep = ({ pool, names, onBack, onClose }: PlanProps) => {
+const PlanStep = ({ pool, vms, onBack, onClose }: PlanProps) => {
   const api = useApi();
   const refresh = useRefreshCompute();
   const disabledReason = usePageContext().disabledReasonFor('admin');
   const [hasStarted, setHasStarted] = useState(false);
-  const result = usePlans(pool, names);
+  const result = usePlans(pool, vms.map(getName));
   const title = `Migrate VMs to storage pool ${pool}?`;
   if (result === undefined || result.plans.length === 0)
     return (
@@ -132,7 +131,7 @@ const PlanStep = ({ pool, names, onBack, onClose }: PlanProps) => {
     done: 'migrating',
     icon: ArrowRightLeft,
     consequence:
-      "The disks are copied in the background, and a running VM usually changes its host. The HA setting does not change, so enable HA on each VM's page afterward.",
+      'The disks are copied in the background, and a running VM usually changes its host. The HA setting does not change.',
     word: result.plans.some(({ method }) => isDowntime(method)) ? 'accept downtime' : null,
     isHarmless: true,
     // Without downtime, the target stays open, so that the scheduler can spread the VMs over the nodes.
@@ -142,9 +141,17 @@ const PlanStep = ({ pool, names, onBack, onClose }: PlanProps) => {
         idempotency,
       ),
   };
+  const withoutHa = result.plans.flatMap(({ name }) =>
+    vms.some((vm) => getName(vm) === name && !vm.spec.ha) ? name : [],
+  );
   const content = (
     <>
       <MigrationPlan vms={result.plans.map((plan) => (isDowntime(plan.method) ? plan : { ...plan, to: null }))} />
+      {withoutHa.length > 0 && (
+        <p className="wrap-anywhere text-soft">
+          {`HA stays off for ${withoutHa.join(', ')}. After the migration, shut a VM down, select "Change high availability…" in its menu, and start it again.`}
+        </p>
+      )}
       <Rejections {...result} />
     </>
   );

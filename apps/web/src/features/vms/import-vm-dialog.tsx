@@ -118,7 +118,7 @@ export const ImportVmDialog = ({ onClose }: { readonly onClose: () => void }) =>
             options={targets}
           />
         ))}
-        <PlacementFields defaultPoolLabel="Default (the default pool, or the node's local pool)" />
+        <PlacementFields defaultPoolLabel="Default (the default pool, with HA if shared, or local)" />
         <FormCheckbox control={control} name="keepMacs">
           Keep the exported MAC addresses
         </FormCheckbox>

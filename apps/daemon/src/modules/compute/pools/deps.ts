@@ -3,6 +3,7 @@
 import type { NodeLinks } from '@quorate/agent/client/links';
 import { poolKind } from '@quorate/core/api/pools';
 import { LOCAL_POOL } from '@quorate/core/compute/pool-types';
+import type { ReplicatedPool } from '@quorate/core/storage/stop';
 import { lazy } from '@quorate/kit/lazy';
 import type { ServiceContext } from '../../../platform/context';
 import type { FilesService } from '../../data/files/service';
@@ -31,6 +32,8 @@ export type PoolsContext = Pick<
 export type PoolsServiceDeps = {
   readonly links: NodeLinks;
   readonly nodes: NodesService['all'];
+  /** Returns the pool of the replicated storage, or null if there is none. */
+  readonly readReplicatedPool: (signal: AbortSignal) => Promise<ReplicatedPool | null>;
   readonly files: FilesService['internalApi'];
   readonly queue: Pick<JobQueue, 'jobFactory' | 'jobs'>;
 };

@@ -33,6 +33,7 @@ import {
   withCurrentNodes,
 } from './deps';
 import { findImagesOnlyIn } from './image-copies';
+import { warnAboutManagedPool } from './managed-pool';
 import { unmarkPool } from './probe';
 import { createSpaceCache } from './space-cache';
 import { readPoolContent } from './usage';
@@ -118,6 +119,9 @@ export const createPools = (deps: PoolsDeps) => {
       await update({ ...writeDeps, ...scope }, input, mutation);
       const pool = await service.get(input.name, mutation.signal);
       const warnings = await warnAboutExposedBackups(deps, { pool: input.name }, mutation.signal);
+      // Only the replicated storage itself names a node to test.
+      if (pool.spec.ceph !== undefined && !('testedNode' in scope))
+        warnings.push(...(await warnAboutManagedPool(deps, input, mutation.signal)));
       return { ...pool, ...(warnings.length > 0 && { warnings }) };
     },
     /** Deletes a pool and keeps its directory. Throws `NOT_FOUND`, `CONFIRMATION_REQUIRED` or `IN_USE`. */

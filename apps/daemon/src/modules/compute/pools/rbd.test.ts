@@ -2,6 +2,7 @@
 import { poolKind } from '@quorate/core/api/pools';
 import { describe, expect, it, vi } from 'vitest';
 import type { PoolsDeps } from './deps';
+import { warnAboutManagedPool } from './managed-pool';
 import { serveCephConnections, verifyRbdPool } from './rbd';
 
 const { signal } = new AbortController();
@@ -39,6 +40,19 @@ describe('RBD pools', () => {
     const request = (node: string) => handle.mock.calls[0]?.[1]({ pool: 'ceph' }, { node, signal });
     expect(await request('n1')).toEqual(connection);
     await expect(request('n2')).rejects.toMatchObject({ code: 'NOT_FOUND' });
+  });
+
+  it('warn about a change that the replicated storage will undo', async () => {
+    const deps = {
+      nodes: async () => [{ name: 'disks' }, { name: 'trusted', isTrusted: true }, { name: 'other' }],
+      readReplicatedPool: async () => ({ name: 'ceph', state: { osds: [{ host: 'disks' }] } }),
+    } as unknown as PoolsDeps;
+    const warn = async (name: string, spec: object) =>
+      (await warnAboutManagedPool(deps, { name, spec }, signal)).map(({ message }) => message).join();
+    expect(await warn('ceph', { nodes: ['other'] })).toMatch(/again: disks.*trusted\.$/);
+    expect(await warn('ceph', { ceph: { monitors: ['10.0.0.9'] } })).toContain('sets the monitors back');
+    expect(await warn('ceph', { nodes: ['disks', 'trusted'] })).toBe('');
+    expect(await warn('external', { nodes: ['other'] })).toBe('');
   });
 
   it('accept no settings that would add an option to a configuration file or a command', () => {

@@ -7,7 +7,7 @@ import { listRunningHosts } from '@quorate/core/storage/reconcile';
 import { poolResource } from '../../compute/definitions/pool';
 import type { KnownPool } from '../../compute/pools/deps';
 import { toJobMutation } from '../../compute/resources/writer';
-import { listNodes, type StorageDeps } from './deps';
+import { isTrusted, listNodes, type StorageDeps } from './deps';
 import type { Ceph, Observation } from './observe';
 
 /** Finds the pool by its Ceph cluster, whatever its name is. */
@@ -73,8 +73,8 @@ export const requirePoolName = async (
 };
 
 /**
- * Creates the pool as the default pool, unless it exists. It starts with the storage hosts, and then gets each other node
- * that passes the pool's test.
+ * Creates the pool as the default pool, unless it exists. It starts with the storage hosts, and then gets each replica and
+ * trusted node that passes the pool's test.
  *
  * @returns The pool's name.
  * @throws AppError `CONFLICT`, and the errors of the pool's test on a storage host.
@@ -87,14 +87,14 @@ export const registerPool = async (
   const { fsid, source, state } = ceph;
   const existing = await findStoragePool(deps, fsid, signal);
   if (existing !== undefined) return existing.place.name;
-  const alive = (await listNodes(deps, signal)).flatMap((host) => (host.node?.isAlive ? host.name : []));
-  const nodes = alive.filter((node) => listRunningHosts(state).includes(node));
+  const alive = (await listNodes(deps, signal)).filter(({ node }) => node?.isAlive);
+  const nodes = alive.map((host) => host.name).filter((node) => listRunningHosts(state).includes(node));
   if (nodes.length === 0) throw new AppError('NODE_UNREACHABLE', { message: 'no storage host is a ready node' });
   const connection = await deps.calls(source).call('readCephConnection', { fsid }, signal);
   const spec = { type: 'rbd', path: CEPH_POOL, ceph: connection, nodes, default: true };
   await deps.pools.pools.create(poolKind.createSchema.parse({ metadata: { name }, spec }), toJobMutation(by, signal));
   // The loop retries the nodes that fail, and logs their errors.
-  for (const node of alive.filter((other) => !nodes.includes(other)))
+  for (const { name: node } of alive.filter((host) => isTrusted(host) && !nodes.includes(host.name)))
     await addPoolNode(deps, { name, node }, signal).catch(() => signal.throwIfAborted());
   return name;
 };

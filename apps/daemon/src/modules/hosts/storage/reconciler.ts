@@ -7,7 +7,15 @@ import type { ClusterHost } from '../definitions/cluster-hosts';
 import type { StorageRecord } from '../definitions/storage';
 import { createOperationStore, getCurrentHost } from '../operations/store';
 import { listPeers } from './addresses';
-import { isJobRunning, listNodes, readMemberships, readRecord, type StorageDeps, updateRecord } from './deps';
+import {
+  isJobRunning,
+  isTrusted,
+  listNodes,
+  readMemberships,
+  readRecord,
+  type StorageDeps,
+  updateRecord,
+} from './deps';
 import { type Ceph, type CephObserver, changeCeph } from './observe';
 import { addPoolNode, findStoragePool, setPoolMonitors } from './pool';
 
@@ -134,6 +142,7 @@ const observeRound = async (
       isAlive: node?.isAlive === true,
       hasClient: Boolean(memberships.get(name)) || memory.clients.get(name) === node?.since,
     })),
+    trustedNodes: nodes.filter(isTrusted).map(({ name }) => name),
     pool: pool === undefined ? null : { monitors: pool.ceph?.monitors ?? [], nodes: pool.nodes },
   };
   return { view, round: { ceph, lists, memory, nodes, pool, record, signal } };

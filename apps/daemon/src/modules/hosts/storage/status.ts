@@ -67,7 +67,9 @@ const describeState = async (
   if (record.setUp !== null) return { ...status, state: 'incomplete' };
   const pool = await findStoragePool(deps, record.fsid, signal);
   if (pool === undefined) return { ...status, state: 'detached', problems: [DETACHED, ...problems] };
-  const missing = nodes.filter(({ name, node }) => node?.isAlive && !pool.nodes.includes(name));
+  const missing = nodes
+    .filter((host) => isTrusted(host) || record.hosts.includes(host.name))
+    .filter(({ name, node }) => node?.isAlive && !pool.nodes.includes(name));
   return { ...status, state: 'enabled', pool: pool.place.name, problems: [...problems, ...describeMissing(missing)] };
 };
 
@@ -101,7 +103,7 @@ const describeMissing = (nodes: readonly ClusterHost[]): Problem[] =>
           severity: 'warning',
           message: `These nodes cannot run the pool's VMs yet: ${nodes.map(({ name }) => name).join(', ')}.`,
           remedy:
-            "Quorate adds a node automatically. If this persists, check that the node can install Ceph's client and reach the storage hosts. The leader's log has the error.",
+            "Quorate adds these nodes automatically. If this persists, check that the node can install Ceph's client and reach the storage hosts. The leader's log has the error.",
         },
       ];
 

@@ -1,32 +1,59 @@
 import { findSettingsProblem, getPoolCapabilities } from '@quorate/core/compute/pool-types';
 import { cephSecretContext } from '@quorate/core/compute/rbd';
+import { CEPH_POOL } from '@quorate/core/hosts/ceph';
 import { getLabelFields } from '@quorate/core/resources/metadata';
 import { nodeResource } from '../../compute/definitions/node';
 import { getPoolSpec, poolResource } from '../../compute/definitions/pool';
 import { getLocalPoolRecord, withCurrentNodes } from '../../compute/pools/deps';
+import { createStorageStore } from '../../hosts/definitions/storage';
 import { describeMetadata, fieldError, type KindHandler, type PlanContext, requireMutable } from '../kind-handler';
 import { createStandardHandler } from './standard';
+
+/** The replicated storage changes these fields of its pool, so an apply must not set them back. */
+const MANAGED_FIELDS = ['nodes', 'ceph'] as const;
 
 /** The manifest handler for storage pools. Deleting a pool does not delete its contents. */
 export const storagePoolHandler: KindHandler<'StoragePool'> = {
   ...createStandardHandler(poolResource),
   uses: ['Node'],
   secretFields: ['ceph.secret'],
-  list: async ({ resources, signal }) => {
-    const [pools, nodes] = await Promise.all([
+  list: async ({ etcd, resources, signal }) => {
+    const [pools, nodes, storage] = await Promise.all([
       resources.of(poolResource).read(signal),
       resources.of(nodeResource).read(signal),
+      createStorageStore(etcd).get('', { signal }),
     ]);
     const toCurrent = withCurrentNodes(nodes.all());
     const local = getLocalPoolRecord();
     return [
       { name: local.name, ...getLabelFields(), spec: getPoolSpec(local), isBuiltIn: true, isImplicit: true },
-      ...pools.all().map((pool) => ({ ...describeMetadata(pool), spec: getPoolSpec(toCurrent(pool.value)) })),
+      ...pools.all().map((pool) => {
+        const { ceph, place } = pool.value;
+        const isManaged = storage !== null && ceph?.fsid === storage.value.fsid && place.path === CEPH_POOL;
+        return { ...describeMetadata(pool), spec: getPoolSpec(toCurrent(pool.value)), isManaged };
+      }),
     ];
   },
-  resolve: async ({ name, spec, current }, context) => {
+  toExport: ({ spec, isManaged }) => {
+    const { nodes: _nodes, ceph: _ceph, ...unmanaged } = spec;
+    return isManaged ? unmanaged : spec;
+  },
+  resolve: async ({ name, spec: declared, current }, context) => {
+    const managedField = MANAGED_FIELDS.find((field) => current?.isManaged && declared[field] !== undefined);
+    if (managedField !== undefined)
+      throw fieldError(
+        ['spec', managedField],
+        `must not be set, because replicated storage manages storage pool ${name}`,
+        'Remove the field. To add a node to the pool, use "quorate pool set".',
+      );
+    const spec = current?.isManaged ? { ...declared, ceph: current.spec.ceph } : declared;
     const problem = findSettingsProblem(spec);
-    if (problem !== null) throw fieldError(['spec', problem.field], problem.message);
+    if (problem !== null) {
+      const mayBeManaged = current === undefined && spec.ceph === undefined && spec.path === CEPH_POOL;
+      const hint =
+        'For the pool of replicated storage, first run "quorate storage enable" or "quorate storage attach".';
+      throw fieldError(['spec', problem.field], problem.message, mayBeManaged ? hint : '');
+    }
     const shared = spec.shared || getPoolCapabilities(spec).isAlwaysShared;
     const rival = [...context.desired('StoragePool').values()].find((pool) => pool.spec.default && pool.name !== name);
     if (spec.default && rival !== undefined)
@@ -54,7 +81,7 @@ export const storagePoolHandler: KindHandler<'StoragePool'> = {
     };
     return [{ procedure: 'pools.update', input: { name, spec } }];
   },
-  remove: ({ name }) => [{ procedure: 'pools.delete', input: { name, confirm: name } }],
+  remove: ({ name, isManaged }) => (isManaged ? [] : [{ procedure: 'pools.delete', input: { name, confirm: name } }]),
 };
 
 /** Returns undefined for a caller who may not change the key, because a plan would let that caller test guesses. */

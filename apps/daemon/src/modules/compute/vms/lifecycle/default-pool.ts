@@ -22,7 +22,7 @@ type NewVm = {
  * The state of the pool and its nodes is ignored. During an outage the request must fail, because it would otherwise
  * create a VM without HA on a local disk.
  */
-export const findDefaultPool = (
+const findDefaultPool = (
   { node: requestedNode }: Pick<VmRequestSpec, 'node'>,
   { cluster, limits, settings, placement }: NewVm,
 ): KnownPool | undefined => {

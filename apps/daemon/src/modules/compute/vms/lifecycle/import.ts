@@ -22,15 +22,15 @@ import { planImportedHardware } from '@quorate/core/ova/import-plan';
 import { CHECKSUM_ALGORITHMS, type OvaMember, readOva } from '@quorate/core/ova/ova';
 import type { ByteRange } from '@quorate/core/ova/tar';
 import { z } from 'zod';
-import { getDefaultPool } from '../../admission/admission';
 import { readPlacementState } from '../placement/placement-state';
 import { admitVm, readProjectLimits } from '../state/admission';
 import type { VmsDeps } from '../state/deps';
 import type { TaskHandler } from '../state/task-handler';
 import { type RequestContext, type TaskContext, type TaskPlan, updateTaskRecord } from '../state/tasks';
-import { findDefaultPool } from './default-pool';
+import { applyDefaultPool } from './default-pool';
 import { planNewSettings } from './hardware';
 import { ovfParser } from './ovf-parser';
+import { choosePool } from './plan-disks';
 import { createNewVmSubmitter, newStoredVm, newVmIdentity, requireNameFree, withMetadata } from './provision';
 import { defineProvisioningHandler } from './provision-tasks';
 
@@ -121,8 +121,11 @@ const planVm = async (
   const nics = await cluster.planNics({ name, project, requests });
   if (!start) cluster.requireSizeFits({ name, cpus, memoryBytes });
   const limits = await readProjectLimits(deps, project, context.signal);
-  const defaultPool = findDefaultPool(options, { cluster, limits, settings })?.place.name ?? getDefaultPool(limits);
-  const pool = cluster.pool(options.pool ?? defaultPool).place;
+  const request = { node: options.node, pool: options.pool, ha: options.ha };
+  const { findHaProblem } = deps.pools;
+  const storage = await applyDefaultPool(request, { cluster, limits, settings, findHaProblem });
+  const { ha = false } = storage;
+  const pool = await choosePool(storage, cluster, limits);
   const node = await cluster.place({
     name,
     project,
@@ -140,7 +143,7 @@ const planVm = async (
     sizeBytes: Math.ceil((capacityBytes ?? MIB) / MIB) * MIB,
     image: null,
   }));
-  const spec: VmSpec = { ...fields, ...settings, cpus, memoryBytes, disks, iso: null, seed: null, nics, ha: false };
+  const spec: VmSpec = { ...fields, ...settings, cpus, memoryBytes, disks, iso: null, seed: null, nics, ha };
   // A preview must report the same errors as the import.
   await admitVm(deps, { before: undefined, after: newStoredVm(spec, node, start).value }, context.signal);
   const plan: VmImportPlan = {
@@ -148,6 +151,7 @@ const planVm = async (
     name,
     node,
     pool: pool.name,
+    ha,
     cpus,
     memoryBytes,
     disks: hardware.disks.map(({ capacityBytes }) => ({ sizeBytes: capacityBytes })),

@@ -30,6 +30,7 @@ import {
   throwVmNotFound,
 } from '../state/tasks';
 import { listMigratedUse, type MigrationPayload } from './migrate';
+import { planConversions } from './migration-bases';
 import { observeProcess } from './migration-transfer';
 
 type Target = Omit<PlanMigrationInput, 'name'>;
@@ -42,8 +43,8 @@ const NODE_TIMEOUT_MS = 5_000;
 const MAX_TARGETS = 4;
 
 /**
- * Reads the cluster, and returns a planner for any number of migrations. Its functions throw `INVALID_INPUT` and
- * placement errors.
+ * Reads the cluster, and returns a planner for any number of migrations. Its functions throw `INVALID_INPUT`,
+ * `VM_STATE` and placement errors.
  */
 export const openMigrationPlanner = async (deps: VmsDeps, signal: AbortSignal) => {
   const state = await readPlacementState(deps, signal);
@@ -56,6 +57,8 @@ export const openMigrationPlanner = async (deps: VmsDeps, signal: AbortSignal) =
     const isShared = (name: string) => state.pool(name).isShared;
     const place = pool === null ? null : state.pool(pool).place;
     const plan = planMigration(spec, { attempt: '', isSameNode, pool: place, isShared });
+    // The job repeats this check, but a preview must not promise a pool change that the job rejects.
+    if (pool !== null) planConversions(plan, route, state.pools);
     try {
       const process = await observeProcess(spec.id, callNode(from), callNode(to));
       return { ...route, ...chooseMigrationMethod(plan, { process, isSameNode }) };
@@ -154,7 +157,7 @@ const planRequirements = async (deps: VmsDeps, input: RequirementsInput, signal:
  * Starts a migration. The job may cause only the downtime that this plan contains, even if the request accepts more.
  *
  * @returns The task, whose `node` is the target.
- * @throws AppError `NOT_FOUND`, `VM_BUSY`, `INVALID_INPUT`, `DOWNTIME_NOT_ALLOWED`, or a placement error.
+ * @throws AppError `NOT_FOUND`, `VM_BUSY`, `VM_STATE`, `INVALID_INPUT`, `DOWNTIME_NOT_ALLOWED`, or a placement error.
  */
 export const startMigration = async (
   deps: VmsDeps,

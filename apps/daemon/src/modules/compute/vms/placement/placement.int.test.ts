@@ -1,5 +1,6 @@
 /** Tests how VMs are placed, against real etcd and with fake nodes. */
 import { createHash } from 'node:crypto';
+import { PlanVmImportInputSchema } from '@quorate/core/api/vm-import';
 import { vmKind } from '@quorate/core/api/vms';
 import { exampleCephState } from '@quorate/core/storage/example-state';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
@@ -217,5 +218,42 @@ describe('placement rules', () => {
     expect((await replica.vms.get('db1', signal)).spec.placement).toMatchObject({ requiredAntiAffinity: ['app=db'] });
     const { migrations } = await replica.vms.planRebalance({ maxMigrations: 1, includeLocalDisks: false }, signal);
     expect(migrations).toMatchObject([{ name: 'db1', from: 'n1', to: 'n2' }]);
+  });
+});
+
+describe('a default pool in Ceph', () => {
+  const place = { name: 'ceph', type: 'rbd', path: 'vms' } as const;
+  const pools = [{ place, nodes: ['n1'], isShared: true, supportsLocks: null, isDefault: true }];
+  const start = () => startReplica(server.client, { nodes: [fakeNode('n1')], pools });
+
+  it('gives an imported VM high availability, unless the request declines it or names a pool', async () => {
+    const { vms } = start();
+    const hardware = {
+      ...{ cpus: 1, memoryBytes: 64 * MIB, isWindows: false, arch: 'x86_64', firmware: 'bios' },
+      ...{ secureBoot: false, tpm: false, disks: [{ capacityBytes: MIB }], nics: [] },
+    };
+    const plan = (options: object) => {
+      const input = PlanVmImportInputSchema.parse({ name: 'erp', hardware, ...options });
+      return vms.planImport({ ...input, project: 'default' }, requestWithKey('erp'));
+    };
+    expect(await plan({})).toMatchObject({ pool: 'ceph', ha: true });
+    expect(await plan({ ha: false })).toMatchObject({ pool: 'ceph', ha: false });
+    expect(await plan({ pool: 'nas' })).toMatchObject({ pool: 'nas', ha: false });
+    expect(await plan({ pool: 'nas', ha: true })).toMatchObject({ pool: 'nas', ha: true });
+  });
+
+  it('is rejected in the plan of a migration if the VM has snapshots', async () => {
+    const replica = start();
+    await create(replica, { name: 'web', powerState: 'stopped' });
+    await untilIdle('web');
+    const plan = () => replica.vms.planMigration({ name: 'web', pool: 'ceph' }, signal);
+    expect(await plan()).toMatchObject({ method: 'offline' });
+
+    const record = await readRecord('web');
+    if (record === undefined) throw new Error('the VM has no record');
+    const snapshots = [{ name: 'kept', createdAt: '2026-01-01T00:00:00.000Z', hasMemory: false, disks: [] }];
+    const put = store().put({ ...record, spec: { ...record.spec, snapshots } });
+    await server.client.txn({ compares: [], then: [put] }, { signal });
+    await expect(plan()).rejects.toMatchObject({ code: 'VM_STATE', message: expect.stringContaining('snapshots') });
   });
 });

@@ -28,6 +28,7 @@ import { createResources } from '../../../../platform/resources/resource-store';
 import { createJobsEngine } from '../../../jobs/queue/engine';
 import { createJobFactory } from '../../../jobs/queue/job-factory';
 import { createJobsService } from '../../../jobs/queue/jobs-service';
+import type { KnownPool } from '../../pools/deps';
 import { createProjectsService } from '../../projects/service';
 import { startVmsService } from '../service';
 import type { VmsContext, VmsServiceDeps } from '../state/deps';
@@ -110,6 +111,8 @@ type ReplicaOptions = {
   /** Is added to the revisions in fencing tokens and signed copies. Default: 0. */
   readonly fenceOffset?: bigint;
   readonly nodes: readonly FakeNode[];
+  /** The storage pools in addition to the shared pool. */
+  readonly pools?: readonly KnownPool[];
   /** Above 1, the cluster has been restored or recovered. */
   readonly generation?: number;
   readonly generationSinceMs?: number;
@@ -190,7 +193,7 @@ export const startReplica = (etcd: EtcdClient, options: ReplicaOptions) => {
   );
   const jobs = createJobsService({ etcd, clock: systemClock, engine, replica: name });
   const jobFactory = createJobFactory({ engine, service: jobs, etcd, clock: systemClock });
-  const fakes = createFakeServices(nodes);
+  const fakes = createFakeServices(nodes, options.pools);
   const services = {
     fencing: { raiseAbove: async () => options.fenceOffset ?? 0n },
     ...fakes,
@@ -252,7 +255,7 @@ export const startReplica = (etcd: EtcdClient, options: ReplicaOptions) => {
 };
 
 /** Fakes the node, pool and network services. Every node has the shared pool. */
-const createFakeServices = (nodes: readonly FakeNode[]) => ({
+const createFakeServices = (nodes: readonly FakeNode[], otherPools: readonly KnownPool[] = []) => ({
   parsing: { open: () => ({ parse: async <I, O>(parser: Parser<I, O>, input: I) => parser.parse(input) }) },
   mayGrantClaims: async () => true,
   reportUnmanaged: () => undefined,
@@ -265,14 +268,11 @@ const createFakeServices = (nodes: readonly FakeNode[]) => ({
       capabilities: [...X86_CAPABILITIES, 'tpm'],
     })),
   pools: {
-    known: async () => [
-      {
-        place: SHARED_POOL,
-        isShared: true,
-        supportsLocks: !nodes.some((node) => node.hasLocalLocks),
-        nodes: nodes.map(({ name }) => name),
-      },
-    ],
+    known: async () => {
+      const supportsLocks = !nodes.some((node) => node.hasLocalLocks);
+      const shared = { place: SHARED_POOL, isShared: true, supportsLocks, nodes: nodes.map(({ name }) => name) };
+      return [shared, ...otherPools];
+    },
     findHaProblem: async (pool: { readonly nodes: readonly string[] }) =>
       nodes.find(({ name, haProblem }) => haProblem && pool.nodes.includes(name))?.haProblem ?? null,
     getFreeBytes: async (_pool: unknown, node: string) =>
