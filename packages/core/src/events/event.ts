@@ -118,6 +118,7 @@ export const EVENT_TYPES = [
   'storage.disk-removed',
   'storage.monitor-added',
   'storage.monitor-removed',
+  'storage.address-changed',
 ] as const;
 export const EventTypeSchema = z.enum(EVENT_TYPES);
 export type EventType = z.infer<typeof EventTypeSchema>;

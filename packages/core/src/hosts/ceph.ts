@@ -80,10 +80,27 @@ export const CephStateSchema = z.object({
 });
 export type CephState = z.infer<typeof CephStateSchema>;
 
+/** The list of monitors in a monitor's database, in the order of their ranks. */
+export const MonitorMapSchema = z.strictObject({
+  epoch: CountSchema.max(1_000_000),
+  monitors: z
+    .array(z.strictObject({ name: MemberNameSchema, address: z.ipv4() }))
+    .min(1)
+    .max(MAX_MONITORS),
+});
+export type MonitorMap = z.infer<typeof MonitorMapSchema>;
+
+/** With `started`, the daemons may be stopped or have old addresses. With `injected`, a quorum has yet to confirm them. */
+export const MoveStateSchema = z.enum(['started', 'injected']);
+
 /** A host's part in the cluster, from its own files. */
 export const CephMembershipSchema = z.object({
   fsid: z.uuid(),
   address: z.ipv4(),
+  /** The addresses at which the host looks for the monitors. */
+  monitors: z.array(z.ipv4()).max(MAX_MONITORS).optional(),
+  /** Present while the host needs a call of `moveCeph`. */
+  move: MoveStateSchema.optional(),
   hasMonitor: z.boolean(),
   /** True if the creation of the monitor was interrupted, so that it can lack its manager. */
   isMonitorIncomplete: z.boolean().optional(),
@@ -167,11 +184,33 @@ export const cephCalls = {
   ),
   /**
    * Admits the peers to Ceph's ports, and stores the monitors' addresses unless they are absent. The ports stay open for
-   * a former peer until it has disconnected. The call needs no monitor, and is cheap if nothing has changed.
+   * a former peer until it has disconnected, or permanently with `keepsPeers`. The call needs no monitor, and is cheap if
+   * nothing has changed.
    */
   configureCeph: hostCall(
-    ClusterSchema.extend({ peers: PeersSchema, monitors: MonitorsSchema.optional() }),
+    ClusterSchema.extend({
+      peers: PeersSchema,
+      monitors: MonitorsSchema.optional(),
+      keepsPeers: z.boolean().optional(),
+    }),
     DoneSchema,
+    45_000,
+  ),
+  /** Briefly stops the monitor to read its map, which is null without a monitor. Throws `CONFLICT` if a quorum exists. */
+  readCephMonitorMap: hostCall(ClusterSchema, z.object({ map: MonitorMapSchema.nullable() }), TIMEOUT_MS),
+  /**
+   * Restarts the daemons with the host's `address` and the `monitors`, and adds the peers. The monitor gets `map`, or else
+   * the map of the quorum. Throws `CONFLICT` if the host still has its old address, or if `map` is outdated.
+   */
+  moveCeph: hostCall(
+    ClusterSchema.extend({
+      address: z.ipv4(),
+      peers: PeersSchema,
+      monitors: MonitorsSchema,
+      map: MonitorMapSchema.optional(),
+    }),
+    DoneSchema,
+    TIMEOUT_MS,
   ),
   /** Starts a monitor and a manager, and waits until the monitor is in the quorum. */
   addCephMonitor: hostCall(ClusterSchema, DoneSchema, TIMEOUT_MS),

@@ -241,7 +241,7 @@ const checkLink = (name: string, link: Link | undefined, network: string | null)
 
 const checkFixedAddress = ({ name, dynamicAddresses = [] }: RespondingHost, { address }: Link): Verdict[] =>
   dynamicAddresses.some((cidr) => withoutPrefixLength(cidr) === address)
-    ? [warning(`${name} gets ${address} from DHCP, and Ceph stops there if it changes. Make it static, or reserve it.`)]
+    ? [warning(`${name} gets ${address} from DHCP, and VMs can hang if it changes. Make it static, or reserve it.`)]
     : [];
 
 const checkUniqueAddresses = (addresses: ReadonlyMap<string, string>, { existing }: PreflightView): Verdict[] => {

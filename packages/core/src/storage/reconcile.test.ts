@@ -42,6 +42,7 @@ const createView = (cluster: Cluster = {}): ReconcileView => {
   const online = names.filter((name) => !cluster.down?.includes(name));
   return {
     ...{ state, isComplete: true, recordedHosts: names, configuredHosts: new Set(names), maintenanceHost: null },
+    newAddresses: new Map(),
     memberships: new Map(online.map((name) => [name, createMembership(name, state)])),
     trustedNodes: [],
     nodes: names.map((name) => ({ name, isAlive: online.includes(name), hasClient: true })),
@@ -104,8 +105,26 @@ describe('planStorageChanges', () => {
     const restored = { ...createView(), pool: null };
     const state = createState({ hosts: FOUR, monitors: ['n1', 'n2', 'n4'], down });
     const memberships = new Map(THREE.map((name) => [name, createMembership(name, state)]));
-    const configuredHosts = new Set(down.length > 0 ? THREE : []);
-    expect(planStorageChanges({ ...restored, state, memberships, configuredHosts })).toEqual([]);
+    expect(planStorageChanges({ ...restored, state, memberships })).toEqual([]);
+  });
+
+  it('adds peers, but removes none, while the cluster lacks a running storage host', () => {
+    const view = { ...createView(), state: createState({ hosts: FOUR }), configuredHosts: new Set(['n1', 'n2']) };
+    expect(planStorageChanges(view)).toEqual([{ kind: 'configure', host: 'n3', keepsPeers: true }]);
+  });
+
+  it('moves a host once its monitor has left the quorum, and finishes an interrupted move', () => {
+    const view = createView();
+    const state = createState({ down: ['n3'] });
+    const move = [{ kind: 'move', host: 'n3' }];
+    const newAddresses = new Map([['n3', '10.0.0.33']]);
+    expect(planStorageChanges({ ...view, newAddresses })).toEqual([]);
+    expect(planStorageChanges({ ...view, state, newAddresses })).toEqual(move);
+    expect(planStorageChanges({ ...view, state, newAddresses: new Map([['n3', '10.0.0.1']]) })).toEqual([]);
+    const membership = createMembership('n3', state);
+    expect(planStorageChanges(withMembership(view, 'n3', { ...membership, move: 'injected' }))).toEqual(move);
+    const moved = withMembership({ ...view, state }, 'n3', { ...membership, address: '10.0.0.33' });
+    expect(planStorageChanges(moved)).toEqual(move);
   });
 
   it('cleans up a removed disk, and lets only a host without daemons leave', () => {
@@ -132,7 +151,7 @@ describe('planStorageChanges', () => {
     const view = { ...createView(), configuredHosts: new Set(['n1', 'n2']), trustedNodes: ['n9'] };
     const plan = (hasClient: boolean) =>
       planStorageChanges({ ...view, nodes: [...view.nodes, { name: 'n9', isAlive: true, hasClient }] });
-    const configure = { kind: 'configure', host: 'n3' };
+    const configure = { kind: 'configure', host: 'n3', keepsPeers: false };
     expect(plan(false)).toEqual([configure, { kind: 'installClient', host: 'n9' }]);
     expect(plan(true)).toEqual([configure, { kind: 'addPoolNode', host: 'n9' }]);
   });

@@ -9,6 +9,8 @@ export type ReconcileView = {
   readonly recordedHosts: readonly string[];
   /** The responses of the recorded hosts. The value is null for a host that is not in this Ceph cluster. */
   readonly memberships: ReadonlyMap<string, CephMembership | null>;
+  /** The members whose daemons must get another address, with that address. */
+  readonly newAddresses: ReadonlyMap<string, string>;
   /** The members that have the current lists of peers and monitors. */
   readonly configuredHosts: ReadonlySet<string>;
   /** All nodes of the cluster. `hasClient` is false until the installation of Ceph's client has been checked. */
@@ -27,8 +29,9 @@ export type StorageChange =
   | { readonly kind: 'cleanUp'; readonly host: string; readonly mayLeave: boolean }
   | { readonly kind: 'recordHosts'; readonly hosts: readonly string[] }
   | { readonly kind: 'setPoolMonitors' }
+  | { readonly kind: 'configure'; readonly host: string; readonly keepsPeers: boolean }
   | {
-      readonly kind: 'addMonitor' | 'removeMonitor' | 'configure' | 'installClient' | 'addPoolNode';
+      readonly kind: 'addMonitor' | 'removeMonitor' | 'move' | 'installClient' | 'addPoolNode';
       readonly host: string;
     };
 
@@ -45,6 +48,7 @@ export const planStorageChanges = (view: ReconcileView): StorageChange[] => {
     ...planMaintenance(view),
     ...planRecordedHosts(view),
     ...planConfiguration(view),
+    ...planMoves(view),
     ...removals,
     ...planCleanUps(view),
     ...planMonitors(view),
@@ -89,10 +93,23 @@ const planRecordedHosts = (view: ReconcileView): StorageChange[] => {
 };
 
 const planConfiguration = (view: ReconcileView): StorageChange[] => {
-  // A restored cluster can lack a node that runs Ceph. Its list of peers would lock that host out.
-  if (!listRunningHosts(view.state).every((host) => isNode(view, host))) return [];
-  return listMembers(view).flatMap(({ host }) => (view.configuredHosts.has(host) ? [] : { kind: 'configure', host }));
+  // A restored cluster can lack a node that runs Ceph. Removing peers would lock that host out.
+  const keepsPeers = !listRunningHosts(view.state).every((host) => isNode(view, host));
+  return listMembers(view).flatMap(({ host }) =>
+    view.configuredHosts.has(host) ? [] : { kind: 'configure', host, keepsPeers },
+  );
 };
+
+const planMoves = (view: ReconcileView): StorageChange[] =>
+  listMembers(view).flatMap(({ host, membership }) => {
+    const { monitors } = view.state;
+    const address = view.newAddresses.get(host) ?? membership.address;
+    const monitor = membership.hasMonitor ? monitors.find(({ name }) => name === host) : undefined;
+    const isMisplaced = monitor !== undefined && monitor.address !== address;
+    // Ceph must first notice that the monitor has left its old address, and the new one must be free.
+    if (isMisplaced && (monitor.isInQuorum || monitors.some((other) => other.address === address))) return [];
+    return isMisplaced || address !== membership.address || membership.move ? { kind: 'move', host } : [];
+  });
 
 const planCleanUps = (view: ReconcileView): StorageChange[] =>
   listMembers(view).flatMap(({ host, membership }) => {

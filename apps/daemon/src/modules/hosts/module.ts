@@ -65,6 +65,7 @@ export const startHostsModule = (context: HostsContext, { cluster, compute, queu
     ha: compute.haSuspension,
     networks: compute.services.networks,
     links,
+    planStorageMove: (host, signal) => storage.planMove({ host, guards: storageGuards }, signal),
     queue,
     readRecords,
     refresh,

@@ -183,6 +183,17 @@ describe('the address of replicated storage', () => {
     expect(() => planOnStorageHost(toConfig(nic('eno1', fields)))).toThrow('the address of its replicated storage');
   });
 
+  it('can be replaced if Ceph may stop on the host, but only within the storage network', () => {
+    const plan = (address: string, network: string | null) =>
+      planNetworkChange(toConfig(nic('eno1', { addresses: [address] })), {
+        ...{ self: { name: 'n1', address: '10.0.0.11' }, report, peers: [peer], virtualIps: [] },
+        ...{ storageAddress: '10.0.0.11', storageMove: { network } },
+      });
+    expect(plan('10.9.0.50/24', null).changes).toHaveLength(1);
+    expect(plan('10.0.0.50/24', '10.0.0.0/24').changes).toHaveLength(1);
+    expect(() => plan('10.9.0.50/24', '10.0.0.0/24')).toThrow('the address of its replicated storage');
+  });
+
   it('can move to a bridge, also with its DHCP lease, and does not prevent other changes', () => {
     const addresses = ['10.0.0.11/24'];
     const leased = { ...report, links: [exampleLink('eno1', { addresses, dynamicAddresses: addresses, dhcpIaid: 7 })] };

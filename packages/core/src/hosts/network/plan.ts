@@ -61,6 +61,8 @@ type PlanInput = {
   readonly virtualIps: readonly string[];
   /** The address of the host's Ceph daemons, if it runs replicated storage. */
   readonly storageAddress?: string | undefined;
+  /** Present if Ceph may stop on the host until it has a new address. `network` is the separate storage network. */
+  readonly storageMove?: { readonly network: string | null } | undefined;
 };
 
 /** @throws AppError like `requireValidNetwork`, also for an address that the cluster already uses or still needs. */
@@ -148,8 +150,9 @@ const findAddressConflicts = (config: HostNetworkConfig, { report, peers, virtua
     });
 };
 
-/** Ceph identifies a monitor by its address, and the trial of a change would not notice its loss. */
-const requireStorageAddress = (config: HostNetworkConfig, { report, self, storageAddress }: PlanInput): void => {
+/** Ceph stops on the host until it has followed a new address, and the host's VMs lose their connections to Ceph. */
+const requireStorageAddress = (config: HostNetworkConfig, input: PlanInput): void => {
+  const { report, self, storageAddress, storageMove } = input;
   const includesAddress = (cidrs: readonly string[]) =>
     cidrs.some((cidr) => withoutPrefixLength(cidr) === storageAddress);
   const link = report.links.find(({ addresses }) => includesAddress(addresses));
@@ -158,10 +161,17 @@ const requireStorageAddress = (config: HostNetworkConfig, { report, self, storag
   const keepsLease = (entry: HostInterface): boolean =>
     entry.dhcp && includesAddress(link.dynamicAddresses) && [entry.name, ...getPorts(entry)].includes(link.name);
   if (config.interfaces.some((entry) => includesAddress(entry.addresses) || keepsLease(entry))) return;
+  const network = storageMove?.network;
+  const isSuccessor = (cidr: string) =>
+    network != null && cidrContains(network, withoutPrefixLength(cidr)) && !cidr.endsWith('/32');
+  // Without a storage network, Ceph follows the cluster address, which the trial verifies.
+  if (network === null || config.interfaces.some(({ addresses }) => addresses.some(isSuccessor))) return;
   const message = `${self.name} would lose ${storageAddress}, the address of its replicated storage`;
   throw new AppError('HOST_NETWORK_INVALID', {
     message,
-    hint: `Keep the address on any interface. To change it, run "quorate storage remove-host ${self.name}", wait until the data has moved, change the address, and add the disks again. That requires three other storage hosts.`,
+    hint: network
+      ? `Give the host another address in the storage network ${network}.`
+      : `Keep the address on any interface. To change it, first run "quorate node drain ${self.name}", and wait until "quorate storage status" is healthy.`,
     data: { problems: [message] },
   });
 };

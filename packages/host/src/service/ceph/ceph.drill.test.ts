@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type CephChange, RELEASED_RATIOS } from '@quorate/core/hosts/ceph';
 import { HOST_CALLS, type HostCallInput, type HostCallName, type HostCallOutput } from '@quorate/core/hosts/protocol';
+import { planMonitorMap } from '@quorate/core/storage/moves';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { run } from '../disks/programs';
 import { callHostService } from '../socket';
@@ -28,10 +29,11 @@ describe.skipIf(!hasCeph)('a Ceph of three hosts', { timeout: 400_000 }, () => {
   const read = () => call(0, 'readCeph', { fsid });
   const change = async (request: CephChange) => (await call(0, 'changeCeph', { fsid, change: request })).isApplied;
   const rbd = (...args: string[]) => run('rbd', ['--conf', join(root, '0/ceph/ceph.conf'), '--no-progress', ...args]);
-  const startHost = (index: number) =>
+  const startHost = (index: number, address = peers[index] ?? '') =>
     startProcessCephHost({
       dir: join(root, `${index}`),
-      address: peers[index] ?? '',
+      address,
+      hasOnlyAddress: true,
       diskCount: 2,
       diskBytes: 2 ** 31,
     });
@@ -146,5 +148,73 @@ describe.skipIf(!hasCeph)('a Ceph of three hosts', { timeout: 400_000 }, () => {
     expect(await call(2, 'readCephMembership', {})).toEqual({ membership: null });
     expect((await read()).monitors).toContainEqual({ name: 'c', address: peers[3], isInQuorum: true });
     await expectData();
+  });
+
+  /** The indexes of the hosts after the replacement. */
+  const indexes = { a: 0, b: 1, c: 3 };
+  type Name = keyof typeof indexes;
+  const reboot = async (name: Name, address: string): Promise<void> => {
+    await hosts[indexes[name]]?.close();
+    hosts[indexes[name]] = await startHost(indexes[name], address);
+  };
+  const readMove = async (name: Name) => (await call(indexes[name], 'readCephMembership', {})).membership?.move;
+  const expectWorkingAt = async (addresses: readonly string[]): Promise<void> => {
+    const monitors = addresses.map((address) => ({ address, isInQuorum: true }));
+    const osds = addresses.map(() => ({ isUp: true }));
+    await expect.poll(read, POLL).toMatchObject({ monitors, osds, data: { clean: 64 } });
+    await rbd('import', join(root, 'data'), `vms/${randomUUID()}`);
+    await expectData();
+  };
+
+  it('follows the new address of one host while the others have a quorum', async () => {
+    const monitors = ['127.67.0.1', '127.67.1.2', '127.67.0.4'];
+    const move = { fsid, address: '127.67.1.2', peers, monitors };
+    await expect(call(1, 'moveCeph', move)).rejects.toMatchObject({ code: 'CONFLICT' });
+    await expect(call(1, 'readCephMonitorMap', { fsid })).rejects.toMatchObject({ code: 'CONFLICT' });
+    await reboot('b', move.address);
+    await expect.poll(async () => (await read()).monitors[1]?.isInQuorum, POLL).toBe(false);
+    await call(1, 'moveCeph', move);
+    for (const index of Object.values(indexes)) await call(index, 'configureCeph', { fsid, peers, monitors });
+    expect([await readMove('a'), await readMove('b')]).toEqual([undefined, undefined]);
+    await expectWorkingAt(monitors);
+  });
+
+  it('follows the new addresses of all hosts, despite an interruption and a host that returns later', async () => {
+    // The host a takes the address of the offline host, and the new addresses sort in another order.
+    const addresses = { a: '127.67.0.4', b: '127.66.0.2', c: '127.67.2.3' };
+    const early = ['a', 'b'] as const;
+    await hosts[indexes.c]?.powerOff();
+    for (const name of early) await reboot(name, addresses[name]);
+    const plan = async () => {
+      const readStored = async (name: Name) => {
+        const { map } = await call(indexes[name], 'readCephMonitorMap', { fsid });
+        return map === null ? [] : [{ name, address: addresses[name], stored: map }];
+      };
+      const map = planMonitorMap((await Promise.all(early.map(readStored))).flat()) ?? expect.unreachable();
+      return { fsid, peers, map, monitors: map.monitors.map(({ address }) => address) };
+    };
+    const interrupted = await plan();
+    await call(0, 'moveCeph', { ...interrupted, address: addresses.a });
+    const { map, ...lists } = await plan();
+    for (const name of early) await call(indexes[name], 'moveCeph', { ...lists, map, address: addresses[name] });
+    await expect
+      .poll(read, POLL)
+      .toMatchObject({ monitors: [true, true, false].map((isInQuorum) => ({ isInQuorum })) });
+    for (const name of early) {
+      expect(await readMove(name)).toBe('injected');
+      await call(indexes[name], 'moveCeph', { ...lists, address: addresses[name] });
+      expect(await readMove(name)).toBeUndefined();
+    }
+    await expectData();
+
+    await reboot('c', addresses.c);
+    await call(indexes.c, 'configureCeph', lists);
+    expect(await readMove('c')).toBe('started');
+    const monitors = Object.values(addresses);
+    await call(indexes.c, 'moveCeph', { ...lists, monitors, address: addresses.c });
+    await expectWorkingAt(monitors);
+    // The new addresses must also be in the monitors' databases.
+    for (const name of ['a', 'b', 'c'] as const) await reboot(name, addresses[name]);
+    await expectWorkingAt(monitors);
   });
 });

@@ -2,7 +2,7 @@
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
-import { CEPH_MONITOR_PORT, type CephPreflight } from '@quorate/core/hosts/ceph';
+import { CEPH_MONITOR_PORT, type CephPreflight, MoveStateSchema } from '@quorate/core/hosts/ceph';
 import type { DiskSelection } from '@quorate/core/hosts/disks';
 import { MONITOR_MEMORY_BYTES } from '@quorate/core/storage/memory';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
@@ -15,6 +15,7 @@ const MemberSchema = z.object({
   address: z.ipv4(),
   monitors: z.array(z.ipv4()),
   peers: z.array(z.ipv4()),
+  move: MoveStateSchema.optional(),
   /** `founding` is the first monitor of a new cluster, and `joining` any other monitor before its first quorum. */
   monitor: z.enum(['none', 'founding', 'joining', 'joined']),
   /** An OSD is recorded before its disk is erased. It is complete before it first starts, so others have no data. */

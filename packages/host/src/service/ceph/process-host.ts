@@ -21,6 +21,8 @@ import { createCeph } from './service';
 type Options = {
   readonly dir: string;
   readonly address: string;
+  /** Starts no daemon that has another address. A real host cannot bind to one, but all loopback addresses work. */
+  readonly hasOnlyAddress?: boolean;
   readonly diskCount: number;
   readonly diskBytes: number;
 };
@@ -115,7 +117,7 @@ const describeFile = async (dir: string, id: string): Promise<Disk> => {
   };
 };
 
-const createRuntime = ({ dir, address }: Options, diskIds: readonly string[]) => {
+const createRuntime = ({ dir, address, hasOnlyAddress }: Options, diskIds: readonly string[]) => {
   const { killAll, ...supervisor } = createSupervisor(dir);
   const findDisk = async (id: string) => {
     if (!diskIds.includes(id)) throw new AppError('NOT_FOUND', { message: `the host has no disk with the ID ${id}` });
@@ -123,6 +125,9 @@ const createRuntime = ({ dir, address }: Options, diskIds: readonly string[]) =>
   };
   const runtime: CephRuntime = {
     ...supervisor,
+    enable: async (daemon) => {
+      if (!hasOnlyAddress || (await readMember(runtime))?.address === address) await supervisor.enable(daemon);
+    },
     dir: join(dir, 'ceph'),
     // Quorate needs no manager module, and the lab saves their memory.
     settings: [

@@ -22,6 +22,7 @@ import {
   saveMember,
 } from './local';
 import { addMonitor, deleteRemovedMonitor, foundCluster } from './monitor';
+import { isStranded, moveMember, readStoredMap } from './move';
 import { createOsd, deleteRemovedOsds } from './osds';
 import { readState } from './state';
 
@@ -56,6 +57,8 @@ export const createCeph = (runtime: CephRuntime, signal: AbortSignal) => {
     readCephAdminKey: ({ fsid }) => read(fsid, async () => ({ adminKey: await readAdminKey(runtime) })),
     joinCeph: (input) => ownChanges(() => joinCluster(runtime, input), signal).then(done),
     configureCeph: (input) => change(input.fsid, (member) => configure(runtime, member, input)).then(done),
+    readCephMonitorMap: ({ fsid }) => change(fsid, async (member) => ({ map: await readStoredMap(runtime, member) })),
+    moveCeph: (input) => change(input.fsid, (member) => moveMember(runtime, member, input)).then(done),
     addCephMonitor: ({ fsid }) => change(fsid, (member) => addMonitor(runtime, member, signal)).then(done),
     createOsd: ({ fsid, disk }) => change(fsid, (member) => createOsd(runtime, { member, selection: disk }, signal)),
     cleanUpCeph: ({ fsid, mayLeave }) => change(fsid, (member) => cleanUp(runtime, member, mayLeave)).then(done),
@@ -74,6 +77,8 @@ const describeMembership = ({ memoryBytes }: CephRuntime, member: Member | null)
   member && {
     fsid: member.fsid,
     address: member.address,
+    monitors: member.monitors,
+    ...(member.move && { move: member.move }),
     hasMonitor: member.monitor !== 'none',
     isMonitorIncomplete: member.monitor === 'founding' || member.monitor === 'joining',
     osds: member.osds.map(({ uuid, diskId, isComplete }) => ({ uuid, diskId, isComplete })),
@@ -121,7 +126,9 @@ const configure = async (runtime: CephRuntime, member: Member, input: CephCallIn
     former.length === 0 ? [] : (await listConnections()).filter(({ local }) => isCephPort(local.port));
   const connected = former.filter((address) => connections.some(({ remote }) => remote.address === address));
   const monitors = input.monitors?.toSorted() ?? member.monitors;
-  const changed = { ...member, monitors, peers: [...new Set([...input.peers, ...connected, ...monitors])].sort() };
+  const peers = [...new Set([...input.peers, ...(input.keepsPeers ? former : connected), ...monitors])].sort();
+  const move = (await isStranded(runtime, member, monitors)) ? 'started' : member.move;
+  const changed: Member = { ...member, monitors, peers, move };
   await runtime.filter(changed);
   await saveMember(runtime, changed);
 };

@@ -1,6 +1,7 @@
 /** Applies a network change as a trial, which is reverted unless it is committed in time. See DESIGN.md. */
 import { createHash } from 'node:crypto';
 import { AppError, errorChain } from '@quorate/core/errors/app-error';
+import { CEPH_MONITOR_PORT } from '@quorate/core/hosts/ceph';
 import { findDrift } from '@quorate/core/hosts/network/drift';
 import { listChangedInterfaces } from '@quorate/core/hosts/network/plan';
 import { renderNetworkFiles } from '@quorate/core/hosts/network/render';
@@ -199,7 +200,11 @@ const beginTrial = async (deps: Deps, input: ApplyInput, report: HostNetworkRepo
     });
   requireValidNetwork(config, report);
   await requireFreeNames(deps, input, report);
-  const candidates = await deps.system.listStorageProbes();
+  // The host's own Ceph monitor follows a new address, so it never responds at the old one again.
+  const own = report.links.flatMap(({ addresses }) => addresses.map((cidr) => cidr.replace(/\/\d+$/, '')));
+  const candidates = (await deps.system.listStorageProbes()).filter(
+    (probe) => !(probe.kind === 'tcp' && probe.port === CEPH_MONITOR_PORT && own.includes(probe.address)),
+  );
   const failures = await runProbes(deps, candidates);
   const expiresAt = new Date(deps.clock.now() + 1_000 * timeoutSeconds).toISOString();
   const previous = { config: report.config, links: report.links };

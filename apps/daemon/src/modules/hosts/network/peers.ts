@@ -24,6 +24,8 @@ export type PeersDeps = Pick<ServiceContext, 'config'> & {
   readonly links: Pick<NodeLinks, 'call'>;
   readonly listHosts: ListClusterHosts;
   readonly readRecords: (signal: AbortSignal) => Promise<ReadonlyMap<string, HostRecord>>;
+  /** Returns a value if the address of a host's Ceph daemons may change now. */
+  readonly planStorageMove?: (host: ClusterHost, signal: AbortSignal) => Promise<Neighborhood['storageMove']>;
 };
 
 /** A host and the others. Only the `witnesses` take part in the verification of a change. */
@@ -33,6 +35,7 @@ export type Neighborhood = {
   readonly witnesses: readonly NetworkPeer[];
   /** The address of the host's Ceph daemons, if it runs replicated storage. */
   readonly storageAddress?: string | undefined;
+  readonly storageMove?: { readonly network: string | null } | undefined;
 };
 
 /** The replicas are always witnesses. A few nodes are enough to test the paths between nodes. */
@@ -65,7 +68,9 @@ export const readNeighborhood = async (
   };
   const [self, peers] = await Promise.all([toPeer(findHost(hosts, name)), Promise.all(others.map(toPeer))]);
   const storageAddress = records.get(name)?.report?.ceph?.address;
-  return { self, peers, witnesses: peers.filter((peer) => chosen.includes(peer.name)), storageAddress };
+  const isPlanning = storageAddress !== undefined && witnessNames === undefined;
+  const storageMove = isPlanning ? await deps.planStorageMove?.(findHost(hosts, name), signal) : undefined;
+  return { self, peers, witnesses: peers.filter((peer) => chosen.includes(peer.name)), storageAddress, storageMove };
 };
 
 export const chooseWitnesses = (hosts: readonly ClusterHost[]): string[] =>
@@ -88,7 +93,14 @@ export type NetworkChange =
 export const planChange = (
   { config: daemonConfig }: Pick<PeersDeps, 'config'>,
   change: NetworkChange,
-  { report, self, peers, witnesses, storageAddress }: Neighborhood & { readonly report: HostNetworkReport },
+  {
+    report,
+    self,
+    peers,
+    witnesses,
+    storageAddress,
+    storageMove,
+  }: Neighborhood & { readonly report: HostNetworkReport },
 ): NetworkPlan | null => {
   if ('baseRevision' in change && change.baseRevision !== report.revision)
     throw new AppError('CONFLICT', {
@@ -99,7 +111,7 @@ export const planChange = (
   const virtualIps = getVirtualIpAddresses(daemonConfig.virtual_ip);
   if (config === null) return null;
   return {
-    ...planNetworkChange(config, { self, report, peers, virtualIps, storageAddress }),
+    ...planNetworkChange(config, { self, report, peers, virtualIps, storageAddress, storageMove }),
     needsConfirmation: witnesses.length === 0,
   };
 };

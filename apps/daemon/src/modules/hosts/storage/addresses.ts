@@ -12,7 +12,7 @@ const MAX_ADDRESSES_PER_NODE = 3;
 const withoutPrefix = (cidr: string): string => cidr.replace(/\/\d+$/, '');
 
 /** Returns the IPv4 addresses in a host's stored report, with their prefix lengths. */
-export const listReportedAddresses = (record: HostRecord | undefined): string[] =>
+export const listReportedAddresses = (record: Pick<HostRecord, 'report'> | undefined): string[] =>
   (record?.report?.network.links ?? [])
     .flatMap(({ addresses }) => addresses)
     .filter((cidr) => /\/([12]?\d|3[0-2])$/.test(cidr) && isIPv4(withoutPrefix(cidr)));

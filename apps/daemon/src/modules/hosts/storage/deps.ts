@@ -30,7 +30,7 @@ export type StorageContext = Pick<
 
 export type StorageServices = {
   readonly calls: HostCalls;
-  readonly links: Pick<NodeLinks, 'call'>;
+  readonly links: Pick<NodeLinks, 'call' | 'onConnected'>;
   readonly listHosts: ListClusterHosts;
   readonly lock: HostLockStore;
   readonly pools: Pick<PoolsService, 'pools' | 'known' | 'getFreeBytes'>;
@@ -47,6 +47,9 @@ export const listNodes = async ({ listHosts }: StorageDeps, signal: AbortSignal)
 
 /** Returns true for a replica, and for a node that an administrator trusts. */
 export const isTrusted = ({ member, node }: ClusterHost): boolean => member !== null || node?.isTrusted === true;
+
+export const isLeader = ({ observer }: StorageDeps): boolean =>
+  observer.feed.get().members.some((member) => member.isSelf && member.isLeader);
 
 export const readRecord = ({ etcd }: StorageDeps, signal: AbortSignal) => createStorageStore(etcd).get('', { signal });
 

@@ -1,6 +1,7 @@
 /** The leader's iteration, which observes the replicated storage and applies the planned changes. See DESIGN.md. */
 import type { HostStep } from '@quorate/core/api/host-operations';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import type { AddressedHost } from '@quorate/core/storage/moves';
 import { planStorageChanges, type ReconcileView, type StorageChange } from '@quorate/core/storage/reconcile';
 import type { KnownPool } from '../../compute/pools/deps';
 import type { ClusterHost } from '../definitions/cluster-hosts';
@@ -9,6 +10,7 @@ import { createOperationStore, getCurrentHost } from '../operations/store';
 import { listPeers } from './addresses';
 import {
   isJobRunning,
+  isLeader,
   isTrusted,
   listNodes,
   readMemberships,
@@ -16,6 +18,7 @@ import {
   type StorageDeps,
   updateRecord,
 } from './deps';
+import { listAddressedHosts, moveHost, restoreQuorum } from './moves';
 import { type Ceph, type CephObserver, changeCeph } from './observe';
 import { addPoolNode, findStoragePool, setPoolMonitors } from './pool';
 
@@ -29,6 +32,7 @@ type Memory = {
 };
 type Round = {
   readonly ceph: Ceph;
+  readonly hosts: readonly AddressedHost[];
   readonly lists: { readonly peers: string[]; readonly monitors: string[] };
   readonly memory: Memory;
   readonly nodes: readonly ClusterHost[];
@@ -40,6 +44,7 @@ type Round = {
 /** A host admits a former peer while it is connected, so the same lists are sent again after this time. */
 const RECONFIGURE_MS = 300_000;
 const RETRY_MS = 60_000;
+const RESTORE_PAUSE_MS = 30_000;
 const SLOW_FAILURE_FACTOR = 4;
 /** A change that has no visible effect must not make the loop spin. */
 const REPEAT_MS = 10_000;
@@ -55,9 +60,9 @@ export const createReconciler = (deps: StorageDeps, observer: CephObserver) => {
   const memory: Memory = { configured: new Map(), clients: new Map(), retryAtMs: new Map() };
   let finishedJobId: string | undefined;
   let reconfigureAtMs = 0;
+  let restoreAtMs = 0;
   return async (signal: AbortSignal): Promise<boolean> => {
-    const isLeader = deps.observer.feed.get().members.some((member) => member.isSelf && member.isLeader);
-    const record = isLeader && gate.isOpen() ? (await readRecord(deps, signal))?.value : undefined;
+    const record = isLeader(deps) && gate.isOpen() ? (await readRecord(deps, signal))?.value : undefined;
     const jobId = record?.job?.id;
     if (record === undefined || jobId !== finishedJobId || clock.monotonic() >= reconfigureAtMs) {
       memory.configured.clear();
@@ -70,6 +75,17 @@ export const createReconciler = (deps: StorageDeps, observer: CephObserver) => {
       observer.invalidate();
     }
     const ceph = (await observer.readRecent(signal))?.ceph;
+    if (ceph === null && record.setUp === null && clock.monotonic() >= restoreAtMs) {
+      // An attempt restarts the monitors, which then need time for their election.
+      const isRestored = await restoreQuorum(deps, record, signal).catch((error: unknown) => {
+        signal.throwIfAborted();
+        deps.logger.warn({ err: error }, "cannot give Ceph's monitors their new addresses");
+        return false;
+      });
+      restoreAtMs = clock.monotonic() + RESTORE_PAUSE_MS;
+      if (isRestored) observer.invalidate();
+      return isRestored;
+    }
     if (ceph?.fsid !== record.fsid) return false;
     const { round, view } = await observeRound(deps, { ceph, memory, record }, signal);
     const hasChanged = await applyChanges(deps, planStorageChanges(view), round);
@@ -85,7 +101,8 @@ const applyChanges = async (deps: StorageDeps, changes: readonly StorageChange[]
   for (const [key, atMs] of memory.retryAtMs) if (atMs <= clock.monotonic()) memory.retryAtMs.delete(key);
   let hasChanged = false;
   for (const change of changes) {
-    const key = JSON.stringify(change);
+    // New lists must not wait for the delay after the previous ones.
+    const key = JSON.stringify(change.kind === 'configure' ? [change, round.lists] : change);
     if (memory.retryAtMs.has(key)) continue;
     // A request stores its job in the record before that job can run.
     if ((await readRecord(deps, signal))?.value.job?.id !== record.job?.id) break;
@@ -124,7 +141,9 @@ const observeRound = async (
     [...responses].map(([host, found]) => [host, found?.fsid === record.fsid ? found : null]),
   );
   const monitors = ceph.state.monitors.map(({ address }) => address).sort();
-  const cephAddresses = [...monitors, ...[...memberships.values()].flatMap((found) => found?.address ?? [])];
+  const hosts = await listAddressedHosts(deps, { record, memberships }, signal);
+  const moving = hosts.filter(({ address, membership }) => address !== membership.address);
+  const cephAddresses = [...monitors, ...hosts.map(({ address }) => address)];
   const lists = { monitors, peers: await listPeers(deps, { cephAddresses, network: record.network }, signal) };
   for (const [host, sent] of memory.configured)
     if (!memberships.get(host) || sent !== JSON.stringify(lists)) memory.configured.delete(host);
@@ -136,6 +155,7 @@ const observeRound = async (
       memberships,
       maintenanceHost,
     },
+    newAddresses: new Map(moving.map(({ name, address }) => [name, address])),
     configuredHosts: new Set(memory.configured.keys()),
     nodes: nodes.map(({ name, node }) => ({
       name,
@@ -145,7 +165,7 @@ const observeRound = async (
     trustedNodes: nodes.filter(isTrusted).map(({ name }) => name),
     pool: pool === undefined ? null : { monitors: pool.ceph?.monitors ?? [], nodes: pool.nodes },
   };
-  return { view, round: { ceph, lists, memory, nodes, pool, record, signal } };
+  return { view, round: { ceph, hosts, lists, memory, nodes, pool, record, signal } };
 };
 
 /** The host of a failed operation may never return, so Ceph must be free to restore its copies. */
@@ -185,9 +205,16 @@ const applyChange = async (deps: StorageDeps, change: StorageChange, round: Roun
       await deps.refresh(change.host, signal);
       return true;
     case 'configure':
-      await calls(change.host).call('configureCeph', { fsid, ...lists }, signal);
+      await calls(change.host).call('configureCeph', { fsid, ...lists, keepsPeers: change.keepsPeers }, signal);
       memory.configured.set(change.host, JSON.stringify(lists));
       return true;
+    case 'move': {
+      const host = round.hosts.find(({ name }) => name === change.host);
+      if (host === undefined) return false;
+      const monitors = ceph.state.monitors.map(({ name, address }) => (name === host.name ? host.address : address));
+      await moveHost(deps, { host, monitors, peers: lists.peers }, signal);
+      return true;
+    }
     case 'recordHosts':
       return recordHosts(deps, change.hosts, round);
     case 'installClient':

@@ -12,6 +12,7 @@ import type { StorageReader } from '../definitions/storage';
 import { attachStorage } from './attach';
 import {
   isJobRunning,
+  isLeader,
   isTrusted,
   listNodes,
   notEnabledError,
@@ -23,6 +24,7 @@ import {
 } from './deps';
 import { createStorageJobKind } from './job';
 import { renderStorageMetrics } from './metrics';
+import { planMove, watchNodeAddresses } from './moves';
 import { type CephObserver, changeCeph, createObserver, readCeph } from './observe';
 import { planStorage } from './plan';
 import { findStoragePool } from './pool';
@@ -75,6 +77,7 @@ export const startHostStorage = (context: StorageContext, services: StorageServi
       const reading = observer.getLast() ?? (await observer.readWithin(STATUS_WAIT_MS, signal));
       return { name: pool.place.name, state: reading?.ceph?.state ?? null };
     },
+    planMove: planMove.bind(null, deps),
     kind: createStorageJobKind(deps),
     /** Returns the metrics of the latest observation, or an empty text without replicated storage. */
     metricsText: async (): Promise<string> => {
@@ -129,6 +132,7 @@ const startLoops = (deps: StorageDeps, observer: CephObserver) => {
     health.wake();
     changes.wake();
   };
+  watchNodeAddresses(deps, { isActive: () => isObserving && isLeader(deps), onChange: wake });
   return { wake, isObserving: () => isObserving };
 };
 
