@@ -103,6 +103,10 @@ const renderConfig = (runtime: CephRuntime, { fsid, name, address, monitors }: M
     `mon_memory_target = ${MONITOR_MEMORY_BYTES / 2}`,
     // The monitor logs errors unless this cache, whose default is 512 MiB, is smaller than its target.
     `rocksdb_cache_size = ${MONITOR_MEMORY_BYTES / 8}`,
+    // By default, a monitor warns below 30% of free space and refuses to start below 5%, however large the disk is.
+    // Quorate pauses guests before they fill the disk.
+    'mon_data_avail_warn = 5',
+    'mon_data_avail_crit = -1',
     'mgr_initial_modules =',
     '[mgr]',
     `mgr_data = ${runtime.dir}/mgr`,

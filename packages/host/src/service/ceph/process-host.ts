@@ -133,8 +133,6 @@ const createRuntime = ({ dir, address, hasOnlyAddress }: Options, diskIds: reado
     settings: [
       ...['run_dir', 'crash_dir'].map((name) => `${name} = ${dir}`),
       `mgr_module_path = ${dir}/ceph/mgr`,
-      'mon_data_avail_warn = 1',
-      'mon_data_avail_crit = 1',
       'osd_mclock_skip_benchmark = true',
     ],
     user: null,

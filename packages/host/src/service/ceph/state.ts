@@ -61,6 +61,8 @@ const PoolUsageSchema = z.object({
   pools: z.array(z.object({ name: z.string(), stats: z.object({ stored: z.number(), bytes_used: z.number() }) })),
 });
 
+const GroupListSchema = z.object({ pg_stats: z.array(z.object({ last_change: z.string() })).default([]) });
+
 const QUORUM: Command = { prefix: 'quorum_status' };
 const OSD_MAP: Command = { prefix: 'osd dump' };
 const KEYS: Command = { prefix: 'config-key dump', key: 'quorate/' };
@@ -122,15 +124,38 @@ export const summarizeData = (map: z.infer<typeof StatusSchema>['pgmap'], copies
   };
 };
 
+/** A placement group passes through these states for a moment whenever one of its disks changes. */
+const PEERING_STATES = ['peering', 'activating'];
+const MAX_PEERING_MS = 30_000;
+
+/**
+ * Returns true if all inactive placement groups have only just begun to peer. Ceph raises `PG_AVAILABILITY` for an idle
+ * group at once, because it measures the time since the group last reported.
+ *
+ * @param peering - The output of `pg ls` for the states of peering.
+ */
+export const isOnlyPeering = (
+  { pgs_by_state: states }: Pick<z.infer<typeof StatusSchema>['pgmap'], 'pgs_by_state'>,
+  peering: z.infer<typeof GroupListSchema>,
+  nowMs: number,
+): boolean =>
+  states.every(({ state_name: state }) =>
+    state.split('+').some((part) => ['active', ...PEERING_STATES].includes(part)),
+  ) && peering.pg_stats.every(({ last_change: time }) => nowMs - Date.parse(time) < MAX_PEERING_MS);
+
 /** Implements `readCeph`. Throws the errors of `runCommands`. */
 export const readState = async (runtime: CephRuntime): Promise<CephState> => {
   // The monitors keep serving a failed manager's last values. Only a response of the manager shows that they are current.
-  const commands = [...MONITOR_COMMANDS, { prefix: 'osd df', toManager: true } as const];
+  const commands: Command[] = [
+    ...MONITOR_COMMANDS,
+    { prefix: 'osd df', toManager: true },
+    { prefix: 'pg ls', states: PEERING_STATES, toManager: true },
+  ];
   const results = await sendCommands(runtime, commands, { timeoutSeconds: 5 });
   const [quorum, osdMap, keys, statusOutput, metadata, poolUsage] = MONITOR_COMMANDS.map((command, index) =>
     requireSuccess(command, results[index]),
   );
-  const managerResult = results.at(-1);
+  const [managerResult, peering] = results.slice(MONITOR_COMMANDS.length);
   const usage = managerResult?.code === 0 ? parseOutput(OsdUsageSchema, managerResult.output).nodes : null;
   const map = parseOutput(OsdMapSchema, osdMap);
   const status = parseOutput(StatusSchema, statusOutput);
@@ -144,6 +169,8 @@ export const readState = async (runtime: CephRuntime): Promise<CephState> => {
   const stats = usage && parseOutput(PoolUsageSchema, poolUsage).pools.find(({ name }) => name === CEPH_POOL)?.stats;
   // While Ceph waits for an OSD, it overstates `stored`, and `bytes_used` still includes the copy on that OSD.
   const isWaiting = osds.some(({ isUp, isIn }) => isIn && !isUp);
+  const isPeering =
+    peering?.code === 0 && isOnlyPeering(status.pgmap, parseOutput(GroupListSchema, peering.output), Date.now());
   return {
     fsid: map.fsid,
     monitors: toMonitors(quorum),
@@ -166,6 +193,7 @@ export const readState = async (runtime: CephRuntime): Promise<CephState> => {
       full: round(map.full_ratio),
     },
     checks: Object.entries(status.health.checks)
+      .filter(([code]) => code !== 'PG_AVAILABILITY' || !isPeering)
       .slice(0, 128)
       .map(([code, { severity, summary }]) => ({
         code,
