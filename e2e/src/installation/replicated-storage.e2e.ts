@@ -168,7 +168,7 @@ done
 const fillPool = async (): Promise<string> => {
   const { capacity } = await cluster.waitUntilHealthy();
   const freeMib = ((capacity?.usableBytes ?? 0) - (capacity?.usedBytes ?? 0)) / MIB;
-  await cluster.members[0].host.write('/root/filler', renderFiller(Math.floor(freeMib * 0.75)));
+  await cluster.members[0].host.write('/root/filler', renderFiller(Math.floor(freeMib * 0.85)));
   await quorate(`vm create filler ${LINUX} --disk 4G --user-data /root/filler`);
   await expect.poll(listChecks, POLL).toContain('STORAGE_NEARLY_FULL');
   await expect.poll(listChecks, POLL).toContain('STORAGE_FULL');

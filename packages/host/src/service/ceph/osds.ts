@@ -101,6 +101,8 @@ const shareMemory = async (runtime: CephRuntime, member: Member): Promise<void> 
 
 /** Deletes the daemons of the OSDs that the cluster does not list, and returns the new record. Their disks stay as they are. */
 export const deleteRemovedOsds = async (runtime: CephRuntime, member: Member): Promise<Member> => {
+  // A host without daemons must be able to leave a cluster that has lost its only monitor.
+  if (member.osds.length === 0) return member;
   const listed = new Set((await readMaps(runtime)).osds.map(({ uuid }) => uuid));
   for (const osd of member.osds.filter(({ uuid }) => !listed.has(uuid))) {
     const daemon = describeOsd(runtime, osd);
