@@ -11,6 +11,8 @@ import { DiskSelectionSchema } from './disks';
 /** The only pool in Ceph. The storage pool that refers to it can have any name. */
 export const CEPH_POOL = 'vms';
 export const CEPH_MONITOR_PORT = 3_300;
+/** The monitor's port, and Ceph's default range for the other daemons. */
+export const CEPH_PORTS = { monitor: CEPH_MONITOR_PORT, first: 6_800, last: 7_568 };
 export const COPIES = 3;
 export const MONITOR_COUNT = 3;
 export const MAX_OSDS = 1_024;

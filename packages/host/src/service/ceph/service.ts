@@ -1,7 +1,7 @@
 /** The host service's operations on the Ceph cluster of the replicated storage. See DESIGN.md. */
 import { mkdir, readFile, rm } from 'node:fs/promises';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { CephCallInput, CephMembership, cephCalls } from '@quorate/core/hosts/ceph';
+import { CEPH_PORTS, type CephCallInput, type CephMembership, type cephCalls } from '@quorate/core/hosts/ceph';
 import { getReservedMemory } from '@quorate/core/storage/memory';
 import { removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { createMutex, shareNextRun } from '@quorate/kit/mutex';
@@ -25,9 +25,6 @@ import { addMonitor, deleteRemovedMonitor, foundCluster } from './monitor';
 import { isStranded, moveMember, readStoredMap } from './move';
 import { createOsd, deleteRemovedOsds } from './osds';
 import { readState } from './state';
-
-/** The monitor's port, and Ceph's default range for the other daemons. */
-export const CEPH_PORTS = { monitor: 3_300, first: 6_800, last: 7_568 };
 
 export const createCeph = (runtime: CephRuntime, signal: AbortSignal) => {
   const ownChanges = createMutex();

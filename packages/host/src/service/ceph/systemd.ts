@@ -3,7 +3,7 @@
 import { isIPv4 } from 'node:net';
 import { totalmem } from 'node:os';
 import { join } from 'node:path';
-import type { CephPreflight } from '@quorate/core/hosts/ceph';
+import { CEPH_PORTS, type CephPreflight } from '@quorate/core/hosts/ceph';
 import type { HostLink } from '@quorate/core/hosts/network/report';
 import { removeFile } from '@quorate/kit/atomic-file';
 import { listBlockDisks } from '../disks/block-devices';
@@ -13,7 +13,6 @@ import { exists, hasProgram, run } from '../disks/programs';
 import type { Disks } from '../disks/service';
 import { CEPH_PACKAGES } from '../updates';
 import { type CephRuntime, type Daemon, type Member, writeIfChanged } from './local';
-import { CEPH_PORTS } from './service';
 
 const UNIT_DIR = '/etc/systemd/system';
 /** The units of VMs are ordered after this target, so they stop first. */

@@ -22,6 +22,7 @@ import {
   planNodeEndpoints,
   planPoolEndpoints,
   planProtection,
+  planStorageEndpoints,
 } from './protected-endpoints';
 import { FAILURES_BEFORE_WARNING } from './state-sender';
 
@@ -161,6 +162,7 @@ const createUpdateBuilder = (context: FilterUpdatesContext, { nodes, objectStore
     const tunnels = new Map(records.all().map(({ name, value }) => [name, value.overlay?.identity?.endpoint]));
     const pools = poolCache.all().map(({ value }) => value);
     endpoints.push(...planNodeEndpoints(allNodes, tunnels), ...planPoolEndpoints(pools), ...planNfsEndpoints(allNodes));
+    endpoints.push(...planStorageEndpoints(allNodes));
     return {
       replica: selfName,
       members: members.map(({ name }) => name),

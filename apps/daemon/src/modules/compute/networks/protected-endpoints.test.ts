@@ -3,7 +3,13 @@ import { ConfigSchema } from '@quorate/core/config/schema';
 import { toFullName } from '@quorate/core/resources/names';
 import { expect, it } from 'vitest';
 import type { PoolRecord } from '../definitions/pool';
-import { planNfsEndpoints, planNodeEndpoints, planPoolEndpoints, planProtection } from './protected-endpoints';
+import {
+  planNfsEndpoints,
+  planNodeEndpoints,
+  planPoolEndpoints,
+  planProtection,
+  planStorageEndpoints,
+} from './protected-endpoints';
 
 it('protects the management ports on all hosts, the advertised URLs and the object store', () => {
   const { endpoints } = planProtection({
@@ -74,4 +80,18 @@ it("protects the NFS servers that nodes have mounted from the default project's 
     true,
     true,
   ]);
+});
+
+it('protects the ports of a node that runs Ceph, even without a storage pool', () => {
+  const nodes = [
+    { addresses: ['192.0.2.1/32'], storageMemoryBytes: 2 ** 30 },
+    { addresses: ['192.0.2.2/32'], storageMemoryBytes: 0 },
+  ];
+  const filter = compileFilter(planStorageEndpoints(nodes), []);
+  const listOpen = (address: string) =>
+    [443, 3_300, 6_800, 7_568].filter(
+      (port) => checkDestination(filter, { network: 'default', project: 'default', address, port }).isAllowed,
+    );
+  expect(listOpen('192.0.2.1')).toEqual([443]);
+  expect(listOpen('192.0.2.2')).toHaveLength(4);
 });

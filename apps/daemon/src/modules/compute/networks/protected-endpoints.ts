@@ -8,6 +8,7 @@ import type { NodeInfo } from '@quorate/core/compute/node';
 import type { S3Config } from '@quorate/core/config/off-site-schema';
 import type { Config } from '@quorate/core/config/schema';
 import { getVirtualIpAddresses } from '@quorate/core/config/virtual-ip';
+import { CEPH_PORTS } from '@quorate/core/hosts/ceph';
 import type { KnownMember } from '@quorate/core/join/known-member';
 import { parseAddress } from '@quorate/core/text/address';
 import type { PoolRecord } from '../definitions/pool';
@@ -103,6 +104,15 @@ export const planNfsEndpoints = (nodes: readonly Pick<NodeInfo, 'nfsServers'>[])
     const [host = '', port = ''] = server.split(':');
     return { service: 'nfs', hosts: [host], ports: listPorts(port) };
   });
+
+/** Lists Ceph's ports on the nodes that run replicated storage, which has no pool during its set-up or after a restore. */
+export const planStorageEndpoints = (
+  nodes: readonly Pick<NodeInfo, 'addresses' | 'storageMemoryBytes'>[],
+): Endpoints[] => {
+  const hosts = nodes.flatMap(({ addresses = [], storageMemoryBytes }) => (storageMemoryBytes ? addresses : []));
+  const { monitor, first, last } = CEPH_PORTS;
+  return hosts.length === 0 ? [] : [{ service: 'ceph', hosts, ports: [monitor, ...listPorts(`${first}-${last}`)] }];
+};
 
 const parseEndpoints = (service: string, urls: readonly (string | null)[]): Endpoints[] =>
   urls.flatMap((text) => {
