@@ -92,6 +92,8 @@ const renderConfig = (runtime: CephRuntime, { fsid, name, address, monitors }: M
     'auth_allow_insecure_global_id_reclaim = false',
     'osd_pool_default_pg_autoscale_mode = off',
     'admin_socket =',
+    // On Debian 13, each start of a manager writes about 27 crash reports, which `ceph-crash` would try to post forever.
+    'crash_dir =',
     'log_to_file = false',
     'mon_cluster_log_to_file = false',
     ...runtime.settings,

@@ -26,6 +26,8 @@ export const TIMER_SECONDS = {
   osd_heartbeat_grace: 5,
   osd_heartbeat_interval: 1,
   osd_mon_report_interval: 1,
+  // Ceph extends the grace of all OSDs by a part of the time for which one was unreachable, up to this limit of 300 by default.
+  mon_osd_laggy_max_interval: 5,
   mon_lease: 2,
   mon_election_timeout: 2,
   mon_tick_interval: 1,
