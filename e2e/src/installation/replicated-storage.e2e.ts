@@ -127,13 +127,15 @@ const updateAllHosts = async (): Promise<string> => {
   return `no guest restarted, and the longest time between two writes was ${formatSeconds(gapMs)}`;
 };
 
-const powerOffAndOn = async (): Promise<string> => {
+/** Shuts the cluster down, and starts it after `whileOff`. Returns how long the guests needed to write again. */
+const restartCluster = async (whileOff = (): void => undefined): Promise<string> => {
   const hosts = cluster.members.map(({ host }) => host);
   await quorate('cluster shutdown --yes --no-wait');
   await Promise.all(hosts.map((host) => expect.poll(() => host.isOn(), POLL).toBe(false)));
   // The network namespace of a container keeps its packet filter, which a real host loses.
   for (const { networkNamespace } of hosts)
     execFileSync('nsenter', [`--net=${networkNamespace}`, 'nft', 'flush ruleset']);
+  whileOff();
   const sinceMs = performance.now();
   for (const host of hosts.toReversed()) await host.boot();
   const shutdown = { phase: 'finished', forcedVms: [], failedVms: [], failedHosts: [] };
@@ -141,8 +143,10 @@ const powerOffAndOn = async (): Promise<string> => {
   await cluster.waitForWrites();
   const durationMs = performance.now() - sinceMs;
   await cluster.waitUntilHealthy();
-  return `all guests write ${formatSeconds(durationMs)} after the power-on, and ${await checkPorts()}`;
+  return `all guests write ${formatSeconds(durationMs)} after the power-on`;
 };
+
+const powerOffAndOn = async (): Promise<string> => `${await restartCluster()}, and ${await checkPorts()}`;
 
 /** The backup has other locations of the VMs, and it can have a disk that has since been replaced. */
 const restoreEtcd = async (): Promise<string> => {
@@ -208,6 +212,39 @@ const replaceDeadHost = async (): Promise<string> => {
   return output;
 };
 
+/** Replaces the address of a host, like a new DHCP lease. `host.address` is then outdated, so these tests come last. */
+const setAddress = ({ networkNamespace }: SystemdHost, address: string): void =>
+  void execFileSync('nsenter', [`--net=${networkNamespace}`, 'ip', '-batch', '-'], {
+    input: `address flush dev eth0\naddress add ${address}/24 dev eth0\n`,
+  });
+
+const changeAddress = async (): Promise<string> => {
+  const { name, host } = cluster.members[1];
+  const address = '10.0.0.101';
+  await quorate(`node drain ${name} --yes`);
+  const boots = listBoots();
+  const sinceMs = performance.now();
+  setAddress(host, address);
+  await expect.poll(() => quorate('pool show replicated'), POLL).toContain(`${address}:${CEPH_MONITOR_PORT}`);
+  await cluster.waitUntilHealthy();
+  const durationMs = performance.now() - sinceMs;
+  await quorate(`node uncordon ${name}`);
+  await placeVm(cluster, cluster.members[1].writer, cluster.members[1]);
+  await cluster.waitForWrites();
+  expect(listBoots()).toEqual(boots);
+  return `no guest restarted, and the storage was healthy after ${formatSeconds(durationMs)}`;
+};
+
+/** The host parts stay, so the replicas find each other. */
+const changeSubnet = async (): Promise<string> => {
+  const hosts = cluster.members.map(({ host }) => host);
+  const addresses = await onAll("ip -4 -brief address show dev eth0 | grep -oE '10\\.0\\.0\\.[0-9]+'");
+  return restartCluster(() => {
+    for (const [index, host] of hosts.entries())
+      setAddress(host, addresses[index]?.replace('10.0.0.', '10.0.5.') ?? '');
+  });
+};
+
 describe('replicated storage', INSTALLATION, () => {
   afterEach(async ({ task }) => {
     if (hasFailed || task.result?.state !== 'fail') return;
@@ -229,4 +266,6 @@ describe('replicated storage', INSTALLATION, () => {
   itRecovers('survives a cluster restore', restoreEtcd);
   itRecovers('recovers from a full pool', fillPool);
   itRecovers('replaces a dead host', replaceDeadHost);
+  itRecovers('follows the new address of a host', changeAddress);
+  itRecovers('starts in another subnet', changeSubnet);
 });
