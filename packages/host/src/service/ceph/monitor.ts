@@ -35,6 +35,9 @@ export const TIMER_SECONDS = {
   mon_client_ping_interval: 1,
   mon_client_ping_timeout: 4,
   mon_client_hunt_interval: 1,
+  // A client whose only request waits for the silent host asks for a new map after 10 to 15 seconds by default.
+  objecter_timeout: 3,
+  objecter_tick_interval: 1,
 };
 
 type Seed = { readonly keyring: string; readonly monmap: string };
