@@ -26,7 +26,7 @@ export const TIMER_SECONDS = {
   osd_heartbeat_grace: 5,
   osd_heartbeat_interval: 1,
   osd_mon_report_interval: 1,
-  // Ceph extends the grace of all OSDs by a part of the time for which one was unreachable, up to this limit of 300 by default.
+  // Ceph extends the grace of all OSDs after one was unreachable. This limit on the extension is 300 by default.
   mon_osd_laggy_max_interval: 5,
   mon_lease: 2,
   mon_election_timeout: 2,
@@ -130,7 +130,8 @@ const removeFormerMonitor = async (runtime: CephRuntime, name: string): Promise<
 export const deleteRemovedMonitor = async (runtime: CephRuntime, member: Member): Promise<Member> => {
   const isListed = async () =>
     (await readMaps(runtime)).monitors.some(({ name, address }) => name === member.name && address === member.address);
-  if (member.monitor === 'none' || (await isListed())) return member;
+  // During a move, the cluster can still list the monitor at its former address.
+  if (member.monitor === 'none' || member.move !== undefined || (await isListed())) return member;
   const monitor = describeDaemon(runtime, 'mon', member);
   await runtime.disable(monitor);
   // A joining monitor can have entered the map in the meantime, and the quorum may then depend on it.
