@@ -21,6 +21,13 @@ export const getLostFsid = (observation: Observation | null): string | undefined
   return record.setUp === null && isAbsent ? record.fsid : record.setUp?.lostFsid;
 };
 
+/** Returns the nodes whose stored reports name a Ceph cluster, whether or not the record lists them. */
+export const listReportingNodes = async (deps: StorageDeps, fsid: string | undefined, signal: AbortSignal) => {
+  if (fsid === undefined) return [];
+  const [nodes, records] = await Promise.all([listNodes(deps, signal), deps.readRecords(signal)]);
+  return nodes.flatMap(({ name }) => (records.get(name)?.report?.ceph?.fsid === fsid ? name : []));
+};
+
 /** Returns the storage pool of a lost Ceph cluster, unless a node can still use it, as from hosts outside the cluster. */
 export const findLostPool = async (deps: StorageDeps, fsid: string | undefined, signal: AbortSignal) => {
   const pool = fsid === undefined ? undefined : await findStoragePool(deps, fsid, signal);
@@ -32,6 +39,8 @@ export const findLostPool = async (deps: StorageDeps, fsid: string | undefined, 
 /**
  * Connects the storage pool of a lost Ceph cluster to the new one, if it has this name. Its VMs can then be deleted and
  * restored, which requires a pool that responds. The API never lets a pool change its Ceph cluster.
+ *
+ * @throws AppError `CONFLICT` if a host of the lost cluster has returned during the set-up.
  */
 export const reuseLostPool = async (
   deps: StorageDeps,
@@ -39,6 +48,12 @@ export const reuseLostPool = async (
   signal: AbortSignal,
 ): Promise<void> => {
   if ((await findLostPool(deps, lostFsid, signal))?.place.name !== name) return;
+  const [survivor] = await listReportingNodes(deps, lostFsid, signal);
+  if (survivor !== undefined)
+    throw new AppError('CONFLICT', {
+      message: `${survivor} still has the Ceph files of storage pool ${name}, so the pool was not changed`,
+      hint: `To give up the pool's data, remove ${survivor} from the cluster, and run "quorate storage enable" to resume.`,
+    });
   const { fsid, source, state } = ceph;
   const key = deps.clusterKey();
   if (key === null)

@@ -26,7 +26,7 @@ import {
 import { STORAGE_JOB, type StoragePayload, toLockHolder } from './job';
 import { type Observation, readCeph, unavailableError } from './observe';
 import { ERASED_FINGERPRINT, getLiveRecord, planStorage } from './plan';
-import { findLostPool, getLostFsid, requirePoolName } from './pool';
+import { findLostPool, getLostFsid, listReportingNodes, requirePoolName } from './pool';
 
 type Prepared = Pick<StoragePayload, 'disks' | 'replaces'> & { readonly record: StorageRecord };
 type Checked = { readonly plan: StoragePlan; readonly addresses: ReadonlyMap<string, string> };
@@ -58,7 +58,7 @@ export const enableStorage = (deps: StorageDeps, input: EnableStorageInput, muta
     const lostFsid = getLostFsid(observation);
     const lostPool = (await findLostPool(deps, lostFsid, signal))?.place.name;
     const pool = input.pool === DEFAULT_STORAGE_POOL ? (before?.pool ?? lostPool ?? input.pool) : input.pool;
-    await requireNoOtherCeph(deps, { before, selection }, signal);
+    await requireNoOtherCeph(deps, { before, selection, lostFsid }, signal);
     if (pool !== lostPool) await requirePoolName(deps, { fsid, pool }, signal);
     const request = {
       disks: selection,
@@ -180,14 +180,17 @@ const findOrphans = async (deps: StorageDeps, { fsid, hosts }: StorageRecord, si
   });
 };
 
+type SetUp = {
+  readonly before: StorageRecord | null;
+  readonly selection: readonly SelectedDisk[];
+  readonly lostFsid: string | undefined;
+};
+
 /** A restored cluster can have no record, or an older one, of a Ceph cluster that its hosts run. */
-const requireNoOtherCeph = async (
-  deps: StorageDeps,
-  { before, selection }: { readonly before: StorageRecord | null; readonly selection: readonly SelectedDisk[] },
-  signal: AbortSignal,
-): Promise<void> => {
+const requireNoOtherCeph = async (deps: StorageDeps, { before, selection, lostFsid }: SetUp, signal: AbortSignal) => {
+  const survivors = await listReportingNodes(deps, lostFsid, signal);
   const hosts = (await listNodes(deps, signal)).filter(
-    (host) => isTrusted(host) || selection.some((disk) => disk.host === host.name),
+    (host) => isTrusted(host) || survivors.includes(host.name) || selection.some((disk) => disk.host === host.name),
   );
   const online = hosts.flatMap(({ name, isOnline }) => (isOnline ? name : []));
   const [memberships, reports] = await Promise.all([readMemberships(deps, online, signal), deps.readRecords(signal)]);

@@ -72,6 +72,7 @@ const start = async (setUp: StorageRecord['setUp']) => {
   const hosts = createHosts();
   const job = { id: 'job', payload: {} };
   const space: { freeBytes: number | null } = { freeBytes: null };
+  const reports = new Map<string, { report: { ceph: { fsid: string }; network: { links: [] } } }>();
   const prepare = async ({ payload }: { payload: object }) => ({
     enqueue: async ({ compares, ops }: { compares: Txn['compares']; ops: (id: string) => Txn['then'] }) => {
       job.payload = payload;
@@ -81,9 +82,10 @@ const start = async (setUp: StorageRecord['setUp']) => {
   });
   const deps = {
     ...{ etcd, resources, signal, calls: hosts.calls, clock: systemClock, clusterKey: () => key, generation: 0 },
-    ...{ events: { record: noop }, refresh: noop, self: () => ({ name: 'n1' }), readRecords: async () => new Map() },
+    ...{ events: { record: noop }, refresh: noop, self: () => ({ name: 'n1' }), readRecords: async () => reports },
     gate: { isOpen: () => true, pass: () => signal },
-    listHosts: async () => NAMES.map((name) => ({ name, node: { isAlive: true }, member: null, isOnline: false })),
+    listHosts: async () =>
+      [...NAMES, ...reports.keys()].map((name) => ({ name, node: { isAlive: true }, member: null, isOnline: false })),
     lock: { acquire: noop, planAcquire: noop },
     pools: { known, getFreeBytes: async () => space.freeBytes, pools: { create: noop } },
     queue: { jobFactory: { prepare, isFinished: async () => true } },
@@ -95,7 +97,7 @@ const start = async (setUp: StorageRecord['setUp']) => {
   const mutation = { actor: { name: 'admin' }, audit: { change: noop }, idempotency: { seed: () => randomBytes(8) } };
   const observe = () => createObserver(deps).readFresh(signal);
   return {
-    ...{ ...hosts, key, known, space },
+    ...{ ...hosts, key, known, reports, space },
     addPool: () => {
       const put = pools.put({
         ...{ v: 1, id: randomUUID(), name: 'fast', createdAt: null, createdBy: null, supportsLocks: null },
@@ -160,4 +162,19 @@ it('reports lost storage until a new set-up has taken over its storage pool', as
   const [pool] = await known();
   expect(pool?.ceph?.fsid).toBe((await readRecord())?.fsid);
   expect(key.cipher.decrypt(pool?.encryptedSecret ?? '', cephSecretContext('fast')).toString()).toBe(NEW_KEY);
+});
+
+it('keeps the storage pool while a node that is neither recorded nor trusted has its Ceph cluster', async () => {
+  const { addPool, enable, known, reports, runJob } = await start(null);
+  const addSurvivor = () => reports.set('n4', { report: { ceph: { fsid: OLD_FSID }, network: { links: [] } } });
+  const conflict = { code: 'CONFLICT', message: expect.stringContaining('n4') };
+  await addPool();
+  addSurvivor();
+  await expect(enable()).rejects.toMatchObject(conflict);
+
+  reports.clear();
+  await enable();
+  addSurvivor();
+  await expect(runJob()).rejects.toMatchObject(conflict);
+  expect(await known()).toMatchObject([{ ceph: { fsid: OLD_FSID } }]);
 });
