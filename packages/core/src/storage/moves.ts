@@ -1,6 +1,7 @@
 /** Plans how Ceph follows new addresses. See "Address changes" in apps/daemon/src/modules/hosts/storage/DESIGN.md. */
 import { cidrContains } from '../compute/ip-ranges';
 import type { CephMembership, MonitorMap } from '../hosts/ceph';
+import { withoutPrefixLength } from '../hosts/network/config';
 
 /** A storage host that responds. `address` is the address that its daemons should have. */
 export type AddressedHost = { readonly name: string; readonly membership: CephMembership; readonly address: string };
@@ -20,13 +21,12 @@ type HostAddresses = {
  * leaves a storage network, and never takes a /32 address in it, which can be a virtual IP.
  */
 export const chooseCephAddress = ({ current, reported, clusterAddress, network }: HostAddresses): string => {
-  const toAddress = (cidr: string): string => cidr.replace(/\/\d+$/, '');
-  if (reported.map(toAddress).includes(current)) return current;
+  if (reported.map(withoutPrefixLength).includes(current)) return current;
   const isSuitable = (cidr: string): boolean =>
     network === null
-      ? toAddress(cidr) === clusterAddress
-      : cidrContains(network, toAddress(cidr)) && !cidr.endsWith('/32');
-  return reported.filter(isSuitable).map(toAddress)[0] ?? current;
+      ? withoutPrefixLength(cidr) === clusterAddress
+      : cidrContains(network, withoutPrefixLength(cidr)) && !cidr.endsWith('/32');
+  return reported.filter(isSuitable).map(withoutPrefixLength)[0] ?? current;
 };
 
 /**

@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto';
 import { AppError, errorChain } from '@quorate/core/errors/app-error';
 import { CEPH_MONITOR_PORT } from '@quorate/core/hosts/ceph';
+import { withoutPrefixLength } from '@quorate/core/hosts/network/config';
 import { findDrift } from '@quorate/core/hosts/network/drift';
 import { listChangedInterfaces } from '@quorate/core/hosts/network/plan';
 import { renderNetworkFiles } from '@quorate/core/hosts/network/render';
@@ -201,7 +202,7 @@ const beginTrial = async (deps: Deps, input: ApplyInput, report: HostNetworkRepo
   requireValidNetwork(config, report);
   await requireFreeNames(deps, input, report);
   // The host's own Ceph monitor follows a new address, so it never responds at the old one again.
-  const own = report.links.flatMap(({ addresses }) => addresses.map((cidr) => cidr.replace(/\/\d+$/, '')));
+  const own = report.links.flatMap(({ addresses }) => addresses.map(withoutPrefixLength));
   const candidates = (await deps.system.listStorageProbes()).filter(
     (probe) => !(probe.kind === 'tcp' && probe.port === CEPH_MONITOR_PORT && own.includes(probe.address)),
   );

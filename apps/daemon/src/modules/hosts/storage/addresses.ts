@@ -1,6 +1,7 @@
 /** Finds the addresses with which the nodes reach Ceph. */
 import { isIPv4 } from 'node:net';
 import { cidrContains, toNetworkCidr } from '@quorate/core/compute/ip-ranges';
+import { withoutPrefixLength } from '@quorate/core/hosts/network/config';
 import type { ClusterHost } from '../definitions/cluster-hosts';
 import type { HostRecord } from '../definitions/reports';
 import { findAddress } from '../network/peers';
@@ -9,13 +10,11 @@ import { listNodes, type StorageDeps } from './deps';
 /** A node's report is not trusted, so it cannot fill the list of peers. */
 const MAX_ADDRESSES_PER_NODE = 3;
 
-const withoutPrefix = (cidr: string): string => cidr.replace(/\/\d+$/, '');
-
 /** Returns the IPv4 addresses in a host's stored report, with their prefix lengths. */
 export const listReportedAddresses = (record: Pick<HostRecord, 'report'> | undefined): string[] =>
   (record?.report?.network.links ?? [])
     .flatMap(({ addresses }) => addresses)
-    .filter((cidr) => /\/([12]?\d|3[0-2])$/.test(cidr) && isIPv4(withoutPrefix(cidr)));
+    .filter((cidr) => /\/([12]?\d|3[0-2])$/.test(cidr) && isIPv4(withoutPrefixLength(cidr)));
 
 /** Returns the IPv4 address at which the cluster reaches a host, as a list that is empty if it is unknown. */
 export const findClusterAddresses = async (deps: StorageDeps, host: ClusterHost, signal: AbortSignal) => {
@@ -38,10 +37,10 @@ export const listPeers = async (
   const [nodes, records] = await Promise.all([listNodes(deps, signal), deps.readRecords(signal)]);
   const isDirect = (cidr: string): boolean =>
     cephAddresses.some((address) => cidrContains(cidr, address)) ||
-    (network !== null && cidrContains(network, withoutPrefix(cidr)));
+    (network !== null && cidrContains(network, withoutPrefixLength(cidr)));
   const listOf = async (host: ClusterHost): Promise<string[]> => {
     const record = records.get(host.name);
-    const direct = listReportedAddresses(record).filter(isDirect).map(withoutPrefix);
+    const direct = listReportedAddresses(record).filter(isDirect).map(withoutPrefixLength);
     const others = direct.length > 0 ? direct : await findClusterAddresses(deps, host, signal);
     const own = record?.report?.ceph?.address;
     return [...(own === undefined ? [] : [own]), ...others.slice(0, MAX_ADDRESSES_PER_NODE)];
@@ -56,7 +55,7 @@ export const findSeparateNetwork = async (
   signal: AbortSignal,
 ): Promise<string | null> => {
   const reported = listReportedAddresses((await deps.readRecords(signal)).get(host.name));
-  const cidr = reported.find((candidate) => withoutPrefix(candidate) === address);
+  const cidr = reported.find((candidate) => withoutPrefixLength(candidate) === address);
   const [clusterAddress] = await findClusterAddresses(deps, host, signal);
   if (cidr === undefined || clusterAddress === undefined || cidrContains(cidr, clusterAddress)) return null;
   return toNetworkCidr(cidr);
