@@ -40,8 +40,11 @@ const listCommand = defineListCommand({
       terminal,
     );
     if (!lock) return table;
-    // A failed operation keeps the lock too.
-    const notice = `The ${lock.purpose}, started by ${lock.by}, has not ended. If an update has failed, "quorate host status" shows why.`;
+    // A failed operation keeps the lock, but a failed job does not.
+    const advice = lock.isJob
+      ? `To see its progress, run "quorate job show ${lock.id}".`
+      : 'If an update has failed, "quorate host status" shows why.';
+    const notice = `The ${lock.purpose}, started by ${lock.by}, has not ended. ${advice}`;
     return `${table}\n${sanitizeLine(notice)}\n`;
   },
 });

@@ -22,6 +22,7 @@ export const HostLockSchema = z.object({
   purpose: z.string().describe('A noun phrase, such as "maintenance of n1".'),
   by: z.string(),
   since: z.string(),
+  isJob: z.boolean().optional().describe('True if `id` is the ID of a job.'),
 });
 export type HostLock = z.infer<typeof HostLockSchema>;
 

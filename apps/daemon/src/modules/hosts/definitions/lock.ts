@@ -67,6 +67,7 @@ export const createHostLock = ({ clock, etcd }: Pick<ServiceContext, 'clock' | '
           purpose: holder.purpose,
           by: holder.by,
           since: new Date(holder.sinceMs).toISOString(),
+          ...(holder.isJob && { isJob: true }),
         }
       );
     },
