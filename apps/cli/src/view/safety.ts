@@ -42,10 +42,11 @@ export const formatSafety = (
   ];
   const hostTable = hosts.length === 0 ? '' : formatTable(columns, hosts.slice(0, MAX_HOSTS), terminal);
   const stranded = hosts.flatMap(({ name: host, staysDown }) =>
-    staysDown.map(
-      (vm) =>
-        `${vm.name} on ${host}: ${sanitizeLine(vm.detail ?? DOWN_REASONS[vm.reason])}\n    to fix: ${getFix(vm, setup?.hasSharedPool === true)}`,
-    ),
+    staysDown.map((vm) => {
+      // Without its storage, a VM also hangs if it runs on another host.
+      const subject = vm.reason === 'no-storage' ? `${vm.name}, if ${host} fails` : `${vm.name} on ${host}`;
+      return `${subject}: ${sanitizeLine(vm.detail ?? DOWN_REASONS[vm.reason])}\n    to fix: ${getFix(vm, setup?.hasSharedPool === true)}`;
+    }),
   );
   const unprotected = backupGaps.map(({ name, gap }) => `${name}: ${gap && BACKUP_GAPS[gap]}`);
   const backupFix = '  to fix: quorate vm backup create NAME, or quorate vm backup policy create\n';
@@ -68,6 +69,7 @@ const formatList = (title: string, entries: readonly string[], total: number): s
 
 const getFix = ({ name, reason }: StrandedVm, hasSharedPool: boolean): string => {
   if (reason === 'no-quorum') return 'add a replica, or repair the voters that are down';
+  if (reason === 'no-storage') return 'check quorate storage status';
   if (reason === 'ha-suspended') return 'check quorate ha status';
   if (reason === 'no-target') return `add a node, or check quorate vm explain ${name}`;
   const enableHa = `stop the VM and run quorate vm set ${name} --ha`;

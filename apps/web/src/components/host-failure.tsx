@@ -31,6 +31,7 @@ export const useQuorumFix = (): Fix & { readonly downHost?: string } => {
 /** Returns the link to the page on which the user can make the VM survive the failure of its host. */
 export const getFailoverFix = ({ name, reason }: StrandedVm, hasSharedPool: boolean): Fix => {
   if (reason === 'no-quorum') return ADD_REPLICA;
+  if (reason === 'no-storage') return { label: 'View storage', href: '/storage' };
   if (reason === 'ha-suspended') return { label: 'View the suspension', href: '/hosts' };
   if (reason === 'no-target') return { label: 'Review placement', href: vmPagePath(name, 'placement') };
   if (reason === 'ha-disabled') return { label: 'Enable HA', href: vmPagePath(name) };
