@@ -75,6 +75,13 @@ const describeHealing = ({ hosts, isPlanned, canHeal }: ReplicatedStorageFacts['
   return `Ceph restores the copies automatically${delay}. Keep the other hosts running. "quorate storage status" shows the progress.`;
 };
 
+const describeDiskRepair = (disks: ReplicatedStorageFacts['STORAGE_DISK_DOWN']): string => {
+  const disk = disks.find(({ isOnline }) => isOnline);
+  return disk === undefined
+    ? `Start the host. If the host is lost, run "quorate storage remove-host ${disks[0]?.host}", and ${ADD_DISKS} on another host.`
+    : `Check the disk with "quorate host disk list ${disk.host}". If it has failed, connect a new disk and run "quorate storage replace-disk ${disk.osd}".`;
+};
+
 export const replicatedStorageMessages = {
   STORAGE_NOT_RESPONDING: ([first]) =>
     first?.missing === 'manager'
@@ -109,7 +116,7 @@ export const replicatedStorageMessages = {
     severity: first.isPlanned ? 'info' : 'warning',
     title: 'Data in replicated storage has fewer than three copies.',
     impact: 'VMs keep running. If another storage host or disk fails, they can hang until it returns.',
-    evidence: describeDownHosts(first.hosts),
+    evidence: first.hosts.length > 0 ? describeDownHosts(first.hosts) : 'Ceph is still updating some copies',
     remedy: describeHealing(first),
     subject: null,
   }),
@@ -130,9 +137,7 @@ export const replicatedStorageMessages = {
         ({ host, osd, disk, isOnline }) => `OSD ${osd} (${disk} on ${host}${isOnline ? '' : ', which is offline'})`,
       ),
     ),
-    remedy: disks.some(({ isOnline }) => isOnline)
-      ? 'Check the disk with "quorate host disk list HOST". If it has failed, connect a new disk and run "quorate storage replace-disk".'
-      : `Start the host. If the host is lost, run "quorate storage remove-host ${disks[0]?.host}", and ${ADD_DISKS} on another host.`,
+    remedy: describeDiskRepair(disks),
     subject: null,
   }),
   STORAGE_NEARLY_FULL: ([first = { usedBytes: null, safeBytes: 0, fullestPercent: 0, isUrgent: false }]) => ({

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { evaluateCompute } from '../health/compute-checks';
 import { type CephState, RELEASED_RATIOS } from '../hosts/ceph';
 import { exampleCephState, exampleOsd } from './example-state';
-import { describeCeph, findStorageProblems, NO_STORAGE_PROBLEMS } from './status';
+import { describeCeph, findStorageProblems, markStale, NO_STORAGE_PROBLEMS } from './status';
 
 const GIB = 2 ** 30;
 const HOSTS = ['n1', 'n2', 'n3'];
@@ -40,6 +40,27 @@ it('never reports a cluster as healthy whose statistics are unknown', () => {
   for (const data of [null, { clean: 0, unknown: 32, inactive: 32 }])
     expect(summarize(exampleCephState({ data }))).toEqual(['unknown', 'NOT_RESPONDING warning']);
   expect(summarize(exampleCephState({ pool: null }))).toEqual(['unknown']);
+});
+
+it('does not report an earlier read as healthy', () => {
+  const rest = { state: 'enabled', pool: 'replicated', network: null, jobId: null } as const;
+  expect(markStale({ ...describeCeph(toView(exampleCephState())), ...rest })).toMatchObject({
+    health: 'unknown',
+    isStale: true,
+    problems: [{ message: expect.stringContaining('90 seconds old') }],
+  });
+});
+
+it('does not warn about the flag that it sets on a removed disk', () => {
+  const checks = [check('OSD_FLAGS')];
+  const osds = [...filled(100), exampleOsd(3, 'n1', { isRemoving: true, isUp: false })];
+  expect(summarize(exampleCephState({ osds, checks }))).toEqual(['healthy']);
+  expect(summarize(exampleCephState({ checks }))).toEqual(['healthy', 'CEPH_WARNING warning']);
+});
+
+it('names the host and the OSD in the remedy for a failed disk', () => {
+  const { problems } = describeCeph(toView(exampleCephState({ down: ['n2'] })));
+  expect(problems[1]?.remedy).toMatch(/disk list n2".*replace-disk 1"/);
 });
 
 it("reports a lost host even before Ceph's statistics show it", () => {

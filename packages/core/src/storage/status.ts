@@ -49,6 +49,12 @@ const COVERED_CHECKS = [
   ...['PG_AVAILABILITY', 'PG_DEGRADED', 'OBJECT_MISPLACED', ...FULL_CHECKS, ...NEARLY_FULL_CHECKS],
 ];
 
+const STALE: StorageStatus['problems'][number] = {
+  severity: 'warning',
+  message: 'Ceph has not responded in time, so the other values are up to 90 seconds old.',
+  remedy: 'Wait a moment. If this persists, check the storage hosts and the network between them.',
+};
+
 /** Returns the failing checks as the status lists them. */
 export const describeProblems = (facts: ReplicatedStorageFacts): StorageStatus['problems'] =>
   evaluateCompute({ compute: facts }).map(({ severity, title, impact, evidence, remedy }) => ({
@@ -72,6 +78,13 @@ export const describeCeph = (
     hosts: describeHosts(view),
     release: findRelease(view),
   };
+};
+
+/** Marks a status that comes from an earlier read. Ceph may have failed since then, so the status claims no health. */
+export const markStale = (status: StorageStatus): StorageStatus => {
+  if (status.health === null) return { ...status, isStale: true };
+  const health = status.health === 'unavailable' ? status.health : 'unknown';
+  return { ...status, health, problems: [STALE, ...status.problems], isStale: true };
 };
 
 /** Returns the facts of all checks of replicated storage. The list of a check that passes is empty. */
@@ -147,8 +160,10 @@ const findSpaceProblems = (state: CephState): Partial<ReplicatedStorageFacts> =>
   };
 };
 
-const listOtherChecks = ({ checks, maintenanceHosts, pool }: CephState): CephState['checks'] => {
-  const hidden = [...HARMLESS_CHECKS, ...COVERED_CHECKS, ...(maintenanceHosts.length > 0 ? ['OSD_FLAGS'] : [])];
+const listOtherChecks = ({ checks, maintenanceHosts, osds, pool }: CephState): CephState['checks'] => {
+  // Quorate sets `noout` during a maintenance, and `noup` in the last step of a removal.
+  const hasOwnFlags = maintenanceHosts.length > 0 || osds.some(({ isRemoving }) => isRemoving);
+  const hidden = [...HARMLESS_CHECKS, ...COVERED_CHECKS, ...(hasOwnFlags ? ['OSD_FLAGS'] : [])];
   const others = checks.filter(({ code }) => !hidden.includes(code));
   if (pool === null || (pool.copies >= COPIES && pool.minCopies >= MIN_COPIES)) return others;
   const message = `the pool was changed to size ${pool.copies} and min_size ${pool.minCopies}, and needs 3 and 2`;

@@ -16,7 +16,8 @@ const MAX_OUTPUT_BYTES = 64 * 2 ** 20;
 const CEPHX_KEY = /[A-Za-z0-9+/]{38,}=*/g;
 const HINTS = {
   install: 'Install the Ceph client on the node, for example with "apt install ceph-common qemu-block-extra".',
-  network: 'Check "ceph status", and check that the node can reach the monitors and the OSDs.',
+  network:
+    'Check that the node can reach the monitors and the OSDs. Run "quorate storage status" for replicated storage, or "ceph status" for your own Ceph cluster.',
   key: 'Check the user and its key with "ceph auth get". To change them, use "quorate pool set".',
   upgrade: "Upgrade the node's Ceph packages, including librbd1 and librados2, to the release of the Ceph cluster.",
   pool: 'Create it with "ceph osd pool create" and "rbd pool init", or with "rbd namespace create".',

@@ -54,7 +54,7 @@ export const useStorageJob = (id: string | null) => {
   return { job, isRunning: isLoading || (job !== undefined && !isSettled) };
 };
 
-export const StorageJob = ({ job, status: { state, pool }, open }: JobProps) => {
+export const StorageJob = ({ job, status: { state, pool, health }, open }: JobProps) => {
   const disabledReason = usePageContext().disabledReasonFor('admin');
   const isOld = useNow() - Date.parse(job.endedAt ?? job.createdAt) > SHOW_ENDED_MS;
   const isSetup = state === 'incomplete';
@@ -65,11 +65,14 @@ export const StorageJob = ({ job, status: { state, pool }, open }: JobProps) => 
     return (
       job.error && (
         <JobFailure title={`${title} failed`} jobId={job.id} error={job.error}>
-          {state === 'enabled' && <span>To resume, add or replace the same disks again.</span>}
+          {state === 'enabled' && (
+            <span>If a new disk is not up, add it again. If a replaced disk is not being removed, remove it.</span>
+          )}
         </JobFailure>
       )
     );
-  if (state !== 'enabled') return null;
+  // A success message must not be the first thing that the user reads while the storage has a problem.
+  if (state !== 'enabled' || (health !== 'healthy' && health !== 'rebalancing')) return null;
   return (
     <Notice tone="ok" role="status" title={`The disks were added to storage pool ${pool}`}>
       <p>Existing VMs stay in their current pools until you migrate them.</p>

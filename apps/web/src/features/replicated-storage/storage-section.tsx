@@ -101,7 +101,9 @@ const IncompleteState = ({ busyReason, open }: StateProps) => (
 
 const DetachedState = ({ busyReason, open }: StateProps) => (
   <Notice tone="warning" title="The hosts run Ceph, but the cluster is not attached to it">
-    <p>This happens after the restore of an older cluster backup. Attach the storage to use its data again.</p>
+    <p>
+      An older cluster backup was restored, or the storage pool was deleted. Attach the storage to use its data again.
+    </p>
     <div className="mt-1">
       <Button size="small" variant="primary" disabledReason={busyReason} onClick={() => open({ action: 'attach' })}>
         Attach…

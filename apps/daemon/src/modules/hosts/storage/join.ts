@@ -90,8 +90,9 @@ const provideMonitor = async (deps: StorageDeps, { name, record }: Hosts & { nam
   const { monitors } = (await requireCeph(deps, record, run.signal)).state;
   const others = monitors.filter((monitor) => monitor.name !== name);
   if (others.length >= MONITOR_COUNT || others.some(({ isInQuorum }) => !isInQuorum)) return;
-  run.progress({ percent: 40, message: `starting the monitor of ${name}` });
+  const isRunning = monitors.some((monitor) => monitor.name === name && monitor.isInQuorum);
+  run.progress({ percent: 40, message: `${isRunning ? 'checking' : 'starting'} the monitor of ${name}` });
   await deps.calls(name).call('addCephMonitor', { fsid: record.fsid }, run.signal);
-  if (!monitors.some((monitor) => monitor.name === name && monitor.isInQuorum))
+  if (!isRunning)
     deps.events.record({ type: 'storage.monitor-added', subject: name, detail: 'The monitor is in the quorum' });
 };

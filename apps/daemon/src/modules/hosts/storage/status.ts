@@ -1,7 +1,13 @@
 /** Describes the replicated storage for the API. */
 import type { StorageStatus } from '@quorate/core/api/storage';
 import type { ReplicatedStorageFacts } from '@quorate/core/health/replicated-storage-messages';
-import { type CephView, describeCeph, describeProblems, NO_STORAGE_PROBLEMS } from '@quorate/core/storage/status';
+import {
+  type CephView,
+  describeCeph,
+  describeProblems,
+  markStale,
+  NO_STORAGE_PROBLEMS,
+} from '@quorate/core/storage/status';
 import type { ClusterHost } from '../definitions/cluster-hosts';
 import { isTrusted, listNodes, type StorageDeps } from './deps';
 import type { Observation } from './observe';
@@ -42,10 +48,8 @@ export const describeStorage = async (
   observation: Observation | null,
   signal: AbortSignal,
 ): Promise<StorageStatus> => {
-  const status = {
-    ...(await describeState(deps, observation, signal)),
-    ...(observation?.isStale && { isStale: true }),
-  };
+  const described = await describeState(deps, observation, signal);
+  const status = observation?.isStale ? markStale(described) : described;
   const [loss] = status.state === 'detached' || !deps.gate.isOpen() ? [] : await findLoss(deps, observation, signal);
   if (loss === undefined) return status;
   const problems = [...describeProblems({ ...NO_STORAGE_PROBLEMS, STORAGE_LOST: [loss] }), ...status.problems];
