@@ -1,10 +1,10 @@
 /**
  * The entry point of the agent's thread, which `agent-thread.ts` starts. Once it has connected, the agent needs nothing
- * from the main thread. It also writes its log itself, so that its lines appear while the main thread is blocked.
+ * from the main thread but a new address. It also writes its log itself, so that its lines appear while the main thread is blocked.
  */
 import { parentPort, workerData } from 'node:worker_threads';
 import { serveRepositories } from '@quorate/agent/repositories/standalone';
-import { createLatch } from '@quorate/kit/abort';
+import { createFeed } from '@quorate/kit/feed';
 import { shortenHangTimeouts } from '@quorate/kit/isolated-directories';
 import { createLogger } from '@quorate/kit/logger';
 import { toPlainError } from '@quorate/kit/plain-error';
@@ -23,9 +23,9 @@ const startRun = (settings: AgentSettings, { proxyVariables, logOutput }: AgentT
     tail: { add: (line, isSevere) => report({ kind: 'log', line, isSevere }) },
   }).child({ component: 'agent' });
   const stop = new AbortController();
-  const replica = createLatch<ReplicaInfo>();
+  const replica = createFeed<ReplicaInfo | null>(null);
   runLocalAgent(
-    { settings, waitForReplica: replica.wait, signal: stop.signal },
+    { settings, replica, signal: stop.signal },
     { logger, proxySettings: parseProxySettings(proxyVariables) },
   ).then(
     () => report({ kind: 'stopped', error: null }),
@@ -38,7 +38,7 @@ const serveCommands = (): void => {
   let run: ReturnType<typeof startRun> | null = null;
   parentPort?.on('message', (command: AgentCommand) => {
     if (command.kind === 'start') run = startRun(command.settings, workerData);
-    else if (command.kind === 'connect') run?.replica.resolve(command.replica);
+    else if (command.kind === 'connect') run?.replica.set(command.replica);
     else if (command.kind === 'stop') run?.stop.abort();
     else if (command.kind === 'shorten-hang-timeouts') shortenHangTimeouts();
     else {

@@ -75,7 +75,7 @@ export const createAgentThread = (workerData: AgentThreadData, logTail?: Pick<Lo
     return started;
   };
 
-  const runAgent: RunAgent = async ({ settings, waitForReplica, signal }) => {
+  const runAgent: RunAgent = async ({ settings, replica, signal }) => {
     // The program is embedded, so a thread that is restarted after an upgrade still runs this version.
     const { program } = await import('./agent-program.ts?program');
     signal.throwIfAborted();
@@ -88,10 +88,11 @@ export const createAgentThread = (workerData: AgentThreadData, logTail?: Pick<Lo
     const stop = (): void => send({ kind: 'stop' });
     send({ kind: 'start', settings });
     signal.addEventListener('abort', stop, { once: true });
-    waitForReplica(finished.signal).then(
-      (replica) => send({ kind: 'connect', replica }),
-      () => undefined,
-    );
+    const forwardReplica = async (): Promise<void> => {
+      for await (const info of replica.watch(finished.signal))
+        if (info !== null) send({ kind: 'connect', replica: info });
+    };
+    void forwardReplica();
     const error = await result;
     finished.abort();
     signal.removeEventListener('abort', stop);

@@ -5,8 +5,8 @@
 import { getAgentDir, lockAgentDir } from '@quorate/agent/agent-dir';
 import type { Config } from '@quorate/core/config/schema';
 import { errorChain } from '@quorate/core/errors/app-error';
-import { createLatch } from '@quorate/kit/abort';
 import { type Closer, createCloser } from '@quorate/kit/closer';
+import { createFeed, type Feed } from '@quorate/kit/feed';
 import type { Logger } from '@quorate/kit/logger';
 import { runLoop } from '@quorate/kit/loop';
 import type { ReplicaPaths } from '../config/paths';
@@ -25,31 +25,39 @@ export type ReplicaInfo = {
   readonly replicaUrls: readonly string[];
 };
 
-/** One run of the agent. `waitForReplica` resolves once the replica's certificates exist. */
+/** One run of the agent. `replica` is null until the replica's certificates exist, and changes with its address. */
 export type AgentRun = {
   readonly settings: AgentSettings;
-  readonly waitForReplica: (signal: AbortSignal) => Promise<ReplicaInfo>;
+  readonly replica: Pick<Feed<ReplicaInfo | null>, 'watch'>;
   readonly signal: AbortSignal;
 };
 
 /** Runs the agent until the signal aborts and the agent has cleaned up. Rejects if the agent fails. */
 export type RunAgent = (run: AgentRun) => Promise<void>;
 
+/**
+ * Lets the agent connect, once the replica's certificates exist. The agent gets the host's own URL now, and again
+ * whenever `changes` yields and that URL is new. Resolves when `changes` ends.
+ */
+type ConnectAgent = (
+  info: ReplicaInfo,
+  host: { readonly urls: { readonly replica: string } },
+  changes: AsyncIterable<unknown>,
+) => Promise<void>;
+
 const RETRY_INTERVAL_MS = 5_000;
 const SHUTDOWN_TIMEOUT_MS = 55_000;
 
 /**
  * Starts the agent in the background. The agent never delays or fails the replica, and is restarted after an error.
- *
- * @returns A function that the replica calls once its certificates exist.
  */
 export const startLocalAgent = (
   options: AgentSettings & { readonly logger: Logger; readonly runAgent: RunAgent },
   run: { readonly closer: Closer; readonly signal: AbortSignal },
-): ((replicaInfo: ReplicaInfo) => void) => {
+): ConnectAgent => {
   const { config, paths, searchPath } = options;
   const logger = options.logger.child({ component: 'agent' });
-  const replicaInfo = createLatch<ReplicaInfo>();
+  const replica = createFeed<ReplicaInfo | null>(null);
   const settings: AgentSettings = {
     config: { log: config.log, node: config.node },
     paths: { caCertFile: paths.caCertFile, dataDir: paths.dataDir, etcdDataDir: paths.etcdDataDir },
@@ -60,7 +68,7 @@ export const startLocalAgent = (
     try {
       // The lock names this process, so a lock that a crashed thread had left behind would never count as stale.
       await lockAgentDir({ dir: getAgentDir(paths.dataDir), closer });
-      await options.runAgent({ settings, waitForReplica: replicaInfo.wait, signal });
+      await options.runAgent({ settings, replica, signal });
     } finally {
       for (const { name, error } of await closer.close())
         logger.warn({ step: name, chain: errorChain(error) }, 'a shutdown step failed');
@@ -68,5 +76,14 @@ export const startLocalAgent = (
   };
   const loop = runLoop({ name: 'agent', everyMs: RETRY_INTERVAL_MS, signal: run.signal, logger, run: runLocked });
   run.closer.push('agent', () => loop.done, { deadlineMs: SHUTDOWN_TIMEOUT_MS });
-  return replicaInfo.resolve;
+  // The agent learns the replicas' URLs over its connections, so it has none if all replicas get new addresses.
+  return async (info, host, changes) => {
+    let ownUrl = host.urls.replica;
+    replica.set({ ...info, replicaUrls: [ownUrl, ...info.replicaUrls] });
+    for await (const _ of changes) {
+      if (host.urls.replica === ownUrl) continue;
+      ownUrl = host.urls.replica;
+      replica.set({ ...info, replicaUrls: [ownUrl, ...info.replicaUrls] });
+    }
+  };
 };

@@ -4,7 +4,6 @@ import { getAgentDir } from '@quorate/agent/agent-dir';
 import type { Membership } from '@quorate/agent/dialer';
 import { startAgent } from '@quorate/agent/run-agent';
 import { AppError, errorChain } from '@quorate/core/errors/app-error';
-import { untilAborted } from '@quorate/kit/abort';
 import { systemClock as clock } from '@quorate/kit/clock';
 import { createCloser } from '@quorate/kit/closer';
 import type { Logger } from '@quorate/kit/logger';
@@ -12,7 +11,7 @@ import type { ProxySettings } from '@quorate/kit/proxy-settings';
 import { parseClusterCa } from '@quorate/pki/ca';
 import { readTrust } from '@quorate/pki/ca-trust';
 import { leafFiles } from '@quorate/pki/leaf-files';
-import type { AgentRun } from './local-agent';
+import type { AgentRun, ReplicaInfo } from './local-agent';
 
 /**
  * Runs a replica's agent in the calling thread until the signal aborts. The agent connects to its own replica as it
@@ -35,8 +34,7 @@ export const runLocalAgent = async (
       { dir: getAgentDir(dataDir), dataDir, etcdDir, searchPath, logger, clock, closer, signal: controller.signal },
       { config: config.node, membership: createReplicaMembership(run), proxySettings },
     );
-    dial((await run.waitForReplica(run.signal)).replicaUrls);
-    await untilAborted(run.signal);
+    for await (const replica of run.replica.watch(run.signal)) dial(replica?.replicaUrls ?? []);
   } finally {
     run.signal.removeEventListener('abort', abort);
     abort();
@@ -45,9 +43,15 @@ export const runLocalAgent = async (
   }
 };
 
-const createReplicaMembership = ({ settings: { paths }, waitForReplica, signal }: AgentRun): Membership => ({
+const waitForReplica = async ({ replica, signal }: AgentRun): Promise<ReplicaInfo> => {
+  for await (const info of replica.watch(signal)) if (info !== null) return info;
+  throw signal.reason;
+};
+
+const createReplicaMembership = (run: AgentRun): Membership => ({
   credentials: async () => {
-    const { pkiDir, generation } = await waitForReplica(signal);
+    const { paths } = run.settings;
+    const { pkiDir, generation } = await waitForReplica(run);
     const { certFile, keyFile } = leafFiles(pkiDir).replica;
     const trust = await readTrust(
       paths.caCertFile,

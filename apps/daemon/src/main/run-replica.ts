@@ -278,9 +278,10 @@ const joinAndServe = async (options: RunOptions, run: RunContext, runState: RunS
   // no etcd data, so that a join can be rolled back and the name and addresses can still be changed.
   const isEtcdFirst = isFirstStart && (await arePortsFree(options.config));
   if (!isEtcdFirst) await listen();
-  const replicaUrls = [host.urls.replica, ...cachedMembers.flatMap(({ replicaUrl }) => replicaUrl ?? [])];
-  const replicaInfo = { pkiDir: prepared.pkiDir, generation: prepared.identity.generation, replicaUrls };
-  context.undoGate.afterFiltersHeld(() => runState.notifyAgent?.(replicaInfo));
+  const replicaUrls = cachedMembers.flatMap(({ replicaUrl }) => replicaUrl ?? []);
+  const replica = { pkiDir: prepared.pkiDir, generation: prepared.identity.generation, replicaUrls };
+  const changes = context.observer.feed.watch(signal);
+  context.undoGate.afterFiltersHeld(() => void runState.notifyAgent?.(replica, host, changes));
   // Both checks contact the other replicas. They run concurrently, so that a replica that is down costs only one
   // timeout.
   let staleDataCheck: Promise<void> | null = staleData.check(signal);
