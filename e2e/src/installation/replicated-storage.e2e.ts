@@ -88,6 +88,13 @@ const partitionEachHost = async (): Promise<string> => {
   return 'all hosts have returned';
 };
 
+/** Runs `tc qdisc` with these arguments on each host. */
+const setQueues = (args: string): void => {
+  for (const { host } of cluster.members)
+    execFileSync('nsenter', [`--net=${host.networkNamespace}`, 'tc', 'qdisc', ...args.split(' ')]);
+};
+
+/** The links are so slow that the recovery fills them. HA VMs would restart if etcd could not renew their leases. */
 const replaceFailedDisk = async (): Promise<string> => {
   const member = cluster.members[1];
   const boots = listBoots();
@@ -96,11 +103,14 @@ const replaceFailedDisk = async (): Promise<string> => {
   await expect.poll(listChecks, POLL).toEqual(expect.arrayContaining(['STORAGE_DISK_DOWN', 'STORAGE_DEGRADED']));
   await cluster.waitForWrites();
   const options = await selectDisks(cluster, 'add-disk', [`${member.name}:${spare?.id}`]);
-  const output = await quorate(`storage replace-disk ${member.name}:${member.disk} ${options}`);
+  const { raftTerm } = await cluster.api.readCluster();
+  setQueues('add dev eth0 root tbf rate 5mbit burst 32kb latency 100ms');
+  await quorate(`storage replace-disk ${member.name}:${member.disk} ${options}`);
   member.disk = spare?.id ?? '';
   await cluster.waitUntilHealthy();
+  setQueues('del dev eth0 root');
   expect(listBoots()).toEqual(boots);
-  return output;
+  return `etcd held ${Number((await cluster.api.readCluster()).raftTerm) - Number(raftTerm)} elections`;
 };
 
 const updateAllHosts = async (): Promise<string> => {

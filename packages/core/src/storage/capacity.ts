@@ -40,7 +40,7 @@ export const sumByHost = (disks: readonly HostDisk[]): Map<string, number> => {
  * Returns the amount of data at which the first host is full. CRUSH draws three hosts by size, without replacement. A
  * small host is thus drawn more often than its size suggests, and no balancer corrects that.
  */
-const estimateLimit = (hostSizes: readonly number[]): number => {
+export const estimateLimit = (hostSizes: readonly number[]): number => {
   const hosts = hostSizes.filter((size) => size > 0).map((size) => ({ size, early: 0, excluded: 0 }));
   if (hosts.length < COPIES) return 0;
   if (hosts.length === COPIES) return Math.min(...hosts.map(({ size }) => size));

@@ -1,10 +1,25 @@
 /** Reads a Ceph cluster's capacity and addresses from its monitors. */
 import type { CephDaemons } from '@quorate/core/compute/rbd';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { COPIES } from '@quorate/core/hosts/ceph';
+import { estimateLimit } from '@quorate/core/storage/capacity';
 import { z } from 'zod';
 import { type CephTools, unusableError } from './ceph-tools';
 
-const PoolsSchema = z.array(z.object({ pool_name: z.string(), size: z.number(), flags_names: z.string() }));
+const PoolsSchema = z.array(
+  z.object({ pool_name: z.string(), size: z.number(), flags_names: z.string(), crush_rule: z.number() }),
+);
+const StepSchema = z.object({ op: z.string(), item: z.number().optional(), type: z.string().optional() });
+const CrushSchema = z.object({
+  rules: z.array(z.object({ rule_id: z.number(), steps: z.array(StepSchema) })),
+  buckets: z.array(
+    z.object({
+      id: z.number(),
+      type_name: z.string(),
+      items: z.array(z.object({ id: z.number(), weight: z.number() })),
+    }),
+  ),
+});
 const PoolStatsSchema = z.object({
   stored_raw: z.number(),
   avail_raw: z.number(),
@@ -24,7 +39,7 @@ const OsdSchema = z.object({
 /** Ceph sets the flag `full` if the pool has reached its quota, or if one of its OSDs has reached the full ratio. */
 const readPool = async ({ query, cephPool }: CephTools) => {
   const found = (await query(['osd', 'pool', 'ls', 'detail'], PoolsSchema)).find((pool) => pool.pool_name === cephPool);
-  return found && { copies: found.size, isFull: found.flags_names.split(',').includes('full') };
+  return found && { copies: found.size, rule: found.crush_rule, isFull: found.flags_names.split(',').includes('full') };
 };
 
 /** Throws `POOL_FULL` if Ceph blocks writes to the pool. QEMU would then wait indefinitely, even to read an image. */
@@ -37,13 +52,34 @@ export const requireNotFull = async (ceph: CephTools): Promise<void> => {
 };
 
 /**
+ * Returns the share of Ceph's free space that a pool with three copies on different hosts can use. Ceph assumes that each
+ * host gets data in proportion to its size, but a large host can hold only one copy. Other layouts return 1.
+ */
+export const getUsableShare = (
+  { rules, buckets }: z.infer<typeof CrushSchema>,
+  { copies, rule }: { readonly copies: number; readonly rule: number },
+): number => {
+  const [take, choose, ...rest] = rules.find(({ rule_id: id }) => id === rule)?.steps ?? [];
+  const hosts = buckets.find(({ id }) => id === take?.item)?.items ?? [];
+  const areHosts = hosts.every((host) => buckets.some(({ id, type_name: type }) => id === host.id && type === 'host'));
+  if (copies !== COPIES || choose?.type !== 'host' || rest.length !== 1 || !areHosts) return 1;
+  const weights = hosts.map(({ weight }) => weight);
+  const limit = estimateLimit(weights);
+  return limit === 0 ? 1 : Math.min(1, (limit * COPIES) / weights.reduce((sum, weight) => sum + weight, 0));
+};
+
+/**
  * Returns the space for data after replication in bytes, within the pool's quota. A full pool has no free space.
  *
  * Ceph computes `stored` and `max_avail` by dividing raw bytes by the number of copies that are up, so both are too high
  * while an OSD is down. This function divides by the configured number. Source: `PGMapDigest::dump_object_stat_sum`.
  */
 export const readSpace = async (ceph: CephTools) => {
-  const [pool, usage] = await Promise.all([readPool(ceph), ceph.query(['df', 'detail'], UsageSchema)]);
+  const [pool, usage, crush] = await Promise.all([
+    readPool(ceph),
+    ceph.query(['df', 'detail'], UsageSchema),
+    ceph.query(['osd', 'crush', 'dump'], CrushSchema),
+  ]);
   const stats = usage.pools.find(({ name }) => name === ceph.cephPool)?.stats;
   if (pool === undefined || stats === undefined)
     throw unusableError(
@@ -52,7 +88,7 @@ export const readSpace = async (ceph: CephTools) => {
       'Check "ceph df" and "ceph status".',
     );
   const storedBytes = Math.round(stats.stored_raw / pool.copies);
-  const capacityBytes = storedBytes + Math.floor(stats.avail_raw / pool.copies);
+  const capacityBytes = storedBytes + Math.floor((stats.avail_raw / pool.copies) * getUsableShare(crush, pool));
   const totalBytes = Math.min(capacityBytes, stats.quota_bytes || Number.POSITIVE_INFINITY);
   return { totalBytes, freeBytes: pool.isFull ? 0 : Math.max(0, totalBytes - storedBytes) };
 };
