@@ -1,5 +1,5 @@
 /** Provides the empty disks of systemd hosts, as loop devices on sparse files. Requires root. */
-import { mkdirSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { expectSuccess, runCommand } from './run-command';
 
@@ -31,8 +31,11 @@ export const createLoopDisks = (dir: string) => {
       // The device inherits this flag from the real disk, and Ceph throttles a hard disk.
       writeFileSync(`/sys/block/${path.basename(device)}/queue/rotational`, '0');
       const fail = async (): Promise<void> => {
-        truncateSync(file, 0);
-        await losetup('--set-capacity', device);
+        // A write between the two steps extends the file again.
+        while (Number(readFileSync(`/sys/block/${path.basename(device)}/size`, 'utf8')) > 0) {
+          truncateSync(file, 0);
+          await losetup('--set-capacity', device);
+        }
       };
       return { id, device, fail };
     },

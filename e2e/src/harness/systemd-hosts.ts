@@ -283,6 +283,8 @@ const createHost = async (spec: HostSpec): Promise<SystemdHost> => {
     powerCut: async () => {
       await runOrThrow(podman('kill', '--signal', 'KILL', name));
       await waitFor(async () => !(await isOn()), { timeoutMs: 15_000, description: `${name} to power off` });
+      // Another process can get the same PID.
+      initPid = '0';
     },
     reboot: async () => {
       await runOrThrow(podman('restart', '-t', '90', name), { timeoutMs: 2 * BOOT_TIMEOUT_MS });
