@@ -175,7 +175,7 @@ describe('quorate storage status', () => {
     });
     expect((await quorate('storage status')).out).toMatchInlineSnapshot(`
       "Health           degraded: VMs work, but another failure may stop them
-      Recovery         62% of the copies in place, about 5 min left
+      Recovery         62% done, about 5 min left
       Capacity         200 GiB of 800 GiB used (25%)
       After a failure  400 GiB (stay below this, so that Ceph has space to recover)
       Pool             replicated

@@ -86,7 +86,7 @@ export const formatStorageStatus = (status: StorageStatus, display: DisplayOptio
     ['Health', health && HEALTH[health]],
     [
       'Recovery',
-      recovery && `${Math.floor(recovery.percent)}% of the copies in place, ${formatRemainingTime(recovery)}`,
+      recovery && `${Math.floor(recovery.percent)}% done, ${formatRemainingTime(recovery)}`,
     ],
     ['Capacity', capacity && formatUsage(capacity)],
     ['After a failure', capacity && formatSafeCapacity(capacity.safeBytes)],

@@ -56,7 +56,7 @@ export const StorageStatusSchema = z.object({
   recovery: z
     .object({ percent: z.number(), remainingSeconds: z.number().nullable() })
     .nullable()
-    .describe('The share of copies that are in place, while Ceph copies data.'),
+    .describe('While Ceph copies data, the share of copies that it no longer has to create or move.'),
   hosts: z.array(
     z.object({
       name: z.string(),

@@ -86,12 +86,12 @@ const UsedCapacity = ({
 const RecoveryProgress = ({ percent, remainingSeconds }: NonNullable<StorageStatus['recovery']>) => (
   <div className="flex flex-col gap-1.5">
     <p>
-      <span className="font-medium">Copying data:</span> {Math.floor(percent)}% of the copies are in place.{' '}
+      <span className="font-medium">Copying data:</span> {Math.floor(percent)}% done.{' '}
       {remainingSeconds === null
         ? 'The remaining time is not known yet.'
         : `The remaining time is about ${formatSpan(remainingSeconds * 1_000)}.`}
     </p>
-    <ProgressBar label="Copies in place" percent={percent} />
+    <ProgressBar label="Copying data" percent={percent} />
   </div>
 );
 
