@@ -84,10 +84,7 @@ export const formatStorageStatus = (status: StorageStatus, display: DisplayOptio
   const note = STATE_NOTES[status.state];
   const summary = formatKeyValues([
     ['Health', health && HEALTH[health]],
-    [
-      'Recovery',
-      recovery && `${Math.floor(recovery.percent)}% done, ${formatRemainingTime(recovery)}`,
-    ],
+    ['Recovery', recovery && `${Math.floor(recovery.percent)}% done, ${formatRemainingTime(recovery)}`],
     ['Capacity', capacity && formatUsage(capacity)],
     ['After a failure', capacity && formatSafeCapacity(capacity.safeBytes)],
     ['Reserve', capacity?.isReserveReleased ? 'released' : null],
