@@ -61,7 +61,9 @@ export const createScenarioContext = async (
       });
     }
     for (const replica of cluster.replicas) {
-      const missing = writes.missingFrom(await cluster.tokens(replica));
+      // A replica whose address has just returned restarts its etcd, to replace the dead connections.
+      const description = `a read through ${replica.name} to succeed`;
+      const missing = writes.missingFrom(await waitFor(() => cluster.tokens(replica), { timeoutMs, description }));
       if (missing.length > 0)
         throw new Error(`acknowledged writes are missing on ${replica.name}: ${missing.join(', ')}`);
     }
