@@ -155,6 +155,7 @@ describe('nodes of a running replica', { timeout: 60_000 }, () => {
           '--print-value-only',
         )
       ).stdout;
+    await waitForState('r0', 'ready');
     const before = await readLivenessRecord();
     const readLog = (host: string) => replica.call('query', 'diagnostics.log', { replica: host, text: 'qemu' });
     expect(await readLog('h1')).toMatchObject({ cursor: 'h1 qemu' });
