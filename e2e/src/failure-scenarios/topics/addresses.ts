@@ -168,9 +168,11 @@ export const addresses = defineClusterTopic({
           everyMs: 500,
           description: `${successor.name} to be listed at its new address`,
         });
-        const written = await context.writes.write(cluster.replica(0));
-        if (written.kind !== 'acknowledged')
-          throw new Error(`a write with two of three replicas failed: ${JSON.stringify(written)}`);
+        // The two replicas have only just regained their quorum.
+        await waitFor(async () => (await context.writes.write(cluster.replica(0))).kind === 'acknowledged', {
+          ...WAIT,
+          description: 'a write with two of three replicas',
+        });
         const next = findUnusedAddress(hosts);
         await setAddresses(context, 1, `${next}/24`);
         dead.start();
