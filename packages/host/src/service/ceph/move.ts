@@ -96,7 +96,7 @@ const followQuorum = async (runtime: CephRuntime, member: Member): Promise<void>
 export const isStranded = async (runtime: CephRuntime, member: Member, monitors: readonly string[]) => {
   const known = member.monitors.filter((address) => address !== member.address);
   if (known.length === 0 || known.some((address) => monitors.includes(address))) return false;
-  // A monitor in the quorum has followed the changes by itself, so the host's OSDs must not be restarted.
+  // If the host's monitor is in the quorum, the host already knows the new addresses, and its OSDs need no restart.
   const maps = await readMaps(runtime).catch(() => null);
   return !maps?.monitors.some(({ name, isInQuorum }) => name === member.name && isInQuorum);
 };

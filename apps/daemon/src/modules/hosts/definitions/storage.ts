@@ -17,7 +17,7 @@ export const StorageRecordSchema = z.object({
   hosts: z.array(z.string()),
   /**
    * Null once the set-up has finished. `disks` may be erased only in the generation in which they were selected.
-   * `lostFsid` names the previous Ceph cluster, which no host has any longer.
+   * `lostFsid` names the previous Ceph cluster, whose files all hosts have lost.
    */
   setUp: z
     .object({ generation: z.number(), disks: z.array(SelectedDiskSchema), lostFsid: z.uuid().optional() })

@@ -14,7 +14,7 @@ import type { Ceph, Observation } from './observe';
 export const findStoragePool = async ({ pools }: StorageDeps, fsid: string, signal: AbortSignal) =>
   (await pools.known(signal)).find(({ ceph, place }) => ceph?.fsid === fsid && place.path === CEPH_POOL);
 
-/** Returns the ID of the Ceph cluster that was once set up and that no recorded host has any longer. */
+/** Returns the ID of the Ceph cluster if its set-up had finished and all recorded hosts have since lost its files. */
 export const getLostFsid = (observation: Observation | null): string | undefined => {
   if (observation === null) return undefined;
   const { record, isAbsent } = observation;
