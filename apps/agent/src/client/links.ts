@@ -39,9 +39,9 @@ export type NodeLinks = {
   readonly connectedNodes: () => readonly string[];
   /**
    * Returns the timeout for a node's status in milliseconds: long enough for a slow host while the node is alive, and
-   * short otherwise.
+   * short otherwise. `aliveMs` replaces the former for a status that takes longer to read.
    */
-  readonly statusTimeoutMs: (node: string) => number;
+  readonly statusTimeoutMs: (node: string, aliveMs?: number) => number;
   /** Registers a listener that is called whenever an agent connects to this replica. */
   readonly onConnected: (listener: (node: string) => void) => void;
 };
@@ -148,7 +148,7 @@ export const createLinks = (
         output.parse(await handler(parseMessage(input, rawInput, `the ${name} request`), caller)),
       ),
     connectedNodes: () => [...wires.keys()],
-    statusTimeoutMs: (node) => (isAlive(node) ? STATUS_TIMEOUT_MS.alive : STATUS_TIMEOUT_MS.silent),
+    statusTimeoutMs: (node, aliveMs = STATUS_TIMEOUT_MS.alive) => (isAlive(node) ? aliveMs : STATUS_TIMEOUT_MS.silent),
     onConnected: (listener) => void listeners.push(listener),
   };
 

@@ -1,5 +1,6 @@
 import type { NodeLinks } from '@quorate/agent/client/links';
 import { AppError } from '@quorate/core/errors/app-error';
+import { systemClock } from '@quorate/kit/clock';
 import { describe, expect, it, vi } from 'vitest';
 import { createSpaceCache } from './space-cache';
 
@@ -21,6 +22,15 @@ describe('createSpaceCache', () => {
     time.nowMs = 10_001;
     await cache.readRecent(POOL, 'n1');
     expect(call).toHaveBeenCalledTimes(2);
+  });
+
+  it('waits longer for Ceph than for a directory', async () => {
+    const call = (_: unknown, __: unknown, { signal }: { signal: AbortSignal }) =>
+      systemClock.sleep(50, signal).then(() => ({ freeBytes: 1, totalBytes: 2, volumes: 0 }));
+    const links = { call: call as NodeLinks['call'], statusTimeoutMs: (_: string, aliveMs = 1) => aliveMs };
+    const { readCurrent } = createSpaceCache({ clock: systemClock, links });
+    expect(await readCurrent(POOL, 'n1')).toMatchObject({ state: 'unknown' });
+    expect(await readCurrent({ name: 'ceph', type: 'rbd', path: 'vms' }, 'n1')).toMatchObject({ state: 'ready' });
   });
 
   it('reports a failure and the recovery from it without a delay', async () => {

@@ -20,6 +20,8 @@ type ReadSpace = (pool: PoolLocation, node: string) => Promise<PoolNodeStatus>;
 const MAX_AGE_MS = 10_000;
 /** A cached value below this is always refreshed first, so that a stale value does not cause a rejection. */
 const LOW_SPACE_BYTES = 2 ** 30;
+/** A node starts several of Ceph's programs to read a pool's space, and reports a timeout of its own after 15 seconds. */
+const CEPH_TIMEOUT_MS = 20_000;
 
 /** Creates the cache. A call to a node ends with its timeout or its link, because several callers can share it. */
 export const createSpaceCache = ({ clock, links }: Deps) => {
@@ -28,7 +30,8 @@ export const createSpaceCache = ({ clock, links }: Deps) => {
   const toKey = ({ name, path }: PoolLocation, node: string): string => `${name} ${node} ${path}`;
 
   const readCurrent: ReadSpace = async (pool, node) => {
-    const options = { signal: withTimeout(undefined, links.statusTimeoutMs(node)) };
+    const timeoutMs = links.statusTimeoutMs(node, getPoolCapabilities(pool).storesFiles ? undefined : CEPH_TIMEOUT_MS);
+    const options = { signal: withTimeout(undefined, timeoutMs) };
     const status = await links.call({ node, call: poolCalls.space }, { pool }, options).then(
       (space): PoolNodeStatus => ({ node, state: 'ready', problem: null, ...space }),
       (error: unknown) => toFailedStatus(pool, node, error),
