@@ -253,9 +253,9 @@ export const ConfigSchema = z.strictObject({
           /^(\d{1,5}(-\d{1,5})?(,\d{1,5}(-\d{1,5})?)*)?$/,
           'must be a comma-separated list of ports and port ranges, for example 80,443,20000-29999',
         )
-        .default('1024-2378,2381-8079,8081-8442,8444-65535')
+        .default('1024-2378,2381-3299,3301-6799,7569-8079,8081-8442,8444-65535')
         .describe(
-          "Host ports that operators can forward to VMs. Exclude ports used by other services on the host. The default excludes Quorate's own ports.",
+          'Host ports that operators can forward to VMs. Exclude ports used by other services on the host. The default excludes the ports of Quorate and of its replicated storage.',
         ),
       ...TRANSFER_KEYS,
       network: NodeNetworkConfigSchema,
