@@ -14,7 +14,8 @@ const withoutN3 = exampleCephState({ down: ['n3'], data: { clean: 0, degraded: 3
 const createGuards = (state: CephState | null | 'no record', isSafe = true, responds = true) =>
   createStorageGuards({
     storage: {
-      read: async () => (state === 'no record' ? null : { record: { hosts: STORAGE_HOSTS } as StorageRecord, state }),
+      read: async () =>
+        state === 'no record' ? null : { record: { hosts: STORAGE_HOSTS, setUp: null } as StorageRecord, state },
       checkStop: async () => isSafe,
       probeDetached: async () => responds,
     },
@@ -67,12 +68,32 @@ describe('removing a host', () => {
     }
   });
 
+  it('is rejected while the host runs detached storage', async () => {
+    await expect(createGuards('no record').requireNoStorage('n1', signal)).rejects.toMatchObject(atRisk);
+    await createGuards('no record', true, false).requireNoStorage('n1', signal);
+  });
+
   it('works for a dead host if it is forced, or if its disks are marked for removal', async () => {
     await expect(createGuards(withoutN3).requireNoStorage('n3', signal)).rejects.toMatchObject(atRisk);
     await createGuards(withoutN3).requireNoStorage('n3', signal, { isForced: true });
     const osds = [exampleOsd(2, 'n3', { isUp: false, isRemoving: true })];
     await createGuards({ ...withoutN3, osds }).requireNoStorage('n3', signal);
   });
+});
+
+it('rejects the wipe of a disk of Ceph unless all data is available without it', async () => {
+  const wipe = (state: CephState | null | 'no record', id = 'disk-2') =>
+    createGuards(state).requireUnneededDisks(
+      { name: 'n3', disks: [{ id, fingerprint: '' }], destroy: ['ceph'] },
+      signal,
+    );
+  const inactive = exampleCephState({ down: ['n2', 'n3'], data: { inactive: 32 } });
+  const unfound = { ...withoutN3, checks: [{ code: 'OBJECT_UNFOUND', isError: false, message: '' }] };
+  for (const state of [inactive, unfound, { ...withoutN3, data: null }, null])
+    await expect(wipe(state)).rejects.toMatchObject({ code: 'STORAGE_AT_RISK' });
+  await wipe(inactive, 'another-disk');
+  await wipe(withoutN3);
+  await wipe('no record');
 });
 
 it('names the remaining step of a replacement only for a storage host', async () => {

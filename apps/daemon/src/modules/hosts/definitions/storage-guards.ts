@@ -1,4 +1,5 @@
 /** Keeps other features from taking a host away that replicated storage needs. */
+import type { WipeDisksInput } from '@quorate/core/api/host-disks';
 import { AppError } from '@quorate/core/errors/app-error';
 import { findStopBlockers } from '@quorate/core/storage/stop';
 import type { ListClusterHosts } from './cluster-hosts';
@@ -55,6 +56,11 @@ export const createStorageGuards = (deps: GuardsDeps) => ({
   requireNoStorage: async (name: string, signal: AbortSignal, { isForced = false } = {}): Promise<void> => {
     const isUp = await isOnline(deps, name, signal);
     const found = isForced && !isUp ? null : await deps.storage.read(signal);
+    if (found === null && isUp && (await deps.storage.probeDetached(name, signal)))
+      throw new AppError('STORAGE_AT_RISK', {
+        message: `${name} runs replicated storage that the cluster has no record of`,
+        hint: `First run "quorate storage attach", and then "quorate storage remove-host ${name}".`,
+      });
     if (found === null) return;
     const { record, state } = found;
     const isNeeded =
@@ -69,6 +75,26 @@ export const createStorageGuards = (deps: GuardsDeps) => ({
     throw new AppError('STORAGE_AT_RISK', {
       message: `${name} is still part of replicated storage`,
       hint: `First run "quorate storage remove-host ${name}"${next}.`,
+    });
+  },
+
+  /**
+   * Guards a wipe. The disk of a reinstalled host can have the only current copy of some data.
+   *
+   * @throws AppError `STORAGE_AT_RISK`.
+   */
+  requireUnneededDisks: async ({ name, disks, destroy }: WipeDisksInput, signal: AbortSignal): Promise<void> => {
+    const found = destroy.includes('ceph') ? await deps.storage.read(signal) : null;
+    if (found === null || found.record.setUp !== null) return;
+    const { record, state } = found;
+    const isListed = state
+      ? state.osds.some(({ diskId, hasStarted }) => hasStarted && disks.some(({ id }) => id === diskId))
+      : record.hosts.includes(name);
+    const isActive = state?.data?.inactive === 0 && state.data.unknown === 0;
+    if (!isListed || (isActive && !state.checks.some(({ code }) => code === 'OBJECT_UNFOUND'))) return;
+    throw new AppError('STORAGE_AT_RISK', {
+      message: 'a disk may have data of replicated storage that is not available on the other disks',
+      hint: 'Nothing was changed. Fix the problems that "quorate storage status" shows first, or use another disk.',
     });
   },
 

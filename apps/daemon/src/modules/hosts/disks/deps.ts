@@ -4,6 +4,7 @@ import type { PoolsService } from '../../compute/pools/service';
 import type { HostCalls } from '../definitions/calls';
 import type { ListClusterHosts } from '../definitions/cluster-hosts';
 import type { HostRecord } from '../definitions/reports';
+import type { StorageGuards } from '../definitions/storage-guards';
 
 export type DisksDeps = {
   readonly calls: HostCalls;
@@ -12,6 +13,7 @@ export type DisksDeps = {
   readonly readRecords: (signal: AbortSignal) => Promise<ReadonlyMap<string, HostRecord>>;
   readonly refresh: (host: string, signal: AbortSignal) => Promise<unknown>;
 };
+export type WipeDeps = DisksDeps & { readonly storageGuards: Pick<StorageGuards, 'requireUnneededDisks'> };
 
 export const findPool = async ({ pools }: DisksDeps, name: string, signal: AbortSignal) =>
   (await pools.known(signal)).find(({ place }) => place.name === name);

@@ -15,7 +15,7 @@ import type { ServiceContext } from '../../../platform/context';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
 import { alreadyExistsError } from '../../compute/resources/writer';
 import { findHost } from '../definitions/cluster-hosts';
-import { type DisksDeps, editNodes, findPool, refreshHosts, toStep } from './deps';
+import { type DisksDeps, editNodes, findPool, refreshHosts, toStep, type WipeDeps } from './deps';
 
 type Deps = DisksDeps & Pick<ServiceContext, 'events'>;
 
@@ -78,11 +78,12 @@ export const replaceDisk = async (deps: Deps, input: ReplaceDiskInput, { audit, 
   return { name, pool, path: getMountPoint(pool) };
 };
 
-/** Wipes disks that have old storage, so that a pool can use them. Throws `NOT_FOUND`, and the errors of the host. */
-export const wipeDisks = async (deps: Deps, input: WipeDisksInput, { audit, signal }: AuditedMutationContext) => {
+/** Wipes disks that have old storage, so that a pool can use them. Throws `NOT_FOUND`, `STORAGE_AT_RISK` and the host's errors. */
+export const wipeDisks = async (deps: WipeDeps, input: WipeDisksInput, { audit, signal }: AuditedMutationContext) => {
   const { name, ...request } = input;
   audit.change({ target: name, before: request, after: null });
   findHost(await deps.listHosts(signal), name);
+  await deps.storageGuards.requireUnneededDisks(input, signal);
   await deps.calls(name).call('wipeDisks', request, signal);
   return { name, disks: request.disks.map(({ id }) => id) };
 };

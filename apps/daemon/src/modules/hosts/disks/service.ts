@@ -7,7 +7,7 @@ import type { ServiceContext } from '../../../platform/context';
 import { toJobMutation } from '../../compute/resources/writer';
 import { findHost } from '../definitions/cluster-hosts';
 import { renderUpdateMetrics } from '../inventory/metrics';
-import type { DisksDeps } from './deps';
+import type { WipeDeps } from './deps';
 import { createDiskPool, deleteDiskPool, replaceDisk, wipeDisks } from './local-pools';
 import { renderDiskMetrics } from './metrics';
 import { extendPool, findMissingMounts, listNfsPools, mountNfs, unmountNfs } from './nfs';
@@ -16,7 +16,7 @@ type DisksContext = Pick<
   ServiceContext,
   'clock' | 'events' | 'gate' | 'logger' | 'observer' | 'signal' | 'untilServing'
 >;
-type ServiceDeps = DisksDeps & { readonly publishProblems: (problems: Partial<HostFacts>) => void };
+type ServiceDeps = WipeDeps & { readonly publishProblems: (problems: Partial<HostFacts>) => void };
 
 const TICK_MS = 10_000;
 const RETRY_MOUNT_MS = 60_000;
