@@ -63,6 +63,14 @@ it('names the host and the OSD in the remedy for a failed disk', () => {
   expect(problems[1]?.remedy).toMatch(/disk list n2".*replace-disk 1"/);
 });
 
+it('reports unavailable data if too few disks are left to tell Ceph that a host is silent', () => {
+  const osds = [exampleOsd(0, 'n1'), exampleOsd(1, 'n2', { isUp: false }), exampleOsd(2, 'n3')];
+  expect(summarize(exampleCephState({ osds, data: DEGRADED }))[0]).toBe('degraded');
+  const state = exampleCephState({ osds, down: ['n3'], data: DEGRADED });
+  expect(summarize(state)).toEqual(expect.arrayContaining(['unavailable', 'DATA_UNAVAILABLE critical']));
+  expect(describeCeph(toView(state)).hosts[2]?.disks).toMatchObject([{ state: 'down' }]);
+});
+
 it("reports a lost host even before Ceph's statistics show it", () => {
   const expected = ['degraded', 'DEGRADED warning', 'DISK_DOWN warning', 'MONITOR_DOWN warning'];
   expect(summarize(exampleCephState({ down: ['n3'] }))).toEqual(expected);

@@ -36,6 +36,7 @@ export const NO_STORAGE_PROBLEMS: ReplicatedStorageFacts = {
 /** Quorate warns from this used share of a disk, so that there is time to buy disks. */
 const EARLY_WARNING_RATIO = 0.75;
 const MIN_COPIES = 2;
+const MIN_REPORTERS = 2;
 /** Stands for the host and the disk of an OSD that Quorate has not created. */
 const UNKNOWN = 'unknown';
 
@@ -65,8 +66,9 @@ export const describeProblems = (facts: ReplicatedStorageFacts): StorageStatus['
 
 /** Describes a Ceph cluster that exists. The health is never `healthy` unless Ceph has current data to show it. */
 export const describeCeph = (
-  view: CephView,
+  reported: CephView,
 ): Pick<StorageStatus, 'health' | 'problems' | 'capacity' | 'recovery' | 'hosts' | 'release'> => {
+  const view = withUnreportedFailures(reported);
   const { state } = view;
   const facts = findStorageProblems(view);
   const problems = describeProblems(facts);
@@ -88,7 +90,8 @@ export const markStale = (status: StorageStatus): StorageStatus => {
 };
 
 /** Returns the facts of all checks of replicated storage. The list of a check that passes is empty. */
-export const findStorageProblems = (view: CephView): ReplicatedStorageFacts => {
+export const findStorageProblems = (reported: CephView): ReplicatedStorageFacts => {
+  const view = withUnreportedFailures(reported);
   const { state } = view;
   if (state === null) return { ...NO_STORAGE_PROBLEMS, STORAGE_NOT_RESPONDING: [{ missing: 'monitors' }] };
   const release = findRelease(view);
@@ -114,6 +117,21 @@ export const findStorageProblems = (view: CephView): ReplicatedStorageFacts => {
       release?.notice && !release.isAcknowledged ? [{ version: release.version, notice: release.notice }] : [],
     STORAGE_CEPH_WARNING: listOtherChecks(state),
   };
+};
+
+/**
+ * Ceph marks an OSD as down when OSDs on two other hosts report it, and otherwise only after 15 minutes. Without those
+ * hosts, an OSD counts as down if its host is offline and has left the monitors' quorum. Source: the defaults of
+ * `mon_osd_min_down_reporters` and `mon_osd_report_timeout`.
+ */
+const withUnreportedFailures = (view: CephView): CephView => {
+  const { state } = view;
+  if (state === null) return view;
+  const silent = state.monitors.flatMap(({ name, isInQuorum }) => (isInQuorum || isOnline(view, name) ? [] : name));
+  const osds = state.osds.map((osd) => (silent.includes(osd.host ?? UNKNOWN) ? { ...osd, isUp: false } : osd));
+  return listHostsOf(osds.filter(({ isUp }) => isUp)).length < MIN_REPORTERS
+    ? { ...view, state: { ...state, osds } }
+    : view;
 };
 
 const isOnline = ({ hosts }: CephView, name: string | null): boolean =>
