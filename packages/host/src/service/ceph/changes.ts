@@ -106,11 +106,18 @@ const startRemoval = async (runtime: CephRuntime, osd: MappedOsd): Promise<void>
 };
 
 /** CRUSH weights are in TiB. */
+const restoreWeight = (osd: MappedOsd): Command[] => setWeight(osd, osd.sizeBytes / 2 ** 40);
+
+/** The weight is restored again after the mark is gone, because `finishRemoval` can run on another host meanwhile. */
 const cancelRemoval = async (runtime: CephRuntime, osd: MappedOsd): Promise<void> => {
   if (osd.isDestroyed) throw new AppError('CONFLICT', { message: `the removal of OSD ${osd.id} is already complete` });
   const allowStart = { prefix: 'osd unset-group', flags: 'noup', who: [`osd.${osd.id}`] };
-  await runCommands(runtime, allowStart, ...setWeight(osd, osd.sizeBytes / 2 ** 40));
-  await runCommands(runtime, { prefix: 'config-key rm', key: `${REMOVAL_KEY_PREFIX}${osd.uuid}` });
+  await runCommands(runtime, allowStart, ...restoreWeight(osd));
+  await runCommands(
+    runtime,
+    { prefix: 'config-key rm', key: `${REMOVAL_KEY_PREFIX}${osd.uuid}` },
+    ...restoreWeight(osd),
+  );
 };
 
 /**
@@ -124,6 +131,9 @@ const finishRemoval = async (runtime: CephRuntime, uuid: string): Promise<boolea
   const { id } = osd;
   if (osd.hasStarted && !osd.isDestroyed) {
     await runCommands(runtime, ...setWeight(osd, 0));
+    // Another host can have canceled the removal since the mark was read.
+    if (!(await requireOsd(runtime, uuid)).isRemoving)
+      return runCommands(runtime, ...restoreWeight(osd)).then(() => false);
     if (!(await askManager(runtime, { prefix: 'osd safe-to-destroy', ids: [`${id}`] }))) return false;
     // Without the flag, a running OSD would report back at once.
     const keepDown = { prefix: 'osd set-group', flags: 'noup', who: [`osd.${id}`] };
