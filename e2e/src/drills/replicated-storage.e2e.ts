@@ -2,9 +2,10 @@
  * Manages replicated storage through the CLI, on three replicas that are nodes. Ceph runs as child processes with files
  * as disks. The tiny guest's keys C, W and D count, write and read a number.
  */
-import { appendFileSync } from 'node:fs';
+import { appendFileSync, rmSync, truncateSync } from 'node:fs';
 import path from 'node:path';
 import { JobSchema } from '@quorate/core/api/jobs';
+import { poolKind } from '@quorate/core/api/pools';
 import { StorageJobSchema, StorageStatusSchema } from '@quorate/core/api/storage';
 import { isJobSettled } from '@quorate/core/jobs/phase';
 import { type ProcessCephHost, startProcessCephHost } from '@quorate/host/service/ceph/process-host';
@@ -21,6 +22,7 @@ import { waitFor } from '../harness/wait-for';
 const TIMEOUT_MS = 180_000;
 const WAIT = { timeoutMs: TIMEOUT_MS, everyMs: 1_000 };
 const POLL = { timeout: TIMEOUT_MS, interval: 1_000 };
+const DISK_BYTES = 2 ** 32;
 const FIRST_DISKS = ['quorate-0:disk-1', 'quorate-1:disk-1', 'quorate-2:disk-1'];
 const LATER_DISKS = ['quorate-0:disk-1', 'quorate-1:disk-2', 'quorate-2:disk-1'];
 
@@ -65,7 +67,12 @@ describe.runIf(hasCeph && hasQemu())('replicated storage', { timeout: 2 * TIMEOU
     const cluster = getCluster();
     for (const replica of cluster.replicas) {
       const dir = path.join(cluster.dir, `ceph-${cephHosts.length}`);
-      const host = await startProcessCephHost({ dir, address: replica.address.host, diskCount: 2, diskBytes: 2 ** 32 });
+      const host = await startProcessCephHost({
+        dir,
+        address: replica.address.host,
+        diskCount: 2,
+        diskBytes: DISK_BYTES,
+      });
       cephHosts.push(host);
       replica.ensureConfig();
       appendFileSync(replica.configFile, `host: { service_dir: ${host.serviceDir} }\n`);
@@ -145,5 +152,31 @@ describe.runIf(hasCeph && hasQemu())('replicated storage', { timeout: 2 * TIMEOU
     await waitUntilHealthy(LATER_DISKS);
     await typeOnConsole(await waitForPid('web'), 'D', `disk ${written}\r\n`);
     await typeOnConsole(await createVm('late'), 'CW', 'disk 1');
+  });
+
+  it("is lost without Ceph's files, and can be set up again on unequal disks", async () => {
+    for (const [index, host] of cephHosts.entries()) {
+      const dir = path.join(getCluster().dir, `ceph-${index}`);
+      await host.powerOff();
+      rmSync(path.join(dir, 'ceph'), { recursive: true });
+      truncateSync(path.join(dir, 'disk-1'), 0);
+      truncateSync(path.join(dir, 'disk-1'), index === 0 ? 4 * DISK_BYTES : DISK_BYTES);
+    }
+    for (const host of cephHosts) await host.powerOn();
+    await expect.poll(readStatus, POLL).toMatchObject({ state: 'lost', pool: 'replicated' });
+    await Promise.all(['web', 'late'].map((name) => cli(`vm stop ${name} --force`)));
+
+    await cli(`storage enable ${toDiskOptions(await cli('storage enable --dry-run --json'), FIRST_DISKS)}`);
+    await waitUntilHealthy(FIRST_DISKS);
+    const readNodes = async () =>
+      poolKind.resourceSchema.parse(JSON.parse(await cli('pool show replicated --json'))).status.nodes;
+    await expect.poll(readNodes, POLL).toMatchObject(cephHosts.map(() => ({ state: 'ready' })));
+    // The smallest host limits the pool.
+    const freeBytes = (await readNodes())[0]?.freeBytes;
+    expect(freeBytes).toBeGreaterThan(DISK_BYTES / 2);
+    expect(freeBytes).toBeLessThan(DISK_BYTES);
+    for (const name of ['web', 'late']) await cli(`vm delete ${name} --yes`);
+    await typeOnConsole(await createVm('web'), 'CW', 'disk 1');
+    await expect.poll(listChecks, POLL).not.toContain('STORAGE_LOST');
   });
 });

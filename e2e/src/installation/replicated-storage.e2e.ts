@@ -156,6 +156,16 @@ const restartCluster = async (whileOff = (): void => undefined): Promise<string>
   return `all guests write ${formatSeconds(durationMs)} after the power-on`;
 };
 
+/** Each host's firewall has last flushed all rules in another way. */
+const checkPortsAfterFlush = async (): Promise<string> => {
+  const [first, second, third] = cluster.members;
+  await onAll('systemctl start nftables');
+  await second.host.runOrThrow('systemctl reload nftables');
+  await third.host.runOrThrow('systemctl stop nftables');
+  for (const { host } of [first, second, third]) await host.runOrThrow('nft list table inet quorate_ceph');
+  return checkPorts();
+};
+
 const powerOffAndOn = async (): Promise<string> => `${await restartCluster()}, and ${await checkPorts()}`;
 
 /** The backup has other locations of the VMs, and it can have a disk that has since been replaced. */
@@ -228,21 +238,27 @@ const setAddress = ({ networkNamespace }: SystemdHost, address: string): void =>
     input: `address flush dev eth0\naddress add ${address}/24 dev eth0\n`,
   });
 
+/** The old address then returns, as it does when a network change is reverted. */
 const changeAddress = async (): Promise<string> => {
   const { name, host } = cluster.members[1];
-  const address = '10.0.0.101';
   await quorate(`node drain ${name} --yes`);
   const boots = listBoots();
-  const sinceMs = performance.now();
-  setAddress(host, address);
-  await expect.poll(() => quorate('pool show replicated'), POLL).toContain(`${address}:${CEPH_MONITOR_PORT}`);
-  await cluster.waitUntilHealthy();
-  const durationMs = performance.now() - sinceMs;
+  const durations: string[] = [];
+  const addresses = ['10.0.0.101', host.address];
+  for (const address of addresses) {
+    const sinceMs = performance.now();
+    setAddress(host, address);
+    await expect.poll(() => quorate('pool show replicated'), POLL).toContain(`${address}:${CEPH_MONITOR_PORT}`);
+    await cluster.waitUntilHealthy();
+    durations.push(formatSeconds(performance.now() - sinceMs));
+    const filtered = /ip daddr \{ (.*?) \}/.exec(await host.runOrThrow('nft list table inet quorate_ceph'))?.[1];
+    expect(filtered?.split(', ').toSorted()).toEqual(addresses.toSorted());
+  }
   await quorate(`node uncordon ${name}`);
   await placeVm(cluster, cluster.members[1].writer, cluster.members[1]);
   await cluster.waitForWrites();
   expect(listBoots()).toEqual(boots);
-  return `no guest restarted, and the storage was healthy after ${formatSeconds(durationMs)}`;
+  return `no guest restarted, and the storage was healthy after ${durations.join(' and ')}`;
 };
 
 /** The host parts stay, so the replicas find each other. */
@@ -265,7 +281,7 @@ describe('replicated storage', INSTALLATION, () => {
 
   itRecovers('enables the storage, which new VMs use with HA', enableStorage);
   itRecovers('runs Ceph while Quorate and etcd are stopped', stopQuorate);
-  itRecovers("closes Ceph's ports to a host outside the cluster", checkPorts);
+  itRecovers("closes Ceph's ports to a host outside the cluster", checkPortsAfterFlush);
   itRecovers('survives the partition of each host', partitionEachHost);
   itRecovers('survives the freeze and thaw of a host', () =>
     failOver(cluster, cluster.members[1], cluster.members[1].host.setFrozen),

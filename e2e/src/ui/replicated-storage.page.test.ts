@@ -237,7 +237,12 @@ test.describe('replicated storage', () => {
   });
 
   test('attaches, changes the reserve and acknowledges the release', async ({ page }) => {
-    storage.setStatus({ state: 'detached' });
+    const enabled = storage.setStatus({});
+    storage.setStatus({ state: 'lost', health: null, capacity: null, hosts: [], release: null });
+    await resetAndGoTo(page, '/storage');
+    await expect(getSection(page).getByRole('button', { name: 'Set up again…' })).toBeEnabled();
+    await expectAccessibleAndResponsive(page, 'replicated-lost');
+    storage.setStatus({ ...enabled, state: 'detached' });
     await resetAndGoTo(page, '/storage');
     await page.getByRole('button', { name: 'Attach…' }).click();
     expect(await submit(page, 'Attach')).toContain('"pool":"replicated"');

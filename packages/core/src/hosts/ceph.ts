@@ -230,6 +230,11 @@ export const cephCalls = {
    * no daemon left also deletes its key and its configuration.
    */
   cleanUpCeph: hostCall(ClusterSchema.extend({ mayLeave: z.boolean() }), DoneSchema, TIMEOUT_MS),
+  /**
+   * Deletes the monitor, the key and the configuration of a set-up that starts again. Throws `CONFLICT` if the host has
+   * an OSD, or if it has a monitor and a quorum exists.
+   */
+  abandonCeph: hostCall(ClusterSchema, DoneSchema, TIMEOUT_MS),
   readCeph: hostCall(ClusterSchema, CephStateSchema, READ_TIMEOUT_MS),
   changeCeph: hostCall(
     ClusterSchema.extend({ change: CephChangeSchema }),

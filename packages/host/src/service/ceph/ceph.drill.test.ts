@@ -65,6 +65,23 @@ describe.skipIf(!hasCeph)('a Ceph of three hosts', { timeout: 400_000 }, () => {
     await rm(root, { recursive: true, force: true });
   });
 
+  it('abandons a set-up only after it has lost its quorum', async () => {
+    const own = { fsid: randomUUID() };
+    await call(0, 'createCeph', { ...own, name: 'a', address: peers[0] ?? '', peers });
+    const { adminKey } = await call(0, 'readCephAdminKey', own);
+    const second = { name: 'b', address: peers[1] ?? '', monitors: peers.slice(0, 1) };
+    await call(1, 'joinCeph', { ...own, ...second, peers, adminKey });
+    await call(1, 'addCephMonitor', own);
+    await expect(call(0, 'abandonCeph', own)).rejects.toMatchObject({ code: 'CONFLICT' });
+    await hosts[1]?.powerOff();
+    await rm(join(root, '1/ceph'), { recursive: true });
+    await hosts[1]?.powerOn();
+    const readMap = () => call(0, 'readCephMonitorMap', own);
+    await expect.poll(readMap, POLL).toMatchObject({ map: { monitors: [{ name: 'a' }, { name: 'b' }] } });
+    await call(0, 'abandonCeph', own);
+    expect(await call(0, 'readCephMembership', {})).toEqual({ membership: null });
+  });
+
   it('stores three copies, and repeats each step without effect', async () => {
     const first = { fsid, name: 'a', address: peers[0] ?? '', peers };
     await call(0, 'createCeph', first);
@@ -74,6 +91,7 @@ describe.skipIf(!hasCeph)('a Ceph of three hosts', { timeout: 400_000 }, () => {
     const stale = { fsid, disk: { ...disk, fingerprint: '0'.repeat(32) } };
     await expect(call(0, 'createOsd', stale)).rejects.toMatchObject({ code: 'DISK_CHANGED' });
     const osd = await call(0, 'createOsd', { fsid, disk });
+    await expect(call(0, 'abandonCeph', { fsid })).rejects.toThrow('has a disk');
     await addHost(1, 'b');
     await addHost(2, 'c');
     await call(0, 'configureCeph', { fsid, peers, monitors: peers.slice(0, 3) });

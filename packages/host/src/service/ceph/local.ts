@@ -13,6 +13,8 @@ const MemberSchema = z.object({
   fsid: z.uuid(),
   name: z.string(),
   address: z.ipv4(),
+  /** A daemon listens on its address until it restarts, and a reverted network change brings that address back. */
+  formerAddresses: z.array(z.ipv4()).optional(),
   monitors: z.array(z.ipv4()),
   peers: z.array(z.ipv4()),
   move: MoveStateSchema.optional(),
@@ -22,6 +24,7 @@ const MemberSchema = z.object({
   osds: z.array(z.object({ uuid: z.uuid(), diskId: z.string(), id: z.number().nullable(), isComplete: z.boolean() })),
 });
 export type Member = z.infer<typeof MemberSchema>;
+export type FilterRules = Pick<Member, 'address' | 'formerAddresses' | 'peers'>;
 
 /** `name` is also the name of the daemon's directory. Only an OSD has a `uuid`. */
 export type Daemon = { readonly name: string; readonly command: readonly string[]; readonly uuid?: string };
@@ -43,7 +46,7 @@ export type CephRuntime = {
   /** Stops a daemon permanently, and waits until it has exited. */
   readonly disable: (daemon: Daemon) => Promise<void>;
   /** Lets only the member's peers reach Ceph's ports. Null removes the filter. */
-  readonly filter: (member: Pick<Member, 'address' | 'peers'> | null) => Promise<void>;
+  readonly filter: (member: FilterRules | null) => Promise<void>;
   /** Throws `NOT_FOUND`. */
   readonly findDisk: (id: string) => Promise<OsdDisk>;
   /** Checks and erases a disk like `withErasedDisks`, and throws the same errors. */
@@ -118,6 +121,8 @@ const renderConfig = (runtime: CephRuntime, { fsid, name, address, monitors }: M
     `cluster_addr = ${address}`,
     `crush_location = root=default host=${BUCKET_PREFIX}${name}`,
     'osd_fast_shutdown_notify_mon = true',
+    // BlueStore's checksums show which copy is corrupt.
+    'osd_scrub_auto_repair = true',
     'osd_mclock_profile = high_client_ops',
     '',
   ].join('\n');

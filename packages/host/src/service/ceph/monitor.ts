@@ -137,7 +137,12 @@ export const deleteRemovedMonitor = async (runtime: CephRuntime, member: Member)
   // A joining monitor can have entered the map in the meantime, and the quorum may then depend on it.
   if (member.monitor === 'joining' && (await isListed().catch(() => true)))
     return runtime.enable(monitor).then(() => member);
-  await runtime.disable(describeDaemon(runtime, 'mgr', member));
+  return deleteMonitor(runtime, member);
+};
+
+/** Deletes the monitor and the manager without asking the cluster. Returns the new record. */
+export const deleteMonitor = async (runtime: CephRuntime, member: Member): Promise<Member> => {
+  for (const kind of ['mon', 'mgr'] as const) await runtime.disable(describeDaemon(runtime, kind, member));
   await rm(join(runtime.dir, 'mon.new'), { recursive: true, force: true });
   if (await exists(join(runtime.dir, 'mon'))) await rename(join(runtime.dir, 'mon'), join(runtime.dir, 'mon.new'));
   for (const name of ['mon.new', 'mgr']) await rm(join(runtime.dir, name), { recursive: true, force: true });

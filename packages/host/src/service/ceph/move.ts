@@ -2,7 +2,7 @@
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { AppError } from '@quorate/core/errors/app-error';
 import { type CephCallInput, type MonitorMap, MonitorMapSchema } from '@quorate/core/hosts/ceph';
 import { exists, run } from '../disks/programs';
 import { giveToCeph, runCommands } from './commands';
@@ -15,7 +15,9 @@ import {
   saveMember,
   toMonitorAddress,
 } from './local';
-import { readMaps } from './state';
+import { readMaps, requireNoQuorum } from './state';
+
+const MAX_FORMER_ADDRESSES = 8;
 
 /** The file is in the monitor's directory, because `ceph-mon` accesses it as the daemons' user. */
 const getMapPath = ({ dir }: CephRuntime): string => join(dir, 'mon', 'edited.monmap');
@@ -47,10 +49,7 @@ const withStoredMap = async <T>(runtime: CephRuntime, member: Member, use: (stor
 /** Implements `readCephMonitorMap`. Throws `CONFLICT` or `HOST_COMMAND_FAILED`. */
 export const readStoredMap = async (runtime: CephRuntime, member: Member): Promise<MonitorMap | null> => {
   if (!(await hasDatabase(runtime))) return null;
-  const maps = await readMaps(runtime).catch((error: unknown) =>
-    isAppError(error, 'STORAGE_UNAVAILABLE') ? null : Promise.reject(error),
-  );
-  if (maps !== null) throw new AppError('CONFLICT', { message: "Ceph's monitors have a quorum" });
+  await requireNoQuorum(runtime);
   // The mark makes the replicas start the monitor again if this process dies.
   await saveMember(runtime, { ...member, move: 'started' });
   const map = await withStoredMap(runtime, member, async (stored) => stored);
@@ -117,9 +116,11 @@ export const moveMember = async (runtime: CephRuntime, before: Member, input: Ce
   await requireAddress(runtime, before, address);
   const monitors = input.monitors.toSorted();
   const needsRestart = before.move !== 'injected' || address !== before.address || map !== undefined;
+  const former = [before.address, ...(before.formerAddresses ?? [])].filter((other) => other !== address);
   const member: Member = {
     ...before,
     address,
+    formerAddresses: former.slice(0, MAX_FORMER_ADDRESSES),
     monitors,
     peers: [...new Set([...before.peers, ...input.peers, ...monitors])].sort(),
     move: needsRestart ? 'started' : before.move,

@@ -21,10 +21,10 @@ import {
   requireMember,
   saveMember,
 } from './local';
-import { addMonitor, deleteRemovedMonitor, foundCluster } from './monitor';
+import { addMonitor, deleteMonitor, deleteRemovedMonitor, foundCluster } from './monitor';
 import { isStranded, moveMember, readStoredMap } from './move';
 import { createOsd, deleteRemovedOsds } from './osds';
-import { readState } from './state';
+import { readState, requireNoQuorum } from './state';
 
 export const createCeph = (runtime: CephRuntime, signal: AbortSignal) => {
   const ownChanges = createMutex();
@@ -59,6 +59,7 @@ export const createCeph = (runtime: CephRuntime, signal: AbortSignal) => {
     addCephMonitor: ({ fsid }) => change(fsid, (member) => addMonitor(runtime, member, signal)).then(done),
     createOsd: ({ fsid, disk }) => change(fsid, (member) => createOsd(runtime, { member, selection: disk }, signal)),
     cleanUpCeph: ({ fsid, mayLeave }) => change(fsid, (member) => cleanUp(runtime, member, mayLeave)).then(done),
+    abandonCeph: ({ fsid }) => change(fsid, (member) => abandon(runtime, member)).then(done),
     readCeph: ({ fsid }) => read(fsid, readSharedState),
     changeCeph: (input) =>
       read(input.fsid, async () => ({
@@ -132,7 +133,16 @@ const configure = async (runtime: CephRuntime, member: Member, input: CephCallIn
 
 const cleanUp = async (runtime: CephRuntime, before: Member, mayLeave: boolean): Promise<void> => {
   const member = await deleteRemovedMonitor(runtime, await deleteRemovedOsds(runtime, before));
-  if (!mayLeave || member.monitor !== 'none' || member.osds.length > 0) return;
+  if (mayLeave && member.monitor === 'none' && member.osds.length === 0) await leave(runtime);
+};
+
+const abandon = async (runtime: CephRuntime, member: Member): Promise<void> => {
+  if (member.osds.length > 0) throw new AppError('CONFLICT', { message: 'the host has a disk of the Ceph cluster' });
+  if (member.monitor !== 'none') await requireNoQuorum(runtime).then(() => deleteMonitor(runtime, member));
+  await leave(runtime);
+};
+
+const leave = async (runtime: CephRuntime): Promise<void> => {
   await runtime.filter(null);
   await removeFile(getMemberPath(runtime));
   await rm(runtime.dir, { recursive: true, force: true });

@@ -1,4 +1,5 @@
 /** Reads the state of the Ceph cluster. Each schema lists the fields that Quorate uses of a command's output. */
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { CEPH_POOL, type CephState, type Osd } from '@quorate/core/hosts/ceph';
 import { z } from 'zod';
 import { type Command, parseOutput, requireSuccess, runCommands, sendCommands } from './commands';
@@ -102,6 +103,14 @@ export const readMaps = async (runtime: CephRuntime) => {
   const map = parseOutput(OsdMapSchema, osdMap);
   const pool = map.pools.find(({ pool_name: name }) => name === CEPH_POOL);
   return { monitors: toMonitors(quorum), osds: toOsds(map, keys), placementGroups: pool?.pg_num_target ?? null };
+};
+
+/** Throws `CONFLICT` if the monitors respond. */
+export const requireNoQuorum = async (runtime: CephRuntime): Promise<void> => {
+  const maps = await readMaps(runtime).catch((error: unknown) =>
+    isAppError(error, 'STORAGE_UNAVAILABLE') ? null : Promise.reject(error),
+  );
+  if (maps !== null) throw new AppError('CONFLICT', { message: "Ceph's monitors have a quorum" });
 };
 
 /** Counts the placement groups by their states, such as `active+undersized+degraded`. */

@@ -2,7 +2,7 @@ import { exampleNetworkReport } from '@quorate/core/hosts/network/example-report
 import type { HostLink } from '@quorate/core/hosts/network/report';
 import { describe, expect, it } from 'vitest';
 import { summarizeData } from './state';
-import { listAddresses } from './systemd';
+import { listAddresses, renderFilter } from './systemd';
 
 const link = (fields: Partial<HostLink>): HostLink => ({
   ...(exampleNetworkReport('10.0.0.10/24').links[0] as HostLink),
@@ -29,6 +29,13 @@ describe('the addresses for Ceph', () => {
       { address: '10.2.0.5', prefixLength: 16, speedMbps: null },
     ]);
   });
+});
+
+it('filters the ports of Ceph at the former addresses of the host too', () => {
+  const rules = renderFilter({ address: '10.0.0.2', formerAddresses: ['10.0.0.1'], peers: ['10.0.0.3'] });
+  expect(rules).toContain(
+    'ip daddr { 10.0.0.2, 10.0.0.1 } tcp dport { 3300, 6800-7568 } ip saddr != { 10.0.0.2, 10.0.0.3 }',
+  );
 });
 
 describe('the states of placement groups', () => {

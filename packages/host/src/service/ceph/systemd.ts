@@ -1,8 +1,9 @@
 /** Runs Ceph's daemons as systemd units that need nothing from Quorate, on the disks of an installed host. */
 
+import { mkdir } from 'node:fs/promises';
 import { isIPv4 } from 'node:net';
 import { totalmem } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { CEPH_PORTS, type CephPreflight } from '@quorate/core/hosts/ceph';
 import type { HostLink } from '@quorate/core/hosts/network/report';
 import { removeFile } from '@quorate/kit/atomic-file';
@@ -12,7 +13,7 @@ import { CEPH_DIR } from '../disks/osd-disks';
 import { exists, hasProgram, run } from '../disks/programs';
 import type { Disks } from '../disks/service';
 import { CEPH_PACKAGES } from '../updates';
-import { type CephRuntime, type Daemon, type Member, writeIfChanged } from './local';
+import { type CephRuntime, type Daemon, type FilterRules, writeIfChanged } from './local';
 
 const UNIT_DIR = '/etc/systemd/system';
 /** The units of VMs are ordered after this target, so they stop first. */
@@ -38,6 +39,13 @@ Description=Ceph daemons of Quorate's replicated storage
 
 [Install]
 WantedBy=multi-user.target
+`;
+
+/** Debian's nftables service flushes all tables when it starts, reloads or stops. */
+const FIREWALL_DROP_IN_FILE = join(UNIT_DIR, 'nftables.service.d', 'quorate-ceph.conf');
+const FIREWALL_DROP_IN = `${NOTICE}
+[Service]
+${['ExecStartPost', 'ExecReload', 'ExecStopPost'].map((hook) => `${hook}=-/usr/sbin/nft --file ${FILTER_FILE}`).join('\n')}
 `;
 
 const getUnitName = ({ name }: Daemon): string => `quorate-ceph-${name}.service`;
@@ -79,14 +87,14 @@ WantedBy=${TARGET}
 `;
 
 /** Returns an nftables script that replaces the table atomically. */
-export const renderFilter = ({ address, peers }: Pick<Member, 'address' | 'peers'>): string => `${NOTICE}
+export const renderFilter = ({ address, formerAddresses = [], peers }: FilterRules): string => `${NOTICE}
 table ${TABLE}
 delete table ${TABLE}
 table ${TABLE} {
   chain input {
     type filter hook input priority filter; policy accept;
     iifname "lo" accept
-    ip daddr ${address} tcp dport { ${CEPH_PORTS.monitor}, ${CEPH_PORTS.first}-${CEPH_PORTS.last} } ip saddr != { ${[...new Set([address, ...peers])].join(', ')} } drop
+    ip daddr { ${[address, ...formerAddresses].join(', ')} } tcp dport { ${CEPH_PORTS.monitor}, ${CEPH_PORTS.first}-${CEPH_PORTS.last} } ip saddr != { ${[...new Set([address, ...peers])].join(', ')} } drop
   }
 }
 `;
@@ -142,15 +150,18 @@ const removeUnit = async (unit: string): Promise<void> => {
   await run('systemctl', ['reset-failed', unit]).catch(() => undefined);
 };
 
-/** The filter is loaded even if it is unchanged, because a reload of the host's own firewall can have flushed it. */
+/** The filter is loaded even if it is unchanged, because another firewall can have flushed it. */
 const filter: CephRuntime['filter'] = async (member) => {
   if (member === null) {
+    await removeFile(FIREWALL_DROP_IN_FILE);
     await removeUnit(TARGET);
     await run('nft', ['--file', '-'], { input: `table ${TABLE}\ndelete table ${TABLE}\n` });
     return;
   }
   await run('nft', ['--file', '-'], { input: renderFilter(member) });
   await writeIfChanged(FILTER_FILE, renderFilter(member));
+  await mkdir(dirname(FIREWALL_DROP_IN_FILE), { recursive: true, mode: 0o755 });
+  if (await writeIfChanged(FIREWALL_DROP_IN_FILE, FIREWALL_DROP_IN)) await run('systemctl', ['daemon-reload']);
 };
 
 type Deps = Pick<Disks, 'eraseDisk'> & { readonly listLinks: () => Promise<readonly HostLink[]> };

@@ -17,10 +17,15 @@ export const StorageRecordSchema = z.object({
   hosts: z.array(z.string()),
   /**
    * Null once the set-up has finished. `disks` may be erased only in the generation in which they were selected.
-   * `lostFsid` names the previous Ceph cluster, whose files all hosts have lost.
+   * `lostFsid` names the previous Ceph cluster, whose files all hosts have lost. `lostNetwork` was its network.
    */
   setUp: z
-    .object({ generation: z.number(), disks: z.array(SelectedDiskSchema), lostFsid: z.uuid().optional() })
+    .object({
+      generation: z.number(),
+      disks: z.array(SelectedDiskSchema),
+      lostFsid: z.uuid().optional(),
+      lostNetwork: z.string().optional(),
+    })
     .nullable(),
   /** The latest `host.storage` job. `requestId` lets a retry of the request find it. */
   job: z.object({ id: z.string(), requestId: z.string() }).nullable(),

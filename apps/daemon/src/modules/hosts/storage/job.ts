@@ -61,8 +61,8 @@ const forgetCanceledSetUp = async (deps: StorageDeps, { id, cause, signal }: Und
     if (cause !== 'canceled' || stored?.value.job?.id !== id || stored.value.hosts.length > 0) return;
     const key = keys.hostStorage;
     const compares = [{ kind: 'mod-revision', key, equals: stored.modRevision } as const];
-    const fsid = stored.value.setUp?.lostFsid;
-    const value = fsid && createStorageStore(deps.etcd).codec.encode({ ...stored.value, fsid, setUp: null });
+    const { lostFsid: fsid, lostNetwork: network = null } = stored.value.setUp ?? {};
+    const value = fsid && createStorageStore(deps.etcd).codec.encode({ ...stored.value, fsid, network, setUp: null });
     const op = value ? ({ kind: 'put', key, value } as const) : ({ kind: 'delete', key } as const);
     if ((await commit(deps, { compares, then: [op] }, { signal })).ok) return;
   }

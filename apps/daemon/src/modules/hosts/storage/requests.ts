@@ -73,14 +73,18 @@ export const enableStorage = (deps: StorageDeps, input: EnableStorageInput, muta
     );
     requirePassed({ ...checked.plan, checks }, input.acceptWarnings || isResumed);
     for (const orphan of orphans ?? []) {
-      await deps.calls(orphan.host).call('cleanUpCeph', { fsid: orphan.fsid, mayLeave: true }, signal);
+      await deps.calls(orphan.host).call('abandonCeph', { fsid: orphan.fsid }, signal);
       await deps.refresh(orphan.host, signal);
     }
     const record = { v: 1 as const, hosts: [], job: null, acknowledgedVersion: null, ...kept, fsid, pool, network };
-    const setUp = { generation: deps.generation, disks: selection, lostFsid };
+    const lostNetwork = getLostNetwork(observation?.record);
+    const setUp = { generation: deps.generation, disks: selection, lostFsid, lostNetwork };
     return { record: { ...record, setUp }, disks: toJobDisks(selection, checked), replaces: null };
   });
 };
+
+const getLostNetwork = (record: StorageRecord | undefined): string | undefined =>
+  (record?.setUp ? record.setUp.lostNetwork : record?.network) ?? undefined;
 
 /** @throws AppError `STORAGE_NOT_ENABLED`, `STORAGE_AT_RISK`, and like `enableStorage`. */
 export const addStorageDisks = (deps: StorageDeps, input: AddStorageDisksInput, mutation: AuditedMutationContext) => {
@@ -155,27 +159,36 @@ const planRestart = async (
   const orphans = await findOrphans(deps, observation.record, signal);
   if (orphans === null || !isResumed) return orphans;
   throw new AppError('CONFIRMATION_REQUIRED', {
-    message: "the set-up must start again, because no host has Ceph's first monitor",
+    message: "the set-up must start again, because too few of Ceph's monitors are left",
     hint: 'Select and confirm the disks again. Run "quorate storage enable --dry-run", and pass each disk with --disk.',
   });
 };
 
 /**
- * Decides whether a set-up whose Ceph does not respond has lost its only monitor. It has if no recorded node has a daemon.
+ * Decides whether a set-up whose Ceph does not respond must start again. It must if no recorded node has an OSD, and the
+ * remaining monitors cannot form a quorum.
  *
- * @returns The hosts that only have the key of that Ceph cluster, or null if the set-up can resume.
- * @throws AppError `HOST_SERVICE_UNREACHABLE` if only a node that does not respond can have the monitor.
+ * @returns The hosts that have the files of that Ceph cluster, or null if the set-up can resume.
+ * @throws AppError `HOST_SERVICE_UNREACHABLE` if the decision depends on a node that does not respond, and the errors of
+ * `readCephMonitorMap`.
  */
 const findOrphans = async (deps: StorageDeps, { fsid, hosts }: StorageRecord, signal: AbortSignal) => {
   if (hosts.length === 0) return null;
   const nodes = (await listNodes(deps, signal)).flatMap(({ name }) => (hosts.includes(name) ? name : []));
   const memberships = await readMemberships(deps, nodes, signal);
   const members = [...memberships].flatMap(([host, found]) => (found?.fsid === fsid ? { host, ...found } : []));
-  if (members.some(({ hasMonitor, osds }) => hasMonitor || osds.length > 0)) return null;
+  if (members.some(({ osds }) => osds.length > 0)) return null;
+  const monitorHosts = members.flatMap(({ host, hasMonitor }) => (hasMonitor ? host : []));
+  const stored = await Promise.all(
+    monitorHosts.map((host) => deps.calls(host).call('readCephMonitorMap', { fsid }, signal)),
+  );
+  const [newest] = stored.flatMap(({ map }) => map ?? []).sort((a, b) => b.epoch - a.epoch);
+  const listed = newest?.monitors ?? [];
+  if (listed.filter(({ name }) => monitorHosts.includes(name)).length > listed.length / 2) return null;
   const silent = nodes.find((name) => !memberships.has(name));
   if (silent === undefined) return members;
   throw new AppError('HOST_SERVICE_UNREACHABLE', {
-    message: `host ${silent} does not respond, and it may have Ceph's only monitor`,
+    message: `host ${silent} does not respond, and Ceph may need its monitor`,
     hint: `Start the host. If it is lost, run "quorate host replace ${silent}" or "quorate node delete ${silent} --force", and select the disks again.`,
   });
 };

@@ -34,11 +34,15 @@ const createHosts = () => {
   const members = new Map<string, string>();
   const offline = new Set<string>();
   const created = new Set<string>();
+  /** The hosts with a monitor of the cluster `OLD_FSID`, and their map. */
+  const oldMonitors = new Set<string>();
+  const monitorMap = { epoch: 2, monitors: [{ name: 'n1' }, { name: 'n2' }] };
   const call = async (host: string, name: string, { fsid = '' }: { fsid?: string }) => {
     if (offline.has(host)) throw new AppError('HOST_SERVICE_UNREACHABLE', { message: host });
     const address = `10.0.0.1${host.at(-1)}`;
     const own = members.get(host);
-    const membership = own === undefined ? null : { fsid: own, address, hasMonitor: created.has(own), osds: [] };
+    const hasMonitor = own === OLD_FSID ? oldMonitors.has(host) : created.has(own ?? '');
+    const membership = own === undefined ? null : { fsid: own, address, hasMonitor, osds: [] };
     if (name === 'readCephMembership') return { membership };
     if (name === 'runUpdate') return { state: 'succeeded' };
     if (name === 'listDisks') return { disks: [{ ...DISK, use: null, sizeBytes: 100 * GIB, contents: [] }] };
@@ -50,13 +54,14 @@ const createHosts = () => {
     if (name === 'createCeph' && own === undefined) created.add(fsid);
     if (name === 'createCeph' || name === 'joinCeph') return members.set(host, own ?? fsid);
     if (own !== fsid) throw new AppError('NOT_FOUND', { message: host });
-    if (name === 'cleanUpCeph') return members.delete(host);
+    if (name === 'readCephMonitorMap') return { map: monitorMap };
+    if (name === 'abandonCeph') return members.delete(host);
     if (!created.has(fsid)) throw new AppError('STORAGE_UNAVAILABLE', { message: host });
     if (name === 'readCephConnection') return { monitors: [address], user: 'quorate', secret: NEW_KEY };
     return exampleCephState({ fsid });
   };
   const calls = (host: string) => ({ call: call.bind(null, host) });
-  return { calls, members, offline };
+  return { calls, members, offline, oldMonitors };
 };
 
 const start = async (setUp: StorageRecord['setUp']) => {
@@ -106,8 +111,8 @@ const start = async (setUp: StorageRecord['setUp']) => {
       });
       return etcd.txn({ compares: [], then: [put] });
     },
-    enable: (disks = DISKS, pool = 'replicated') =>
-      enableStorage(deps, { disks, pool, acceptWarnings: true }, {
+    enable: (disks = DISKS, pool = 'replicated', network?: string) =>
+      enableStorage(deps, { disks, pool, network, acceptWarnings: true }, {
         ...mutation,
         signal,
       } as unknown as AuditedMutationContext),
@@ -136,6 +141,25 @@ it('starts again after the loss of the first monitor, but only with a new select
   expect([...members.values()]).toEqual(NAMES.map(() => record?.fsid));
 });
 
+it('starts again after the loss of one of two monitors, but resumes while both exist', async () => {
+  const { enable, members, offline, oldMonitors, readRecord, runJob } = await start({ generation: 0, disks: DISKS });
+  for (const host of NAMES) members.set(host, OLD_FSID);
+  oldMonitors.add('n1').add('n2');
+  await enable([]);
+  expect(await readRecord()).toMatchObject({ fsid: OLD_FSID });
+  offline.add('n2');
+  await expect(enable()).rejects.toMatchObject({ hint: expect.stringContaining('quorate host replace n2') });
+
+  offline.clear();
+  members.delete('n2');
+  await expect(enable([])).rejects.toMatchObject({ code: 'CONFIRMATION_REQUIRED' });
+  await enable();
+  await runJob();
+  const record = await readRecord();
+  expect(record).toMatchObject({ setUp: null, fsid: expect.not.stringContaining(OLD_FSID) });
+  expect([...members.values()]).toEqual(NAMES.map(() => record?.fsid));
+});
+
 it('reports lost storage until a new set-up has taken over its storage pool', async () => {
   const { addPool, cancelJob, enable, key, known, readProblems, readRecord, readStatus, runJob, space } =
     await start(null);
@@ -150,10 +174,10 @@ it('reports lost storage until a new set-up has taken over its storage pool', as
   await expect(enable(DISKS, 'fast')).rejects.toMatchObject({ code: 'CONFLICT' });
   space.freeBytes = null;
 
-  await enable();
-  expect(await readStatus()).toMatchObject({ state: 'incomplete', problems });
+  await enable(DISKS, 'replicated', '10.0.0.0/24');
+  expect(await readStatus()).toMatchObject({ state: 'incomplete', network: '10.0.0.0/24', problems });
   await cancelJob();
-  expect(await readStatus()).toMatchObject({ state: 'lost' });
+  expect(await readStatus()).toMatchObject({ state: 'lost', network: null });
 
   await enable();
   await runJob();
