@@ -33,7 +33,7 @@ export type StorageServices = {
   readonly links: Pick<NodeLinks, 'call' | 'onConnected'>;
   readonly listHosts: ListClusterHosts;
   readonly lock: HostLockStore;
-  readonly pools: Pick<PoolsService, 'pools' | 'known' | 'getFreeBytes'>;
+  readonly pools: Pick<PoolsService, 'pools' | 'known'>;
   readonly publishProblems: (problems: ReplicatedStorageFacts) => void;
   readonly queue: Pick<JobsModule['queue'], 'jobFactory'>;
   readonly readRecords: (signal: AbortSignal) => Promise<ReadonlyMap<string, HostRecord>>;

@@ -32,8 +32,9 @@ export const listReportingNodes = async (deps: StorageDeps, fsid: string | undef
 export const findLostPool = async (deps: StorageDeps, fsid: string | undefined, signal: AbortSignal) => {
   const pool = fsid === undefined ? undefined : await findStoragePool(deps, fsid, signal);
   if (pool === undefined) return undefined;
-  const sizes = await Promise.all(pool.nodes.map((node) => deps.pools.getFreeBytes(pool.place, node, signal)));
-  return sizes.every((freeBytes) => freeBytes === null) ? pool : undefined;
+  // Unlike a list, `get` does not use the values that were cached before the loss.
+  const { status } = await deps.pools.pools.get(pool.place.name, signal);
+  return status.nodes.some(({ state }) => state === 'ready') ? undefined : pool;
 };
 
 /**

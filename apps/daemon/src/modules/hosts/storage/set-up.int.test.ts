@@ -76,7 +76,7 @@ const start = async (setUp: StorageRecord['setUp']) => {
   const known = async () => (await pools.read(signal)).all().map(({ value }) => value);
   const hosts = createHosts();
   const job = { id: 'job', payload: {} };
-  const space: { freeBytes: number | null } = { freeBytes: null };
+  const poolNode = { state: 'unusable' };
   const reports = new Map<string, { report: { ceph: { fsid: string }; network: { links: [] } } }>();
   const prepare = async ({ payload }: { payload: object }) => ({
     enqueue: async ({ compares, ops }: { compares: Txn['compares']; ops: (id: string) => Txn['then'] }) => {
@@ -92,7 +92,7 @@ const start = async (setUp: StorageRecord['setUp']) => {
     listHosts: async () =>
       [...NAMES, ...reports.keys()].map((name) => ({ name, node: { isAlive: true }, member: null, isOnline: false })),
     lock: { acquire: noop, planAcquire: noop },
-    pools: { known, getFreeBytes: async () => space.freeBytes, pools: { create: noop } },
+    pools: { known, pools: { create: noop, get: async () => ({ status: { nodes: [poolNode] } }) } },
     queue: { jobFactory: { prepare, isFinished: async () => true } },
   } as unknown as StorageDeps;
   const record = { fsid: OLD_FSID, pool: 'fast', network: null, hosts: NAMES, setUp, job: null };
@@ -102,7 +102,7 @@ const start = async (setUp: StorageRecord['setUp']) => {
   const mutation = { actor: { name: 'admin' }, audit: { change: noop }, idempotency: { seed: () => randomBytes(8) } };
   const observe = () => createObserver(deps).readFresh(signal);
   return {
-    ...{ ...hosts, key, known, reports, space },
+    ...{ ...hosts, key, known, reports, poolNode },
     addPool: () => {
       const put = pools.put({
         ...{ v: 1, id: randomUUID(), name: 'fast', createdAt: null, createdBy: null, supportsLocks: null },
@@ -161,7 +161,7 @@ it('starts again after the loss of one of two monitors, but resumes while both e
 });
 
 it('reports lost storage until a new set-up has taken over its storage pool', async () => {
-  const { addPool, cancelJob, enable, key, known, readProblems, readRecord, readStatus, runJob, space } =
+  const { addPool, cancelJob, enable, key, known, readProblems, readRecord, readStatus, runJob, poolNode } =
     await start(null);
   expect(await readStatus()).toMatchObject({ state: 'disabled' });
   await addPool();
@@ -170,9 +170,9 @@ it('reports lost storage until a new set-up has taken over its storage pool', as
   expect(await readProblems()).toEqual({ STORAGE_LOST: [{ pool: 'fast' }] });
 
   // A pool that still works must keep its Ceph cluster.
-  space.freeBytes = GIB;
+  poolNode.state = 'ready';
   await expect(enable(DISKS, 'fast')).rejects.toMatchObject({ code: 'CONFLICT' });
-  space.freeBytes = null;
+  poolNode.state = 'unusable';
 
   await enable(DISKS, 'replicated', '10.0.0.0/24');
   expect(await readStatus()).toMatchObject({ state: 'incomplete', network: '10.0.0.0/24', problems });
