@@ -59,7 +59,9 @@ describe('the key-value store and diagnostics', () => {
     const follow = (index: number, args: string) => {
       const printed: string[] = [];
       const onStdout = (chunk: string) => void printed.push(chunk);
-      const ended = getCluster().replica(index).quorate(args.split(' '), { onStdout, interrupt: interrupt.signal });
+      // The commands must outlast the wait for a whole minute of metrics.
+      const options = { onStdout, interrupt: interrupt.signal, timeoutMs: 180_000 };
+      const ended = getCluster().replica(index).quorate(args.split(' '), options);
       return {
         ended,
         expectOutput: (pattern: RegExp) => expect.poll(() => printed.join(''), { timeout: 20_000 }).toMatch(pattern),
