@@ -20,8 +20,8 @@ const UPDATE_TIMEOUT_MS = 15_000;
  * to find another replica.
  */
 const PARTITION_FAILOVER_TIMEOUT_MS = 12_000;
-/** After a recent outage, a silent replica counts as slow for 15 to 30 seconds before it is down. See `probe.ts`. */
-const SECOND_OUTAGE_TIMEOUT_MS = 30_000 + UPDATE_TIMEOUT_MS;
+/** After an outage or a slow response, a silent replica counts as slow for up to 30 seconds before it is down. See `probe.ts`. */
+const OUTAGE_TIMEOUT_MS = 30_000 + UPDATE_TIMEOUT_MS;
 const isolated = await hasNamespaces();
 const partitionMethod = isolated ? 'by dropping packets' : 'simulated by freezing; a real partition needs root and ip';
 
@@ -58,7 +58,7 @@ test.describe(`dashboard failover when the replica is partitioned (${partitionMe
     const first = cluster.replica(0);
     await failover.failOver(first, { label: 'fully partitioned', inject: () => partition(cluster, 0) });
     await expect(dashboard.tolerance).toContainText('Does not survive another failure', {
-      timeout: UPDATE_TIMEOUT_MS,
+      timeout: OUTAGE_TIMEOUT_MS,
     });
     await saveScreenshot(page, 'partition-light');
     await dashboard.createToken({ note: 'during the partition', uses: 1 });
@@ -104,7 +104,7 @@ test.describe(`dashboard failover when the replica is partitioned (${partitionMe
     await expect(failover.banner).toContainText(`${first.name} had no quorum`);
     expect((await first.call({ path: '/healthz' })).status).toBe(200);
     await expect(dashboard.tolerance).toContainText('Does not survive another failure', {
-      timeout: SECOND_OUTAGE_TIMEOUT_MS,
+      timeout: OUTAGE_TIMEOUT_MS,
     });
     await expect(switchBackButton(page, first.name)).toHaveCount(0);
     await dashboard.createToken({ note: 'by the majority', uses: 1 });
