@@ -271,6 +271,31 @@ const changeSubnet = async (): Promise<string> => {
   });
 };
 
+/** The host returns with its monitor, its disk and Ceph's admin key. */
+const deleteDeadHost = async (): Promise<string> => {
+  const [{ host: survivor }, , { name, host }] = cluster.members;
+  const readAddress = async (of: SystemdHost) => (await of.runOrThrow('hostname -I')).trim().split(' ')[0] ?? '';
+  const address = await readAddress(host);
+  const target = await readAddress(survivor);
+  const readFilter = async () => (await survivor.runOrThrow('nft list table inet quorate_ceph')).split(/[\s,]+/);
+  const readHost = async () => (await cluster.api.readStorage()).hosts.find((candidate) => candidate.name === name);
+  expect(await readFilter()).toContain(address);
+  await host.powerCut();
+  await cluster.waitForWrites();
+  // The node is deleted with its replica.
+  await quorate(`cluster member remove ${name} --yes`);
+  await step('wait for the filter', async () => {
+    await expect.poll(readHost, POLL).toMatchObject({ monitor: null });
+    await expect.poll(readFilter, POLL).not.toContain(address);
+    return `${address} is no longer admitted`;
+  });
+  await host.boot();
+  expect((await host.run(`nc -z -w 3 ${target} 22`)).code).toBe(0);
+  expect((await host.run(`nc -z -w 3 ${target} ${CEPH_MONITOR_PORT}`)).code).not.toBe(0);
+  expect(await readHost()).toMatchObject({ monitor: null, disks: [{ state: 'down' }] });
+  return quorate('storage status');
+};
+
 describe('replicated storage', INSTALLATION, () => {
   afterEach(async ({ task }) => {
     if (hasFailed || task.result?.state !== 'fail') return;
@@ -294,4 +319,8 @@ describe('replicated storage', INSTALLATION, () => {
   itRecovers('replaces a dead host', replaceDeadHost);
   itRecovers('follows the new address of a host', changeAddress);
   itRecovers('starts in another subnet', changeSubnet);
+  it('locks a deleted host out', async () => {
+    if (hasFailed) throw new Error('an earlier step of this scenario failed');
+    await step('delete a dead host', deleteDeadHost);
+  });
 });

@@ -47,6 +47,8 @@ const REPLACE_CORRUPT_DISK =
   'A disk has returned corrupt data. Back up the VMs, find the disk with "quorate host disk list HOST", and replace it.';
 /** The remedies for Ceph's own checks, by Ceph's code. */
 const CEPH_REMEDIES: Readonly<Record<string, string>> = {
+  HOST_NOT_IN_CLUSTER:
+    'Join the host to the cluster again, or power it off and run "quorate storage remove-host HOST".',
   MON_CLOCK_SKEW: 'Synchronize the clocks of the storage hosts with a time service such as chrony.',
   MON_DISK_LOW: FREE_MONITOR_DISK,
   MON_DISK_CRIT: FREE_MONITOR_DISK,

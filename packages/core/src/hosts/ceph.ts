@@ -28,6 +28,8 @@ const OsdSchema = z.object({
   /** Null for an OSD that Quorate has not created. */
   host: HostTextSchema.nullable(),
   diskId: HostTextSchema.nullable(),
+  /** The IPv4 address at which the OSD last listened. Null if it has never run. */
+  address: z.ipv4().nullable(),
   /** False until the OSD has run once. Such an OSD has no data. */
   hasStarted: z.boolean(),
   isUp: z.boolean(),
@@ -186,15 +188,11 @@ export const cephCalls = {
   ),
   /**
    * Admits the peers to Ceph's ports, and stores the monitors' addresses unless they are absent. The ports stay open for
-   * a former peer until it has disconnected, or permanently with `keepsPeers`. The call needs no monitor, and is cheap if
-   * nothing has changed.
+   * a former peer until it has disconnected, unless it is `revoked`. The call needs no monitor, and is cheap if nothing
+   * has changed.
    */
   configureCeph: hostCall(
-    ClusterSchema.extend({
-      peers: PeersSchema,
-      monitors: MonitorsSchema.optional(),
-      keepsPeers: z.boolean().optional(),
-    }),
+    ClusterSchema.extend({ peers: PeersSchema, monitors: MonitorsSchema.optional(), revoked: PeersSchema.optional() }),
     DoneSchema,
     45_000,
   ),

@@ -5,7 +5,7 @@ const GIB = 2 ** 30;
 /** Builds a working disk of 1,000 GiB that is 10% full, for tests. */
 export const exampleOsd = (id: number, host: string, changes: Partial<Osd> = {}): Osd => ({
   ...{ id, uuid: `00000000-0000-4000-8000-${String(id).padStart(12, '0')}`, host, diskId: `disk-${id}` },
-  ...{ hasStarted: true, isUp: true, isIn: true, isRemoving: false },
+  ...{ address: `10.0.0.${11 + id}`, hasStarted: true, isUp: true, isIn: true, isRemoving: false },
   ...{ sizeBytes: 1_000 * GIB, usedBytes: 100 * GIB, version: '20.2.4' },
   ...changes,
 });

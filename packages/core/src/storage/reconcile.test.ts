@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { type CephMembership, type CephState, DEFAULT_RATIOS, type Osd } from '../hosts/ceph';
-import { planStorageChanges, type ReconcileView } from './reconcile';
+import { listDaemonAddresses, planStorageChanges, type ReconcileView } from './reconcile';
 import { findHostRemovalRisk, findRemovalRisk } from './removal';
 
 const GIB = 2 ** 30;
@@ -10,7 +10,7 @@ const FOUR = [...THREE, 'n4'];
 const getAddress = (host: string) => `10.0.0.${host.slice(1)}`;
 const createOsd = (host: string, fields: Partial<Osd> = {}): Osd => ({
   ...{ id: 0, uuid: `osd-of-${host}`, host, diskId: 'disk', hasStarted: true, isUp: true, isIn: true },
-  ...{ isRemoving: false, sizeBytes: 100 * GIB, usedBytes: 0, version: '18.2.7', ...fields },
+  ...{ address: getAddress(host), isRemoving: false, sizeBytes: 100 * GIB, usedBytes: 0, version: '18.2.7', ...fields },
 });
 
 type Cluster = { hosts?: string[]; monitors?: string[]; down?: string[]; removing?: string[]; storedGib?: number };
@@ -45,6 +45,7 @@ const createView = (cluster: Cluster = {}): ReconcileView => {
     newAddresses: new Map(),
     memberships: new Map(online.map((name) => [name, createMembership(name, state)])),
     trustedNodes: [],
+    deletedNodes: [],
     nodes: names.map((name) => ({ name, isAlive: online.includes(name), hasClient: true })),
     pool: { monitors: state.monitors.map(({ address }) => `${address}:3300`), nodes: names },
   };
@@ -108,9 +109,16 @@ describe('planStorageChanges', () => {
     expect(planStorageChanges({ ...restored, state, memberships })).toEqual([]);
   });
 
-  it('adds peers, but removes none, while the cluster lacks a running storage host', () => {
-    const view = { ...createView(), state: createState({ hosts: FOUR }), configuredHosts: new Set(['n1', 'n2']) };
-    expect(planStorageChanges(view)).toEqual([{ kind: 'configure', host: 'n3', keepsPeers: true }]);
+  it('admits a host without a node only while it has a monitor or a running disk', () => {
+    const admits = (cluster: Cluster) => listDaemonAddresses(createState(cluster)).includes(getAddress('n4'));
+    expect(admits({ hosts: FOUR })).toBe(true);
+    expect(admits({ hosts: FOUR, down: ['n4'] })).toBe(false);
+  });
+
+  it('removes the monitor of a deleted host once it is down', () => {
+    const plan = (down: string[]) => planMonitors({ ...createView({ down }), deletedNodes: ['n3'] });
+    expect(plan([])).toEqual([]);
+    expect(plan(['n3'])).toEqual(['removeMonitor n3']);
   });
 
   it('moves a host once its monitor has left the quorum, and finishes an interrupted move', () => {
@@ -151,7 +159,7 @@ describe('planStorageChanges', () => {
     const view = { ...createView(), configuredHosts: new Set(['n1', 'n2']), trustedNodes: ['n9'] };
     const plan = (hasClient: boolean) =>
       planStorageChanges({ ...view, nodes: [...view.nodes, { name: 'n9', isAlive: true, hasClient }] });
-    const configure = { kind: 'configure', host: 'n3', keepsPeers: false };
+    const configure = { kind: 'configure', host: 'n3' };
     expect(plan(false)).toEqual([configure, { kind: 'installClient', host: 'n9' }]);
     expect(plan(true)).toEqual([configure, { kind: 'addPoolNode', host: 'n9' }]);
   });

@@ -15,6 +15,8 @@ export type ReconcileView = {
   readonly configuredHosts: ReadonlySet<string>;
   /** All nodes of the cluster. `hasClient` is false until the installation of Ceph's client has been checked. */
   readonly nodes: readonly { readonly name: string; readonly isAlive: boolean; readonly hasClient: boolean }[];
+  /** The former nodes that an administrator has deleted, in contrast to those that a restored cluster lacks. */
+  readonly deletedNodes: readonly string[];
   /** The replicas and the trusted nodes, which get the pool's key without a request of an administrator. */
   readonly trustedNodes: readonly string[];
   /** The host that a maintenance, a reboot or an update is taking out of service. */
@@ -29,9 +31,8 @@ export type StorageChange =
   | { readonly kind: 'cleanUp'; readonly host: string; readonly mayLeave: boolean }
   | { readonly kind: 'recordHosts'; readonly hosts: readonly string[] }
   | { readonly kind: 'setPoolMonitors' }
-  | { readonly kind: 'configure'; readonly host: string; readonly keepsPeers: boolean }
   | {
-      readonly kind: 'addMonitor' | 'removeMonitor' | 'move' | 'installClient' | 'addPoolNode';
+      readonly kind: 'configure' | 'addMonitor' | 'removeMonitor' | 'move' | 'installClient' | 'addPoolNode';
       readonly host: string;
     };
 
@@ -46,6 +47,7 @@ export const planStorageChanges = (view: ReconcileView): StorageChange[] => {
   if (!view.isComplete) return [...planMaintenance(view), ...removals, ...planCleanUps(view)];
   return [
     ...planMaintenance(view),
+    ...planDeletedMonitors(view),
     ...planRecordedHosts(view),
     ...planConfiguration(view),
     ...planMoves(view),
@@ -63,6 +65,15 @@ export const listRunningHosts = ({ monitors, osds }: CephState): string[] => [
     ...monitors.flatMap(({ name, isInQuorum }) => (isInQuorum ? name : [])),
     ...osds.flatMap(({ host, isUp }) => (isUp && host !== null ? host : [])),
   ]),
+];
+
+/**
+ * Returns the addresses that Ceph needs to reach its ports, in addition to those of the nodes. A restored cluster can
+ * lack a node that runs Ceph. The address of an OSD that is down is left out, so a deleted host cannot start it again.
+ */
+export const listDaemonAddresses = ({ monitors, osds }: CephState): string[] => [
+  ...monitors.map(({ address }) => address),
+  ...osds.flatMap(({ address, isUp }) => (isUp && address !== null ? address : [])),
 ];
 
 const isNode = ({ nodes }: ReconcileView, host: string): boolean => nodes.some(({ name }) => name === host);
@@ -83,6 +94,12 @@ const planMaintenance = ({ state, maintenanceHost: current }: ReconcileView): St
   );
 };
 
+/** A packet filter cannot keep a monitor out, because the other monitors connect to it. */
+const planDeletedMonitors = ({ deletedNodes, state }: ReconcileView): StorageChange[] =>
+  state.monitors.flatMap(({ name, isInQuorum }) =>
+    isInQuorum || !deletedNodes.includes(name) ? [] : { kind: 'removeMonitor', host: name },
+  );
+
 /** A dead host is not added, because any new node can take its name. An offline host stays, so that it is cleaned up. */
 const planRecordedHosts = (view: ReconcileView): StorageChange[] => {
   const { memberships, recordedHosts, state } = view;
@@ -92,13 +109,8 @@ const planRecordedHosts = (view: ReconcileView): StorageChange[] => {
   return hosts.length === 0 || isSameSet(hosts, recordedHosts) ? [] : [{ kind: 'recordHosts', hosts: hosts.sort() }];
 };
 
-const planConfiguration = (view: ReconcileView): StorageChange[] => {
-  // A restored cluster can lack a node that runs Ceph. Removing peers would lock that host out.
-  const keepsPeers = !listRunningHosts(view.state).every((host) => isNode(view, host));
-  return listMembers(view).flatMap(({ host }) =>
-    view.configuredHosts.has(host) ? [] : { kind: 'configure', host, keepsPeers },
-  );
-};
+const planConfiguration = (view: ReconcileView): StorageChange[] =>
+  listMembers(view).flatMap(({ host }) => (view.configuredHosts.has(host) ? [] : { kind: 'configure', host }));
 
 const planMoves = (view: ReconcileView): StorageChange[] =>
   listMembers(view).flatMap(({ host, membership }) => {

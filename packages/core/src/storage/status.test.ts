@@ -51,6 +51,13 @@ it('does not report an earlier read as healthy', () => {
   });
 });
 
+it('names a host that runs Ceph without being a node', () => {
+  const hosts = [...HOSTS, 'n4'];
+  expect(describeCeph(toView(exampleCephState({ hosts }))).problems).toMatchObject([
+    { message: expect.stringContaining('n4 is not a node'), remedy: expect.stringContaining('Join the host') },
+  ]);
+});
+
 it('does not warn about the flag that it sets on a removed disk', () => {
   const checks = [check('OSD_FLAGS')];
   const osds = [...filled(100), exampleOsd(3, 'n1', { isRemoving: true, isUp: false })];

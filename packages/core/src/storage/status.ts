@@ -5,6 +5,7 @@ import type { ReplicatedStorageFacts } from '../health/replicated-storage-messag
 import { type CephState, COPIES, DEFAULT_RATIOS, MONITOR_COUNT, type Osd } from '../hosts/ceph';
 import { compareNatural } from '../text/natural-order';
 import { computeCapacity, sumByHost } from './capacity';
+import { listRunningHosts } from './reconcile';
 import { describeRelease } from './release';
 
 export type CephView = {
@@ -115,7 +116,7 @@ export const findStorageProblems = (reported: CephView): ReplicatedStorageFacts 
       })),
     STORAGE_RELEASE_UNSUPPORTED:
       release?.notice && !release.isAcknowledged ? [{ version: release.version, notice: release.notice }] : [],
-    STORAGE_CEPH_WARNING: listOtherChecks(state),
+    STORAGE_CEPH_WARNING: [...listForeignHosts(state, view), ...listOtherChecks(state)],
   };
 };
 
@@ -177,6 +178,15 @@ const findSpaceProblems = (state: CephState): Partial<ReplicatedStorageFacts> =>
     STORAGE_RESERVE_RELEASED: isReserveReleased ? [{ fullPercent: Math.round(ratios.full * 100) }] : [],
   };
 };
+
+const listForeignHosts = (state: CephState, { hosts }: CephView): CephState['checks'] =>
+  listRunningHosts(state)
+    .filter((name) => !hosts.some((host) => host.name === name))
+    .map((name) => ({
+      code: 'HOST_NOT_IN_CLUSTER',
+      isError: false,
+      message: `${name} is not a node of the cluster, but runs Ceph and can access all data`,
+    }));
 
 const listOtherChecks = ({ checks, maintenanceHosts, osds, pool }: CephState): CephState['checks'] => {
   // Quorate sets `noout` during a maintenance, and `noup` in the last step of a removal.

@@ -115,16 +115,16 @@ const joinCluster = async (runtime: CephRuntime, { adminKey, ...input }: CephCal
   await (member ? configure(runtime, member, input) : addMember(runtime, { ...input, monitor: 'none' }, adminKey));
 };
 
-/** A restored cluster may not know a node that still runs VMs, so a connected peer keeps its access. */
+/** A restored cluster may not know a node that still runs VMs, so a connected peer stays unless it is revoked. */
 const configure = async (runtime: CephRuntime, member: Member, input: CephCallInput<'configureCeph'>) => {
   const isCephPort = (port: number) =>
     port === CEPH_PORTS.monitor || (port >= CEPH_PORTS.first && port <= CEPH_PORTS.last);
-  const former = member.peers.filter((address) => !input.peers.includes(address));
+  const former = member.peers.filter((address) => !input.peers.includes(address) && !input.revoked?.includes(address));
   const connections =
     former.length === 0 ? [] : (await listConnections()).filter(({ local }) => isCephPort(local.port));
   const connected = former.filter((address) => connections.some(({ remote }) => remote.address === address));
   const monitors = input.monitors?.toSorted() ?? member.monitors;
-  const peers = [...new Set([...input.peers, ...(input.keepsPeers ? former : connected), ...monitors])].sort();
+  const peers = [...new Set([...input.peers, ...connected, ...monitors])].sort();
   const move = (await isStranded(runtime, member, monitors)) ? 'started' : member.move;
   const changed: Member = { ...member, monitors, peers, move };
   await runtime.filter(changed);

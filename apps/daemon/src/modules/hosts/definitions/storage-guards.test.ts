@@ -68,6 +68,13 @@ describe('removing a host', () => {
     }
   });
 
+  it('is rejected while Ceph runs on a host that is offline, even if it is forced', async () => {
+    await expect(createGuards(healthy).requireNoStorage('n3', signal, { isForced: true })).rejects.toMatchObject(
+      atRisk,
+    );
+    await createGuards(null).requireNoStorage('n3', signal, { isForced: true });
+  });
+
   it('is rejected while the host runs detached storage', async () => {
     await expect(createGuards('no record').requireNoStorage('n1', signal)).rejects.toMatchObject(atRisk);
     await createGuards('no record', true, false).requireNoStorage('n1', signal);

@@ -1,6 +1,7 @@
 /** Keeps other features from taking a host away that replicated storage needs. */
 import type { WipeDisksInput } from '@quorate/core/api/host-disks';
 import { AppError } from '@quorate/core/errors/app-error';
+import { listRunningHosts } from '@quorate/core/storage/reconcile';
 import { findStopBlockers } from '@quorate/core/storage/stop';
 import type { ListClusterHosts } from './cluster-hosts';
 import type { HostRecord } from './reports';
@@ -49,13 +50,13 @@ export const createStorageGuards = (deps: GuardsDeps) => ({
 
   /**
    * Guards the removal of a host from the cluster, after which the host cannot reach Ceph's ports. A host that is
-   * offline can go once its disks are marked for removal, or with `isForced`.
+   * offline can go once its disks are marked for removal, or with `isForced`, unless Ceph still runs on it.
    *
    * @throws AppError `STORAGE_AT_RISK`.
    */
   requireNoStorage: async (name: string, signal: AbortSignal, { isForced = false } = {}): Promise<void> => {
     const isUp = await isOnline(deps, name, signal);
-    const found = isForced && !isUp ? null : await deps.storage.read(signal);
+    const found = await deps.storage.read(signal);
     if (found === null && isUp && (await deps.storage.probeDetached(name, signal)))
       throw new AppError('STORAGE_AT_RISK', {
         message: `${name} runs replicated storage that the cluster has no record of`,
@@ -63,12 +64,15 @@ export const createStorageGuards = (deps: GuardsDeps) => ({
       });
     if (found === null) return;
     const { record, state } = found;
-    const isNeeded =
-      state === null
-        ? record.hosts.includes(name)
-        : state.osds.some((osd) => osd.host === name && (osd.isUp || !osd.isRemoving)) ||
-          state.monitors.some((monitor) => monitor.name === name && monitor.isInQuorum);
-    if (!isNeeded) return;
+    const runsCeph = state !== null && listRunningHosts(state).includes(name);
+    if (runsCeph && !isUp)
+      throw new AppError('STORAGE_AT_RISK', {
+        message: `${name} is offline, but Ceph still runs on it, so it would keep its access to replicated storage`,
+        hint: `Power the host off, or run "quorate storage remove-host ${name}". Then try again.`,
+      });
+    const hasDisks =
+      state === null ? record.hosts.includes(name) : state.osds.some((osd) => osd.host === name && !osd.isRemoving);
+    if (!runsCeph && (!hasDisks || (isForced && !isUp))) return;
     const next = isUp
       ? ', and wait until "quorate storage status" no longer lists the host'
       : `. To put a new host in its place, run "quorate host replace ${name}" instead`;

@@ -31,6 +31,8 @@ export const StorageRecordSchema = z.object({
   job: z.object({ id: z.string(), requestId: z.string() }).nullable(),
   /** The version of Ceph whose end of support an administrator has acknowledged. */
   acknowledgedVersion: z.string().nullable(),
+  /** The current and former addresses of the nodes. See `trackAdmissions`. */
+  admitted: z.array(z.object({ node: z.string(), address: z.string() })).optional(),
 });
 export type StorageRecord = z.infer<typeof StorageRecordSchema>;
 

@@ -23,17 +23,25 @@ export const findClusterAddresses = async (deps: StorageDeps, host: ClusterHost,
   return address !== null && isIPv4(address) ? [address] : [];
 };
 
+/** `cephAddresses` are the addresses of the storage hosts. */
+type CephNetwork = { readonly cephAddresses: readonly string[]; readonly network: string | null };
+
+/** Lists the addresses that may reach Ceph's ports, in a stable order. */
+export const listPeers = async (deps: StorageDeps, ceph: CephNetwork, signal: AbortSignal): Promise<string[]> =>
+  toPeers(ceph.cephAddresses, await readNodeAddresses(deps, ceph, signal));
+
+export const toPeers = (cephAddresses: readonly string[], nodes: ReadonlyMap<string, readonly string[]>): string[] =>
+  [...new Set([...cephAddresses, ...[...nodes.values()].flat()])].sort();
+
 /**
- * Lists the addresses that may reach Ceph's ports, in a stable order. A node connects from its address in Ceph's subnet
- * or in the storage network. A node without such an address is routed, and connects from its cluster address.
- *
- * @param cephAddresses - The addresses of the storage hosts, which are always included.
+ * Returns the addresses with which each node reaches Ceph. A node connects from its address in Ceph's subnet or in the
+ * storage network. A node without such an address is routed, and connects from its cluster address.
  */
-export const listPeers = async (
+export const readNodeAddresses = async (
   deps: StorageDeps,
-  { cephAddresses, network }: { readonly cephAddresses: readonly string[]; readonly network: string | null },
+  { cephAddresses, network }: CephNetwork,
   signal: AbortSignal,
-): Promise<string[]> => {
+): Promise<Map<string, string[]>> => {
   const [nodes, records] = await Promise.all([listNodes(deps, signal), deps.readRecords(signal)]);
   const isDirect = (cidr: string): boolean =>
     cephAddresses.some((address) => cidrContains(cidr, address)) ||
@@ -45,7 +53,7 @@ export const listPeers = async (
     const own = record?.report?.ceph?.address;
     return [...(own === undefined ? [] : [own]), ...others.slice(0, MAX_ADDRESSES_PER_NODE)];
   };
-  return [...new Set([...cephAddresses, ...(await Promise.all(nodes.map(listOf))).flat()])].sort();
+  return new Map(await Promise.all(nodes.map(async (host) => [host.name, await listOf(host)] as const)));
 };
 
 /** Returns the subnet of a host's Ceph address if the cluster reaches the host in another subnet, and otherwise null. */

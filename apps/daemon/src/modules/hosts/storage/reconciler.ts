@@ -1,13 +1,20 @@
 /** The leader's iteration, which observes the replicated storage and applies the planned changes. See DESIGN.md. */
+import { isDeepStrictEqual } from 'node:util';
 import type { HostStep } from '@quorate/core/api/host-operations';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { AddressedHost } from '@quorate/core/storage/moves';
-import { planStorageChanges, type ReconcileView, type StorageChange } from '@quorate/core/storage/reconcile';
+import { trackAdmissions } from '@quorate/core/storage/peers';
+import {
+  listDaemonAddresses,
+  planStorageChanges,
+  type ReconcileView,
+  type StorageChange,
+} from '@quorate/core/storage/reconcile';
 import type { KnownPool } from '../../compute/pools/deps';
 import type { ClusterHost } from '../definitions/cluster-hosts';
 import type { StorageRecord } from '../definitions/storage';
 import { createOperationStore, getCurrentHost } from '../operations/store';
-import { listPeers } from './addresses';
+import { readNodeAddresses, toPeers } from './addresses';
 import {
   isJobRunning,
   isLeader,
@@ -33,7 +40,7 @@ type Memory = {
 type Round = {
   readonly ceph: Ceph;
   readonly hosts: readonly AddressedHost[];
-  readonly lists: { readonly peers: string[]; readonly monitors: string[] };
+  readonly lists: { readonly peers: string[]; readonly monitors: string[]; readonly revoked: string[] };
   readonly memory: Memory;
   readonly nodes: readonly ClusterHost[];
   readonly pool: KnownPool | undefined;
@@ -143,8 +150,12 @@ const observeRound = async (
   const monitors = ceph.state.monitors.map(({ address }) => address).sort();
   const hosts = await listAddressedHosts(deps, { record, memberships }, signal);
   const moving = hosts.filter(({ address, membership }) => address !== membership.address);
-  const cephAddresses = [...monitors, ...hosts.map(({ address }) => address)];
-  const lists = { monitors, peers: await listPeers(deps, { cephAddresses, network: record.network }, signal) };
+  const cephAddresses = [...listDaemonAddresses(ceph.state), ...hosts.map(({ address }) => address)];
+  const nodeAddresses = await readNodeAddresses(deps, { cephAddresses, network: record.network }, signal);
+  const { admitted, deletedNodes, revoked } = trackAdmissions(record.admitted ?? [], nodeAddresses);
+  if (!isDeepStrictEqual(admitted, record.admitted))
+    await updateRecord(deps, { fsid: record.fsid, edit: () => ({ admitted }) }, signal);
+  const lists = { monitors, peers: toPeers(cephAddresses, nodeAddresses), revoked };
   for (const [host, sent] of memory.configured)
     if (!memberships.get(host) || sent !== JSON.stringify(lists)) memory.configured.delete(host);
   const view: ReconcileView = {
@@ -155,6 +166,7 @@ const observeRound = async (
       memberships,
       maintenanceHost,
     },
+    deletedNodes,
     newAddresses: new Map(moving.map(({ name, address }) => [name, address])),
     configuredHosts: new Set(memory.configured.keys()),
     nodes: nodes.map(({ name, node }) => ({
@@ -205,7 +217,7 @@ const applyChange = async (deps: StorageDeps, change: StorageChange, round: Roun
       await deps.refresh(change.host, signal);
       return true;
     case 'configure':
-      await calls(change.host).call('configureCeph', { fsid, ...lists, keepsPeers: change.keepsPeers }, signal);
+      await calls(change.host).call('configureCeph', { fsid, ...lists }, signal);
       memory.configured.set(change.host, JSON.stringify(lists));
       return true;
     case 'move': {
