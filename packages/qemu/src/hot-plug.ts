@@ -5,8 +5,9 @@ import type { Qmp } from './qmp';
 
 const PropertiesSchema = z.array(z.object({ name: z.string() }));
 
-const hasDevice = async (qmp: Qmp, id: string): Promise<boolean> =>
-  PropertiesSchema.parse(await qmp.run('qom-list', { path: '/machine/peripheral' })).some(({ name }) => name === id);
+/** Returns a set that contains the ID of each of the VM's devices. */
+export const queryDeviceIds = async (qmp: Qmp): Promise<ReadonlySet<string>> =>
+  new Set(PropertiesSchema.parse(await qmp.run('qom-list', { path: '/machine/peripheral' })).map(({ name }) => name));
 
 /**
  * Asks the guest to release a device, and waits up to `waitMs` for that. It is safe to repeat. The event
@@ -21,7 +22,7 @@ export const removeDevice = async (
 ): Promise<boolean> => {
   // QEMU rejects the command if the device is gone, or if an earlier request is still in progress.
   await qmp.run('device_del', { id }, { signal }).catch(() => undefined);
-  const isGone = async (): Promise<true | null> => ((await hasDevice(qmp, id)) ? null : true);
+  const isGone = async (): Promise<true | null> => ((await queryDeviceIds(qmp)).has(id) ? null : true);
   return qmp.until(isGone, { signal: withTimeout(signal, waitMs), everyMs: 1_000 }).catch((error: unknown) => {
     if (signal.aborted || !isTimeout(error)) throw error;
     return false;

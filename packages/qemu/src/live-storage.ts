@@ -10,7 +10,8 @@ import { z } from 'zod';
 import { diskNode, withoutBackupPrefix } from './arguments';
 import type { LiveProcess, NodeRequest } from './block-drivers/block-driver';
 import { getBlockDriver } from './block-drivers/volumes';
-import { buildDiskDevice, cdDeviceId, cdNode, diskDeviceId } from './hardware/devices';
+import { buildDiskDevices, cdDeviceId, cdNode, diskDeviceId } from './hardware/devices';
+import { queryDeviceIds } from './hot-plug';
 import type { Qmp } from './qmp';
 
 const BlocksSchema = z.array(
@@ -46,7 +47,7 @@ const openNode = async (live: LiveProcess, request: NodeRequest, isWritable: boo
 };
 
 /**
- * Hot-plugs a virtio disk into its slot. `base` is the disk's validated backing volume.
+ * Hot-plugs a virtio or SCSI disk into its slot. `base` is the disk's validated backing volume.
  *
  * @throws AppError `QEMU_FAILED`, for example if another process has locked the volume, and the errors of
  *   `BlockDriver.prepare`.
@@ -60,7 +61,11 @@ export const plugDisk = async (
   const access = await getBlockDriver(disk.volume).prepare(disk.volume, { path: live.getPath(disk.volume), ha: vm.ha });
   try {
     await aroundOpen(() => openNode(live, { name, volume: disk.volume, base, ...access }, true));
-    await live.qmp.run('device_add', buildDiskDevice(vm, disk, disk.slot), { timeoutMs: null });
+    const devices = buildDiskDevices(vm, disk);
+    // An interrupted attempt can leave a SCSI controller without its disk.
+    const hasController = devices.length > 1 && (await queryDeviceIds(live.qmp)).has(diskDeviceId(disk.slot));
+    for (const device of devices.slice(hasController ? 1 : 0))
+      await live.qmp.run('device_add', device, { timeoutMs: null });
   } catch (error) {
     await closeNode(live.qmp, name).catch(() => undefined);
     throw error;

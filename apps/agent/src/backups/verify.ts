@@ -11,7 +11,7 @@ import {
 } from '@quorate/core/compute/backup-calls';
 import { isDataLoss, PackIdsSchema } from '@quorate/core/compute/repository-calls';
 import type { VmDisk, VmSpec, Volume } from '@quorate/core/compute/vm';
-import { getVmSettings } from '@quorate/core/compute/vm-settings';
+import { getDiskBootOrder, getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { formatBytes } from '@quorate/core/text/format';
@@ -148,7 +148,7 @@ const buildTestSpec = (
   ...{ iso: null, seed: null, nics: [], ha: false, snapshots: [], createdAt: '', createdBy: '' },
   // This node may have another CPU than the VM's node, and the test VM has only disks to boot from.
   cpuModel: 'host',
-  bootOrder: ['disk'],
+  bootOrder: getDiskBootOrder(settings ?? {}),
 });
 
 /** Boots a temporary VM from overlays on top of the backup's NBD exports. */

@@ -25,13 +25,16 @@ import { getResource } from './resource-requests';
 import { defineVmChangeCommand, runChange } from './vm-change';
 import { defineVmTaskCommand, parseSize, runTask, type TaskOptions, VM_ARGUMENT, YES_OPTION } from './vm-task';
 
-type DiskOptions = TaskOptions & Pick<VmDisk, 'bus'> & Partial<Record<'bandwidth' | 'iops' | 'image' | 'pool', string>>;
+type DiskOptions = TaskOptions &
+  Pick<VmDisk, 'bus' | 'serial'> &
+  Partial<Record<'bandwidth' | 'iops' | 'image' | 'pool', string>>;
 
 const DISK_ARGUMENT = ['<disk>', 'slot of the disk, as shown by "quorate vm disk list"'] as const;
 
 const withDiskOptions = (command: Command): Command =>
   command
     .addOption(new Option('--bus <bus>', 'bus of the disk').choices(DiskBusSchema.options))
+    .option('--serial <text>', 'serial number that the guest sees: up to 36 characters for SCSI, and otherwise 20')
     .option('--bandwidth <size>', 'limit for the bytes read and written per second, such as 100M, or "none"')
     .option('--iops <n>', 'limit for the read and write operations per second, or "none"');
 
@@ -83,11 +86,11 @@ const createCommand: CommandFactory = (run) =>
     .option('--pool <pool>', "storage pool for the disk (default: the pool of the VM's first disk)")
     .action(
       run(async (session, options: DiskOptions, [name = '', size]) => {
-        const { image, pool, bus, wait } = options;
+        const { image, pool, bus, serial, wait } = options;
         const { bytesPerSecond, iops } = parseLimits(options);
         const sizeBytes = size === undefined ? undefined : parseSize('disk size', size);
         const limits = { bytesPerSecond: bytesPerSecond ?? undefined, iops: iops ?? undefined };
-        const request = { name, sizeBytes, image, pool, bus, limits };
+        const request = { name, sizeBytes, image, pool, bus, serial, limits };
         const input = validateInput(AddVmDiskInputSchema, request, 'vm disk create');
         const oldSlots = listVmDisks(await getResource(session, vmKind, name)).map(({ slot }) => slot);
         await runTask(session, {
@@ -123,22 +126,24 @@ const setCommand: CommandFactory = (run) =>
   withDiskOptions(
     defineVmChangeCommand(
       'set',
-      'Change the limits or the bus of a disk. Limits apply immediately, and a new bus applies at the next start.',
+      'Change the limits, bus or serial number of a disk. Only limits apply before the next start.',
       ['quorate vm disk set web1 1 --bandwidth 100M --iops none', 'quorate vm disk set web1 0 --bus virtio'],
     ),
   )
     .argument(...DISK_ARGUMENT)
     .action(
       run((session, options: DiskOptions, [name = '', slot = '']) => {
-        const changes = { bus: options.bus, ...parseLimits(options) };
+        const changes = { bus: options.bus, serial: options.serial, ...parseLimits(options) };
         if (Object.values(changes).every((value) => value === undefined))
           throw new AppError('INVALID_INPUT', {
             message: 'no changes were specified',
-            hint: 'Specify --bandwidth, --iops or --bus.',
+            hint: 'Specify --bandwidth, --iops, --bus or --serial.',
           });
         const request = { name, disk: parseWholeNumber('disk', slot), ...changes };
         const input = validateInput(EditVmDiskInputSchema, request, 'vm disk set');
-        const note = options.bus === undefined ? '' : ' The new bus applies at the next start.';
+        const note = [options.bus && 'bus', options.serial && 'serial number']
+          .map((field) => (field ? ` The new ${field} applies at the next start.` : ''))
+          .join('');
         return runChange(session, {
           wait: options.wait,
           request: (api, callOptions) => api.vms.editDisk.mutate(input, callOptions),

@@ -62,6 +62,7 @@ type DiskRequest struct {
 	Image    *string            `json:"image,omitempty"`
 	Limits   *DiskLimitsRequest `json:"limits,omitempty"`
 	Pool     *string            `json:"pool,omitempty"`
+	Serial   *string            `json:"serial,omitempty"`
 	Size     *string            `json:"size,omitempty"`
 	Slot     *int64             `json:"slot,omitempty"`
 }
@@ -603,9 +604,10 @@ type VmSpec struct {
 			BytesPerSecond *string `json:"bytesPerSecond,omitempty"`
 			Iops           *int64  `json:"iops,omitempty"`
 		} `json:"limits,omitempty"`
-		Pool string `json:"pool"`
-		Size string `json:"size"`
-		Slot int64  `json:"slot"`
+		Pool   string  `json:"pool"`
+		Serial *string `json:"serial,omitempty"`
+		Size   string  `json:"size"`
+		Slot   int64   `json:"slot"`
 	} `json:"disks"`
 	Emulate         *bool   `json:"emulate,omitempty"`
 	Firmware        *string `json:"firmware,omitempty"`
@@ -640,6 +642,7 @@ type VmSpec struct {
 	Profile           *string   `json:"profile,omitempty"`
 	SecondIso         *string   `json:"secondIso,omitempty"`
 	SecureBoot        *bool     `json:"secureBoot,omitempty"`
+	SmbiosUuid        *string   `json:"smbiosUuid,omitempty"`
 	Spread            *[]string `json:"spread,omitempty"`
 	StartDelay        *int64    `json:"startDelay,omitempty"`
 	StartOrder        int64     `json:"startOrder"`
@@ -675,6 +678,7 @@ type VmSpecRequest struct {
 	Profile            *string           `json:"profile,omitempty"`
 	SecondIso          *string           `json:"secondIso,omitempty"`
 	SecureBoot         *bool             `json:"secureBoot,omitempty"`
+	SmbiosUuid         *string           `json:"smbiosUuid,omitempty"`
 	Spread             *[]string         `json:"spread,omitempty"`
 	StartDelay         *int64            `json:"startDelay,omitempty"`
 	StartOrder         *int64            `json:"startOrder,omitempty"`
@@ -702,6 +706,7 @@ type VmSpecUpdate struct {
 	Profile            *string                   `json:"profile,omitempty"`
 	SecondIso          nullable.Nullable[string] `json:"secondIso,omitempty"`
 	SecureBoot         *bool                     `json:"secureBoot,omitempty"`
+	SmbiosUuid         *string                   `json:"smbiosUuid,omitempty"`
 	Spread             *[]string                 `json:"spread,omitempty"`
 	StartDelay         *int64                    `json:"startDelay,omitempty"`
 	StartOrder         *int64                    `json:"startOrder,omitempty"`
@@ -767,6 +772,7 @@ type VmStatus struct {
 		OnPanic            *string   `json:"onPanic,omitempty"`
 		Profile            *string   `json:"profile,omitempty"`
 		SecureBoot         *bool     `json:"secureBoot,omitempty"`
+		SmbiosUuid         *string   `json:"smbiosUuid,omitempty"`
 		StartDelay         *int64    `json:"startDelay,omitempty"`
 		StartOrder         *int64    `json:"startOrder,omitempty"`
 		Tpm                *bool     `json:"tpm,omitempty"`
@@ -776,8 +782,9 @@ type VmStatus struct {
 	Snapshots []struct {
 		CreatedAt string `json:"createdAt"`
 		Disks     []struct {
-			Bus  string `json:"bus"`
-			Slot int64  `json:"slot"`
+			Bus    string  `json:"bus"`
+			Serial *string `json:"serial,omitempty"`
+			Slot   int64   `json:"slot"`
 		} `json:"disks"`
 		HasMemory bool `json:"hasMemory"`
 		Memory    *struct {
@@ -803,6 +810,7 @@ type VmStatus struct {
 				OnPanic            *string   `json:"onPanic,omitempty"`
 				Profile            *string   `json:"profile,omitempty"`
 				SecureBoot         *bool     `json:"secureBoot,omitempty"`
+				SmbiosUuid         *string   `json:"smbiosUuid,omitempty"`
 				StartDelay         *int64    `json:"startDelay,omitempty"`
 				StartOrder         *int64    `json:"startOrder,omitempty"`
 				Tpm                *bool     `json:"tpm,omitempty"`
@@ -1140,6 +1148,7 @@ type VmsAddDiskJSONBody struct {
 	Limits    *DiskLimits `json:"limits,omitempty"`
 	Pool      *string     `json:"pool,omitempty"`
 	Replace   *bool       `json:"replace,omitempty"`
+	Serial    *string     `json:"serial,omitempty"`
 	SizeBytes *int64      `json:"sizeBytes,omitempty"`
 	Slot      *int64      `json:"slot,omitempty"`
 }
@@ -1155,6 +1164,7 @@ type VmsEditDiskJSONBody struct {
 	Bus            *string                  `json:"bus,omitempty"`
 	BytesPerSecond nullable.Nullable[int64] `json:"bytesPerSecond,omitempty"`
 	Iops           nullable.Nullable[int64] `json:"iops,omitempty"`
+	Serial         *string                  `json:"serial,omitempty"`
 }
 
 // VmsEditDiskParams defines parameters for VmsEditDisk.

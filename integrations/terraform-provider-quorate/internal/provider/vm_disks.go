@@ -39,10 +39,10 @@ func disksAttribute() schema.Attribute {
 			"image":            automatic.string("Image to create the disk from. A new disk without an image is empty."),
 			"size_mib":         automatic.int("Size in MiB. A disk cannot shrink."),
 			"pool":             automatic.string("Storage pool. A change for disk 0 migrates all disks of the VM."),
-			"bus":              automatic.enum("Bus.", "virtio", "sata"),
+			"bus":              automatic.enum("Bus.", "virtio", "scsi", "sata"),
 			"iops":             optional.int("Limit for the operations per second."),
 			"bytes_per_second": optional.int("Limit for the throughput."),
-			"serial":           readOnly.string("Serial number that the guest sees."),
+			"serial":           automatic.string("Serial number that the guest sees."),
 		}},
 	}
 }
@@ -59,7 +59,8 @@ func sortedSlots(disks map[string]diskModel) []string {
 
 func (d diskModel) toRequest() api.DiskRequest {
 	limits := &api.DiskLimitsRequest{Iops: d.IOPS, BytesPerSecond: toSize(d.BytesPerSecond, "B")}
-	return api.DiskRequest{Image: d.Image, Size: toSize(d.SizeMiB, "MiB"), Pool: d.Pool, Bus: d.Bus, Limits: limits}
+	size := toSize(d.SizeMiB, "MiB")
+	return api.DiskRequest{Image: d.Image, Size: size, Pool: d.Pool, Bus: d.Bus, Serial: d.Serial, Limits: limits}
 }
 
 func toDiskModels(prior map[string]diskModel, disks []api.VmDisk) map[string]diskModel {
@@ -149,6 +150,7 @@ func (u vmUpdate) addDisk(ctx context.Context, slot string) error {
 		SizeBytes: toBytes(disk.SizeMiB),
 		Pool:      disk.Pool,
 		Bus:       disk.Bus,
+		Serial:    disk.Serial,
 		Limits:    &api.DiskLimits{Iops: disk.IOPS, BytesPerSecond: disk.BytesPerSecond},
 	})
 	if err != nil {
@@ -172,6 +174,7 @@ func (u vmUpdate) updateDisk(ctx context.Context, slot string, current diskModel
 	body := api.VmsEditDiskJSONRequestBody{
 		// The comparison uses the prior bus, so that it does not undo the effect of a new profile.
 		Bus:            ifChanged(u.prior.Disks[slot].Bus, planned.Bus),
+		Serial:         ifChanged(current.Serial, planned.Serial),
 		Iops:           nullableIfChanged(current.IOPS, planned.IOPS),
 		BytesPerSecond: nullableIfChanged(current.BytesPerSecond, planned.BytesPerSecond),
 	}

@@ -117,7 +117,7 @@ func needsMigration(prior, planned vmModel) bool {
 // needsRestart predicts whether a running VM must restart. The VM's node decides that after the update.
 func needsRestart(prior, planned vmModel) bool {
 	for slot, disk := range prior.Disks {
-		if ifChanged(disk.Bus, planned.Disks[slot].Bus) != nil {
+		if ifChanged(disk.Bus, planned.Disks[slot].Bus) != nil || ifChanged(disk.Serial, planned.Disks[slot].Serial) != nil {
 			return true
 		}
 	}

@@ -44,6 +44,7 @@ type Hardware struct {
 	HardwareVersion *int64    `tfsdk:"hardware_version"`
 	Profile         *string   `tfsdk:"profile"`
 	SecureBoot      *bool     `tfsdk:"secure_boot"`
+	SMBIOSUUID      *string   `tfsdk:"smbios_uuid"`
 	TPM             *bool     `tfsdk:"tpm"`
 }
 
@@ -67,13 +68,14 @@ func vmAttributes() attributes {
 		"cpus":             automatic.int("Number of vCPUs."),
 		"memory_mib":       automatic.int("Memory size in MiB."),
 		"arch":             automatic.enum("CPU architecture.", "x86_64", "aarch64"),
-		"boot_order":       automatic.strings("Boot devices in order: `disk`, `cdrom` and `network`."),
+		"boot_order":       automatic.strings("Boot devices in order: `disk`, `cdrom`, `network`, or one disk such as `disk1`."),
 		"cpu_model":        automatic.string("CPU features that the guest sees, such as `x86-64-v3` or `host`."),
 		"emulate":          automatic.bool("Whether the CPU is emulated in software."),
 		"firmware":         automatic.enum("Boot firmware.", "bios", "uefi"),
 		"hardware_version": automatic.int("Version of the virtual hardware."),
 		"profile":          automatic.enum("Set of virtual devices.", "linux", "windows", "emulated"),
 		"secure_boot":      automatic.bool("Whether Secure Boot is enabled."),
+		"smbios_uuid":      automatic.string("System UUID that the guest sees, or `auto` for the ID of the VM."),
 		"tpm":              automatic.bool("Whether the VM has a TPM 2.0 device."),
 		"disks":            disksAttribute(),
 		"nics":             nicsAttribute(),

@@ -86,6 +86,7 @@ func (u vmUpdate) edit(ctx context.Context) error {
 		Memory:             toSize(ifChanged(prior.MemoryMiB, planned.MemoryMiB), "MiB"),
 		Arch:               ifChanged(prior.Arch, planned.Arch),
 		BootOrder:          ifChanged(prior.BootOrder, planned.BootOrder),
+		SmbiosUuid:         ifChanged(prior.SMBIOSUUID, planned.SMBIOSUUID),
 		CpuModel:           ifChanged(prior.CPUModel, planned.CPUModel),
 		Emulate:            ifChanged(prior.Emulate, planned.Emulate),
 		Firmware:           ifChanged(prior.Firmware, planned.Firmware),

@@ -4,6 +4,7 @@ import {
   ComputeNameSchema,
   DiskBusSchema,
   DiskLimitsSchema,
+  DiskSerialSchema,
   FullNameSchema,
   MAX_DISKS,
   VmIdSchema,
@@ -43,6 +44,9 @@ export const DiskRequestSchema = z.strictObject({
   image: z.string().min(1).max(100).optional().describe('Image to create the disk from. Default: an empty disk.'),
   pool: ComputeNameSchema.optional().describe("Storage pool for the disk. Default: the pool of the VM's first disk."),
   bus: Bus.describe("Bus of the disk. Default: the bus of the VM's profile. A SATA disk cannot be hot-plugged."),
+  serial: DiskSerialSchema.optional().describe(
+    'Serial number that the guest sees: up to 36 characters for SCSI, and 20 for other buses. Default: `quorate-disk` and the slot.',
+  ),
   limits: DiskLimitsSchema.strict().optional().describe('Limits for reads and writes together. Default: no limits.'),
 });
 export type DiskRequest = z.output<typeof DiskRequestSchema>;
@@ -78,6 +82,7 @@ export type VmDiskInput = z.output<typeof VmDiskInputSchema>;
 
 export const EditVmDiskInputSchema = VmDiskInputSchema.extend({
   bus: Bus.describe('Bus of the disk. The change takes effect at the next start.'),
+  serial: DiskSerialSchema.optional().describe('Serial number of the disk. The change takes effect at the next start.'),
   bytesPerSecond: DiskLimitsSchema.shape.bytesPerSecond
     .nullable()
     .describe('Limit for the bytes read and written per second. Use null to remove the limit.'),

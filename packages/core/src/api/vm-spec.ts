@@ -64,7 +64,7 @@ const DiskSchema = z.strictObject({
     .optional()
     .describe('Identifies the disk. Slot 0 is the system disk. Default: the position in the list.'),
   size: sizeSchema(DiskBytesSchema).optional().describe('Disk size, such as `20GiB`. A disk cannot be shrunk.'),
-  ...DiskRequestSchema.pick({ image: true, pool: true, bus: true }).shape,
+  ...DiskRequestSchema.pick({ image: true, pool: true, bus: true, serial: true }).shape,
   limits: DiskLimitsSchema.extend({ bytesPerSecond: sizeSchema(DiskLimitsSchema.shape.bytesPerSecond).optional() })
     .strict()
     .optional()

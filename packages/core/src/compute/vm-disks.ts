@@ -7,7 +7,15 @@ import { getVmSettings, type SomeVmSettings } from './vm-settings';
 
 /** A disk whose slot is explicit. */
 export type SlottedDisk = VmDisk & { readonly slot: number };
+type DiskBus = NonNullable<VmDisk['bus']>;
 type Disks = Pick<VmSpec, 'disks' | 'unusedDisks'>;
+
+/** The properties of each bus. `maxSerialLength` is the number of characters that the device can report. */
+export const DISK_BUSES = {
+  virtio: { label: 'VirtIO', canHotPlug: true, maxSerialLength: 20 },
+  scsi: { label: 'SCSI', canHotPlug: true, maxSerialLength: 36 },
+  sata: { label: 'SATA', canHotPlug: false, maxSerialLength: 20 },
+} as const satisfies Record<DiskBus, unknown>;
 
 /** The disk in this slot holds the memory of snapshots, so it cannot be detached. */
 export const FIRST_DISK_SLOT = 0;
@@ -51,13 +59,18 @@ export const withChangedDisk = (spec: VmSpec, slot: number, changes: Partial<Omi
 export const getSnapshotSlots = ({ disks }: Pick<VmSnapshot, 'disks'>): number[] => disks.map(({ slot }) => slot);
 
 /**
- * Returns the spec after a revert: the snapshot's disks are attached to the buses that they had, and all other disks
- * are unused.
+ * Returns the spec after a revert: the snapshot's disks are attached with the buses and serial numbers that they
+ * had, and all other disks are unused.
  */
 export const withSnapshotDisks = (spec: VmSpec, snapshot: Pick<VmSnapshot, 'disks'>): VmSpec => {
   const disks = getAllDisks(spec).map((disk) => {
-    const bus = snapshot.disks.find(({ slot }) => slot === disk.slot)?.bus;
-    return bus === undefined || bus === getDiskBus(spec, disk) ? disk : { ...disk, bus };
+    const saved = snapshot.disks.find(({ slot }) => slot === disk.slot);
+    if (saved === undefined) return disk;
+    return {
+      ...disk,
+      ...(saved.bus !== getDiskBus(spec, disk) && { bus: saved.bus }),
+      ...(saved.serial !== disk.serial && { serial: saved.serial }),
+    };
   });
   return withDisks(spec, disks, getSnapshotSlots(snapshot));
 };
@@ -75,12 +88,17 @@ export const getInsertedIsos = ({ iso, secondIso }: Pick<VmSpec, 'iso' | 'second
   [iso, secondIso].flatMap((entry) => entry ?? []);
 
 /** Returns the bus of a disk, which defaults to that of the VM's profile. */
-export const getDiskBus = (vm: SomeVmSettings, { bus }: Pick<VmDisk, 'bus'>): NonNullable<VmDisk['bus']> =>
+export const getDiskBus = (vm: SomeVmSettings, { bus }: Pick<VmDisk, 'bus'>): DiskBus =>
   bus ?? (getVmSettings(vm).profile === 'linux' ? 'virtio' : 'sata');
 
 /** Returns the serial number that the guest sees. */
-export const getDiskSerial = ({ serial, slot }: SlottedDisk): string => serial ?? `quorate-disk${slot}`;
+export const getDiskSerial = ({ serial, slot }: Pick<SlottedDisk, 'serial' | 'slot'>): string =>
+  serial ?? `quorate-disk${slot}`;
 
-/** Returns the slot and the bus of each attached disk. A running guest and its saved memory depend on them. */
+/** Returns the slot, bus and serial number of each attached disk. A running guest and its memory depend on them. */
 export const getDiskLayout = (spec: VmSpec): VmSnapshot['disks'] =>
-  getAttachedDisks(spec).map((disk) => ({ slot: disk.slot, bus: getDiskBus(spec, disk) }));
+  getAttachedDisks(spec).map((disk) => ({
+    slot: disk.slot,
+    bus: getDiskBus(spec, disk),
+    ...(disk.serial !== undefined && { serial: disk.serial }),
+  }));

@@ -31,6 +31,9 @@ export type CpuLevel = (typeof CPU_LEVELS)[number];
 export const HARDWARE_VERSION = 2;
 export type HardwareVersion = typeof HARDWARE_VERSION;
 
+/** The entries of a boot order that name the disk in one slot. */
+const BOOT_DISKS = Array.from({ length: 16 }, (_, slot) => `disk${slot}` as const);
+
 /** The settings, by field name. The CLI option is the field name in kebab case. */
 export const VM_SETTINGS = {
   profile: defineSetting({
@@ -68,12 +71,13 @@ export const VM_SETTINGS = {
   }),
   bootOrder: defineSetting({
     schema: z
-      .array(z.enum(['disk', 'cdrom', 'network']))
+      .array(z.enum(['disk', 'cdrom', 'network', ...BOOT_DISKS]))
       .min(1)
-      .max(3),
+      .max(3 + BOOT_DISKS.length),
     fallback: ['disk', 'cdrom'],
     label: 'Boot order',
-    description: 'The devices to boot from, in order: `disk`, `cdrom` and `network`.',
+    description:
+      'The devices to boot from, in order: `cdrom`, `network`, one disk by its slot such as `disk1`, and `disk` for all other disks.',
     defaultText: '`disk,cdrom`',
     needsRestart: true,
   }),
@@ -100,6 +104,15 @@ export const VM_SETTINGS = {
     description:
       'The CPU features that the guest sees. `host` passes on all features of the node, and allows live migration only between identical CPUs.',
     defaultText: 'the highest level up to `x86-64-v3` that all nodes support',
+    needsRestart: true,
+  }),
+  smbiosUuid: defineSetting({
+    schema: z.string().regex(/^(auto|[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12})$/, 'must be a UUID or "auto"'),
+    fallback: 'auto',
+    label: 'SMBIOS UUID',
+    description:
+      "The system UUID that the guest sees, or `auto` for the VM's ID. A clone and a restored copy get `auto`.",
+    defaultText: '`auto`',
     needsRestart: true,
   }),
   onPanic: defineSetting({
@@ -194,6 +207,16 @@ export const pickVmSettings = (source: SomeVmSettings): Partial<VmSettings> =>
 /** Returns all settings of a VM, with the fallback for each that `source` does not have. */
 export const getVmSettings = (source: SomeVmSettings): VmSettings =>
   mapSettings(({ fallback }, name) => source[name] ?? fallback) as VmSettings;
+
+/** Returns the boot order for a test that has only the VM's disks. A VM that boots from no disk tries all of them. */
+export const getDiskBootOrder = (vm: SomeVmSettings): VmSettings['bootOrder'] => {
+  const disks = getVmSettings(vm).bootOrder.filter((entry) => entry.startsWith('disk'));
+  return disks.length > 0 ? disks : ['disk'];
+};
+
+/** Returns the system UUID that the guest of a VM sees. */
+export const getSmbiosUuid = ({ id, smbiosUuid = 'auto' }: SomeVmSettings & { readonly id: string }): string =>
+  smbiosUuid === 'auto' ? id : smbiosUuid;
 
 /** Returns true if a process that was started with `before` must be restarted for `after` to take effect. */
 export const haveBootSettingsChanged = (before: SomeVmSettings, after: SomeVmSettings): boolean => {

@@ -17,9 +17,7 @@ const NAME_RULE =
 export const ComputeNameSchema = z.string().regex(new RegExp(`^${NAME_PATTERN}$`), NAME_RULE);
 /** The name of a VM, network, security group, load balancer or backup policy: `NAME` or `NAME.PROJECT`. */
 export const FullNameSchema = z.string().regex(new RegExp(`^${NAME_PATTERN}(\\.${PROJECT_PATTERN})?$`), NAME_RULE);
-/**
- * The ID of a VM, which is never reused. Nodes identify a VM by its ID, and the guest sees the ID as its system UUID.
- */
+/** The ID of a VM, which is never reused. Nodes identify a VM by its ID. It is also the default SMBIOS UUID. */
 export const VmIdSchema = z.string().regex(/^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/);
 export const VolumeNameSchema = z.string().regex(/^\w[\w.+@-]{0,127}$/, 'must be a valid volume name');
 
@@ -50,7 +48,11 @@ export type Volume = z.infer<typeof VolumeSchema>;
 
 export const MAX_DISKS = 16;
 export const MAX_NICS = 8;
-export const DiskBusSchema = z.enum(['virtio', 'sata']);
+export const DiskBusSchema = z.enum(['virtio', 'scsi', 'sata']);
+/** The serial number of a disk. Only SCSI allows more than 20 characters (see `DISK_BUSES`). */
+export const DiskSerialSchema = z
+  .string()
+  .regex(/^[\w.+ -]{1,36}$/, 'must be 1 to 36 letters, digits, spaces, "_", ".", "+" or "-"');
 export const NicModelSchema = z.enum(['virtio', 'e1000e', 'e1000', 'vmxnet3']);
 
 /** Limits for the reads and writes of a disk together. The minimums keep a guest from timing out on every request. */
@@ -74,11 +76,8 @@ export const VmDiskSchema = z.object({
   slot: z.number().int().min(0).lt(MAX_DISKS).optional(),
   /** Default: that of the VM's profile. */
   bus: DiskBusSchema.optional(),
-  /** The serial number that the guest sees. virtio and SATA both allow 20 characters. Default: from the slot. */
-  serial: z
-    .string()
-    .regex(/^[\w-]{1,20}$/)
-    .optional(),
+  /** The serial number that the guest sees. Default: from the slot. */
+  serial: DiskSerialSchema.optional(),
   limits: DiskLimitsSchema.optional(),
 });
 export type VmDisk = z.infer<typeof VmDiskSchema>;
@@ -191,7 +190,7 @@ export const VmSnapshotSchema = z.object({
   /** Whether the guest's file systems were frozen. Present only for a snapshot without the memory of a running VM. */
   wasFrozen: z.boolean().optional(),
   /** The disks that contain the snapshot. */
-  disks: z.array(SlottedDiskSchema.pick({ slot: true }).extend({ bus: DiskBusSchema })).max(MAX_DISKS),
+  disks: z.array(SlottedDiskSchema.pick({ slot: true, serial: true }).extend({ bus: DiskBusSchema })).max(MAX_DISKS),
 });
 export type VmSnapshot = z.infer<typeof VmSnapshotSchema>;
 

@@ -1,6 +1,7 @@
 /** Lists and describes the disks of a VM for the CLI and the dashboard. */
 import type { VmDiskInfo } from '../api/vm-disks';
 import type { Vm } from '../api/vms';
+import { DISK_BUSES } from '../compute/vm-disks';
 import { formatBytes } from '../text/format';
 
 export type ListedDisk = VmDiskInfo & { readonly isAttached: boolean };
@@ -15,7 +16,7 @@ export const listVmDisks = ({ status: { disks, unusedDisks = [] } }: Pick<Vm, 's
 export const describeDiskState = ({ isAttached, isPending, bus }: ListedDisk): string => {
   if (!isPending) return isAttached ? 'attached' : 'unused';
   if (isAttached) return 'attach pending (applies at the next start)';
-  return `detach pending (${bus === 'sata' ? 'applies at the next start' : 'waiting for the guest'})`;
+  return `detach pending (${DISK_BUSES[bus].canHotPlug ? 'waiting for the guest' : 'applies at the next start'})`;
 };
 
 /** Describes a disk's limits, such as "50 MiB/s, 500 IOPS". Returns null if the disk has none. */

@@ -1,4 +1,5 @@
 /** Builds the QEMU command line of a VM. The board of each hardware version is in a separate file. */
+import { getSmbiosUuid } from '@quorate/core/compute/vm-settings';
 import { FILES } from '../arguments';
 import type { HardwareInput } from './options';
 import { buildVersion2 } from './version-2';
@@ -28,7 +29,8 @@ const TRANSLATION_CACHE_MIB = 256;
 export const buildQemuArguments = (options: QemuArgumentOptions): string[] => {
   const { spec, accel, deviceArgs, trailingArgs = [], isIncoming, startsImmediately } = options;
   return [
-    ...['-name', spec.name, '-uuid', spec.id, ...(startsImmediately ? [] : ['-S']), '-nodefaults', '-no-user-config'],
+    ...['-name', spec.name, '-uuid', getSmbiosUuid(spec)],
+    ...[...(startsImmediately ? [] : ['-S']), '-nodefaults', '-no-user-config'],
     ...['-m', `${spec.memoryBytes}B`, '-accel', accel === 'kvm' ? 'kvm' : `tcg,tb-size=${TRANSLATION_CACHE_MIB}`],
     // QEMU's exit status does not distinguish a shutdown from a panic, so QEMU pauses until the agent has queried it.
     ...['-action', 'shutdown=pause,panic=pause'],

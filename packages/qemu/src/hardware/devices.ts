@@ -6,7 +6,7 @@
 import { backupDiskFile } from '@quorate/core/compute/backup-calls';
 import { getNicModel } from '@quorate/core/compute/nic-options';
 import { getGuestMtu } from '@quorate/core/compute/overlay';
-import { MAX_DISKS, MAX_NICS, type VmDisk, type VmNic, type VmSpec, type Volume } from '@quorate/core/compute/vm';
+import { MAX_DISKS, MAX_NICS, type VmNic, type VmSpec, type Volume } from '@quorate/core/compute/vm';
 import { getDiskBus, getDiskSerial, type SlottedDisk } from '@quorate/core/compute/vm-disks';
 import { getVmSettings, type SomeVmSettings, type VmSettings } from '@quorate/core/compute/vm-settings';
 import { diskNode, FILES, restoreSourceNode } from '../arguments';
@@ -44,6 +44,8 @@ const RECONNECT_SECONDS = 10 * 365 * 24 * 3_600;
 const NIC_DRIVERS = { virtio: 'virtio-net-pci', e1000e: 'e1000e', e1000: 'e1000', vmxnet3: 'vmxnet3' } as const;
 
 export const diskDeviceId = (slot: number): string => `disk-device${slot}`;
+/** Returns the QEMU device ID of a SCSI disk. Its controller has the ID `diskDeviceId(slot)`. */
+export const scsiDiskId = (slot: number): string => `scsi-disk${slot}`;
 export const nicDeviceId = (slot: number): string => `nic-device${slot}`;
 /** Returns the QEMU device ID of CD drive 0 or 1. */
 export const cdDeviceId = (drive: number): string => `cd-device${drive}`;
@@ -94,20 +96,31 @@ const buildSataControllers = (slots: readonly number[]): Properties[] =>
       addr: (FIRST_SATA_CONTROLLER_ADDRESS + index).toString(16),
     }));
 
-/** Returns the device of a disk whose block node is `diskNode(slot)`. QEMU cannot hot-plug a SATA disk. */
-export const buildDiskDevice = (vm: SomeVmSettings, disk: VmDisk, slot: number): Properties => {
+/**
+ * Returns the devices of a disk whose block node is `diskNode(slot)`, in the order in which QEMU must add them. The
+ * first has the ID `diskDeviceId(slot)`, and removing it removes the disk.
+ *
+ * Each SCSI disk has its own controller in the slot's root port. The VM's devices therefore depend only on its current
+ * disks, and a guest can refuse the removal of a SCSI disk like that of any PCI device.
+ */
+export const buildDiskDevices = (vm: SomeVmSettings, disk: SlottedDisk): Properties[] => {
+  const { slot } = disk;
+  const id = diskDeviceId(slot);
+  const serial = getDiskSerial(disk);
+  const bootindex = getBootIndex(vm, `disk${slot}`, slot) ?? getBootIndex(vm, 'disk', slot);
+  const drive = { drive: diskNode(slot), serial, bootindex, ...PAUSE_ON_DISK_ERROR };
+  const inRootPort = { bus: `disk-port${slot}`, addr: '0', id };
   const controller = getSataController(slot);
   const sataBus = controller < 0 ? `ide.${slot}` : `sata${controller}.${(slot - BUILT_IN_SATA_DISKS) % SATA_PORTS}`;
   return {
-    ...(getDiskBus(vm, disk) === 'sata'
-      ? { driver: 'ide-hd', bus: sataBus }
-      : { driver: 'virtio-blk-pci', bus: `disk-port${slot}`, addr: '0' }),
-    id: diskDeviceId(slot),
-    drive: diskNode(slot),
-    serial: getDiskSerial({ ...disk, slot }),
-    bootindex: getBootIndex(vm, 'disk', slot),
-    ...PAUSE_ON_DISK_ERROR,
-  };
+    virtio: [{ driver: 'virtio-blk-pci', ...inRootPort, ...drive }],
+    scsi: [
+      { driver: 'virtio-scsi-pci', ...inRootPort },
+      // Linux names the disk in /dev/disk/by-id after `device_id`, whose default has at most 20 characters.
+      { driver: 'scsi-hd', bus: `${id}.0`, 'scsi-id': 0, lun: 0, id: scsiDiskId(slot), device_id: serial, ...drive },
+    ],
+    sata: [{ driver: 'ide-hd', bus: sataBus, id, ...drive }],
+  }[getDiskBus(vm, disk)];
 };
 
 /** Returns the device of CD drive 0 or 1. `node` is the block node of the medium, or undefined for an empty drive. */
@@ -156,7 +169,7 @@ export const buildDiskArguments = (vm: SomeVmSettings, disks: readonly PreparedD
   const sataSlots = disks.filter((disk) => getDiskBus(vm, disk) === 'sata').map(({ slot }) => slot);
   const buildDisk = (disk: PreparedDisk): string[] => [
     ...buildDiskNodeArguments(disk, getPath),
-    ...deviceOption(buildDiskDevice(vm, disk, disk.slot)),
+    ...buildDiskDevices(vm, disk).flatMap(deviceOption),
   ];
   return [...buildSataControllers(sataSlots).flatMap(deviceOption), ...disks.flatMap(buildDisk)];
 };

@@ -1,12 +1,19 @@
 /** The disks of a VM and their limits. See "Disks and CDs" in ../DESIGN.md. */
 import { isDeepStrictEqual } from 'node:util';
 import { MAX_DISKS, type VmSpec } from '@quorate/core/compute/vm';
-import { getAllDisks, getAttachedDisks, getDiskBus, type SlottedDisk } from '@quorate/core/compute/vm-disks';
+import {
+  DISK_BUSES,
+  getAllDisks,
+  getAttachedDisks,
+  getDiskBus,
+  type SlottedDisk,
+} from '@quorate/core/compute/vm-disks';
 import { isTimeout, withTimeout } from '@quorate/kit/abort';
 import { diskNode } from '@quorate/qemu/arguments';
 import { getBlockDriver } from '@quorate/qemu/block-drivers/volumes';
 import { resolveBacking } from '@quorate/qemu/disk-chain';
-import { buildDiskArguments, diskDeviceId } from '@quorate/qemu/hardware/devices';
+import { buildDiskArguments, diskDeviceId, scsiDiskId } from '@quorate/qemu/hardware/devices';
+import { queryDeviceIds } from '@quorate/qemu/hot-plug';
 import { closeNode, plugDisk, queryNodesInUse, requestDiskRemoval, setDiskLimits } from '@quorate/qemu/live-storage';
 import type { Qmp } from '@quorate/qemu/qmp';
 import type { VmContext } from '../deps';
@@ -82,21 +89,28 @@ const applyDisks = async (target: Target): Promise<void> => {
   const requested: string[] = [];
   for (const disk of present) {
     const isUnwanted = !desired.some(({ slot }) => slot === disk.slot);
-    if (isUnwanted && getDiskBus(activeRun.run.spec, disk) === 'virtio' && (await requestDiskRemoval(qmp, disk.slot)))
-      requested.push(diskNode(disk.slot));
+    const { canHotPlug } = DISK_BUSES[getDiskBus(activeRun.run.spec, disk)];
+    if (isUnwanted && canHotPlug && (await requestDiskRemoval(qmp, disk.slot))) requested.push(diskNode(disk.slot));
   }
   if (requested.length > 0) {
     await waitForRelease(target, requested);
     present = await recordPresentDisks(target);
   }
 
+  // An interrupted hot-plug can leave a SCSI controller without a disk, which a migration's target would not have.
+  const deviceIds = await queryDeviceIds(qmp);
+  const kept = [...present, ...desired.filter((disk) => getDiskBus(spec, disk) === 'scsi')].map(({ slot }) => slot);
+  for (const slot of ALL_SLOTS)
+    if (deviceIds.has(diskDeviceId(slot)) && !kept.includes(slot)) await requestDiskRemoval(qmp, slot);
+
   for (const disk of desired) {
+    const bus = getDiskBus(spec, disk);
     const current = present.find(({ slot }) => slot === disk.slot);
-    if (current === undefined && (getDiskBus(spec, disk) === 'sata' || !canOpen(target, disk.volume))) continue;
+    if (current === undefined && (!DISK_BUSES[bus].canHotPlug || !canOpen(target, disk.volume))) continue;
     signal.throwIfAborted();
     if (current === undefined) {
       await vm.context.activation.requireNotFull(vm.record.spec);
-      const plugged = { ...disk, bus: 'virtio' } as const;
+      const plugged = { ...disk, bus };
       const base = await resolveBacking(disk, target.getPath);
       const aroundOpen = async (open: () => Promise<void>): Promise<void> => {
         const { run, process } = activeRun;
@@ -119,10 +133,11 @@ const recordPresentDisks = async (target: Target): Promise<readonly SlottedDisk[
   const { vm, activeRun, qmp } = target;
   const inUse = await queryNodesInUse(qmp);
   const recorded = getAttachedDisks(activeRun.run.spec);
-  // A disk that the run does not list was hot-plugged, which is possible only with virtio.
+  const deviceIds = await queryDeviceIds(qmp);
+  // A disk that the run does not list was hot-plugged. Its bus in the spec may have changed since then.
   const plugged = getAllDisks(vm.record.spec)
     .filter(({ slot }) => !recorded.some((disk) => disk.slot === slot))
-    .map((disk): SlottedDisk => ({ ...disk, bus: 'virtio' }));
+    .map((disk): SlottedDisk => ({ ...disk, bus: deviceIds.has(scsiDiskId(disk.slot)) ? 'scsi' : 'virtio' }));
   const known = [...recorded, ...plugged].sort((a, b) => a.slot - b.slot);
   for (const { slot } of known) if (!inUse.has(diskNode(slot))) await closeReleasedNode(target, diskNode(slot));
   const disks = known.filter(({ slot }) => inUse.has(diskNode(slot)));

@@ -88,6 +88,32 @@ describe.skipIf(installedQemu === null)('disks and CDs of a running VM', () => {
     expect(await findNode('iso1')).toBeUndefined();
   });
 
+  it('hot-plugs a SCSI disk at the address that it has after a restart, and boots from it', async () => {
+    const { node, vm, qmp, apply, findNode, createDisk } = await boot();
+    const serial = '0123456789abcdef-0123456789abcdef.01';
+    const spec = withSlots(vm.spec, [{ ...createDisk(3), bus: 'scsi', serial, limits: { iops: 50 } }], [0, 3]);
+    const read = (path: string, property: string) => qmp('qom-get', { path, property });
+    const describeDisk = async () => {
+      const values = [];
+      for (const property of ['serial', 'device_id', 'scsi-id', 'lun', 'parent_bus'])
+        values.push(await read('scsi-disk3', property));
+      return [...values, await read('disk-device3', 'parent_bus')];
+    };
+    expect(await apply(spec)).toMatchObject({ pid: vm.pid, isRestartNeeded: false });
+    const plugged = await describeDisk();
+    expect(plugged.slice(0, 2)).toEqual([serial, serial]);
+    await node.call(vmCalls.resizeDisk, { ...vm, disk: 3, sizeBytes: 2 * MIB });
+    expect(await findNode('disk3')).toMatchObject({ iops: 50, image: { 'virtual-size': 2 * MIB } });
+    expect(await apply(withChangedDisk(spec, 3, { serial: 'other' }))).toMatchObject({ isRestartNeeded: true });
+
+    const smbiosUuid = '0f8fad5b-d9cb-469f-a165-70867728950e';
+    await node.call(vmCalls.stop, { ...vm, isForced: true, waitMs: 0 });
+    await node.call(vmCalls.start, { ...vm, spec: { ...spec, smbiosUuid, bootOrder: ['disk3', 'disk'] } });
+    expect(await describeDisk()).toEqual(plugged);
+    expect(await read('scsi-disk3', 'bootindex')).toBeLessThan(Number(await read('disk-device0', 'bootindex')));
+    expect(await qmp('query-uuid')).toEqual({ UUID: smbiosUuid });
+  });
+
   it('uses direct I/O outside the local pool, after a hot-plug and after a start', async () => {
     const { node, vm, apply, findNode, createDisk } = await boot();
     const local = createDisk(3);

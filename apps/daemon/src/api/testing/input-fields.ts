@@ -37,6 +37,8 @@ const NEUTRAL_FIELDS = [
   // The caller's own keys, and settings for the guest.
   ...['sshKeys.create.name', 'sshKeys.delete.name', 'publicKey', 'user', 'password', 'sshKeys', 'userData'],
   ...['userDataBase64', 'networkConfig', 'httpPath'],
+  // Identifiers that only the guest sees.
+  ...['serial', 'smbiosUuid'],
   // Addresses. The rules in `modules/compute/projects` restrict the dangerous ones.
   ...['address', 'allowedSources', 'bridge', 'cidr', 'dns', 'gateway', 'mac', 'ports', 'range.first', 'range.last'],
   ...['searchDomains', 'images.create.spec.url', 'rules.allow', 'rules.deny'],

@@ -24,9 +24,11 @@ type DiskProps = Props & { readonly disk: ListedDisk };
 
 const BUS_OPTIONS = [
   { value: 'virtio', label: 'VirtIO' },
+  { value: 'scsi', label: 'SCSI (VirtIO SCSI)' },
   { value: 'sata', label: 'SATA (no hot-plug)' },
 ] as const;
 
+const SERIAL_HINT = 'The guest sees this in /dev/disk/by-id. SCSI allows 36 characters, and the other buses allow 20.';
 const ISO_HINT = 'You can add ISO images on the Images page.';
 
 /** Creates a disk, empty or from an image, and attaches it. */
@@ -43,13 +45,15 @@ export const AddDiskDialog = ({ vm, onClose }: Props) => {
       gib: '10',
       pool: vm.status.disks[0]?.pool ?? 'local',
       bus: vm.status.disks[0]?.bus ?? 'virtio',
+      serial: '',
     },
-    toInput: ({ image, gib, pool, bus }) => ({
+    toInput: ({ image, gib, pool, bus, serial }) => ({
       name: vm.metadata.fullName,
       image: toOptional(image),
       sizeBytes: image !== '' && gib.trim() === '' ? undefined : gibToBytes(gib),
       pool,
       bus,
+      serial: toOptional(serial),
     }),
     fields: { sizeBytes: 'gib' },
     messages: { gib: DISK_MESSAGE },
@@ -62,7 +66,7 @@ export const AddDiskDialog = ({ vm, onClose }: Props) => {
     <FormDialog
       form={form}
       title={`Add a disk to ${vm.metadata.fullName}`}
-      description="A running VM gets a VirtIO disk immediately, and a SATA disk at its next start."
+      description="A running VM gets a VirtIO or SCSI disk immediately, and a SATA disk at its next start."
       verb="Add disk"
       icon={Plus}
       mutation={add}
@@ -86,17 +90,19 @@ export const AddDiskDialog = ({ vm, onClose }: Props) => {
       />
       <FormSelect control={control} name="pool" label="Storage pool" options={pools.map(toNameOption)} />
       <FormSelect control={control} name="bus" label="Bus" options={BUS_OPTIONS} />
+      <FormText control={control} name="serial" label="Serial number" hint={SERIAL_HINT} placeholder="Automatic" />
     </FormDialog>
   );
 };
 
-/** Changes the limits and the bus of a disk. */
-export const EditDiskDialog = ({ vm, disk: { slot, bus, limits }, onClose }: DiskProps) => {
+/** Changes the limits, the bus and the serial number of a disk. */
+export const EditDiskDialog = ({ vm, disk: { slot, bus, serial = '', limits }, onClose }: DiskProps) => {
   const api = useApi();
   const { form, control } = useApiForm({
     schema: EditVmDiskInputSchema,
     defaultValues: {
       bus,
+      serial,
       mibPerSecond: limits?.bytesPerSecond === undefined ? '' : String(limits.bytesPerSecond / MIB),
       iops: String(limits?.iops ?? ''),
     },
@@ -104,6 +110,7 @@ export const EditDiskDialog = ({ vm, disk: { slot, bus, limits }, onClose }: Dis
       name: vm.metadata.fullName,
       disk: slot,
       bus: values.bus,
+      serial: values.serial === serial ? undefined : values.serial,
       bytesPerSecond: values.mibPerSecond === '' ? null : Math.round(Number(values.mibPerSecond) * MIB),
       iops: values.iops === '' ? null : Number(values.iops),
     }),
@@ -118,7 +125,7 @@ export const EditDiskDialog = ({ vm, disk: { slot, bus, limits }, onClose }: Dis
     <FormDialog
       form={form}
       title={`Edit disk ${slot} of ${vm.metadata.fullName}`}
-      description="Limits count reads and writes together, and apply immediately. A new bus applies at the next start."
+      description="Limits count reads and writes together, and apply immediately. A new bus or serial number applies at the next start."
       verb="Save"
       icon={Save}
       mutation={edit}
@@ -135,6 +142,7 @@ export const EditDiskDialog = ({ vm, disk: { slot, bus, limits }, onClose }: Dis
       />
       <FormText control={control} name="iops" label="IOPS limit" placeholder="No limit" inputMode="numeric" />
       <FormSelect control={control} name="bus" label="Bus" options={BUS_OPTIONS} />
+      <FormText control={control} name="serial" label="Serial number" hint={SERIAL_HINT} />
     </FormDialog>
   );
 };

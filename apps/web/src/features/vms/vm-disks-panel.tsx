@@ -2,7 +2,7 @@
 
 /** The panels for disks and CD drives on the Hardware tab of a VM. */
 import type { Vm } from '@quorate/core/api/vms';
-import { FIRST_DISK_SLOT } from '@quorate/core/compute/vm-disks';
+import { DISK_BUSES, FIRST_DISK_SLOT } from '@quorate/core/compute/vm-disks';
 import {
   describeDiskLimits,
   describeDiskState,
@@ -46,7 +46,7 @@ const DISK_COLUMNS: readonly Column<ListedDisk>[] = [
     header: 'Device',
     cell: ({ bus, serial }) => (
       <>
-        {bus === 'sata' ? 'SATA' : 'VirtIO'}
+        {DISK_BUSES[bus].label}
         <span className="block font-mono text-xs whitespace-nowrap text-soft">{serial}</span>
       </>
     ),

@@ -4,7 +4,7 @@ import type { FieldChange, FieldPath } from '@quorate/core/api/manifests';
 import type { DiskSpec } from '@quorate/core/api/vm-spec';
 import { toCatalogImageName } from '@quorate/core/catalog/catalogs';
 import { isAllowed } from '@quorate/core/compute/project-limits';
-import { FIRST_DISK_SLOT, getDiskBus } from '@quorate/core/compute/vm-disks';
+import { DISK_BUSES, FIRST_DISK_SLOT, getDiskBus } from '@quorate/core/compute/vm-disks';
 import { compareValues } from '@quorate/core/manifests/compare';
 import type { ManifestSpec } from '@quorate/core/manifests/documents';
 import { toBytes } from '@quorate/core/resources/size';
@@ -81,6 +81,7 @@ export const resolveDisks = ({ project, spec, current }: Target<'VM'>, context: 
       image: kept === undefined ? image : kept.image,
       pool: pool ?? kept?.pool,
       bus: disk.bus ?? kept?.bus,
+      serial: disk.serial ?? kept?.serial,
       limits: disk.limits,
       detached: disk.detached || undefined,
     };
@@ -94,22 +95,25 @@ const hasImage = ({ image: actual }: DiskSpec, image: string | undefined): boole
 
 /** Compares the disks by slot. `needsRestart` is set as if the VM were running. */
 export const compareDisks = (current: Spec, spec: Spec): FieldChange[] => {
-  const isSata = (disk: DiskSpec) => getDiskBus(spec, disk) === 'sata';
+  const canHotPlug = (disk: DiskSpec) => DISK_BUSES[getDiskBus(spec, disk)].canHotPlug;
   const listed = (spec.disks ?? []).flatMap((disk, index): FieldChange[] => {
     const existing = findDisk(current.disks, disk.slot);
     const path = ['spec', 'disks', index];
-    if (existing === undefined) return [{ path, to: disk, needsRestart: isSata(disk) }];
+    if (existing === undefined) return [{ path, to: disk, needsRestart: !canHotPlug(disk) }];
     return compareValues(existing, disk, path).map((change) => {
       const field = change.path[3];
       if (field === 'image' || field === 'size' || field === 'pool')
         return { ...change, path: getDiskPath(spec, index, field), destroysData: field === 'image' || undefined };
-      if (field === 'bus') return { ...change, needsRestart: isSata(disk) !== isSata(existing) };
-      return { ...change, needsRestart: field === 'detached' && isSata(disk) };
+      if (field === 'bus') return { ...change, needsRestart: getDiskBus(spec, disk) !== getDiskBus(spec, existing) };
+      return { ...change, needsRestart: field === 'serial' || (field === 'detached' && !canHotPlug(disk)) };
     });
   });
   const removed = (current.disks ?? []).filter(({ slot }) => findDisk(spec.disks, slot) === undefined);
   return [...listed, ...removed.map((from) => ({ path: ['spec', 'disks'], from, destroysData: true }))];
 };
+
+/** Returns the fields that `vms.editDisk` changes. */
+const pickEditable = ({ bus, serial, limits }: DiskSpec) => ({ bus, serial, limits });
 
 /** Returns the slot of the disk that a step deletes or replaces, or undefined. */
 export const findDestroyedSlot = ({ input, destroysData }: Step): number | undefined =>
@@ -159,9 +163,9 @@ export const planDiskSteps = (
         `must be at least ${existing.size}, because disks cannot shrink`,
       );
     if (disk.size !== existing.size) steps.push(step('resize', slot, { sizeBytes: request.sizeBytes }));
-    if (disk.bus !== existing.bus || compareValues(existing.limits, disk.limits, []).length > 0) {
+    if (compareValues(pickEditable(existing), pickEditable(disk), []).length > 0) {
       const { bytesPerSecond = null, iops = null } = request.limits ?? {};
-      steps.push(step('editDisk', slot, { bus: disk.bus, bytesPerSecond, iops }));
+      steps.push(step('editDisk', slot, { bus: disk.bus, serial: disk.serial, bytesPerSecond, iops }));
     }
     if (detached !== existing.detached) steps.push(step(detached ? 'detachDisk' : 'attachDisk', slot));
   }

@@ -67,11 +67,20 @@ const hasValue = (text: string | null): boolean => text !== null && text !== 'nu
 const join = (parts: readonly unknown[]): string => parts.filter(Boolean).join(', ');
 const formatSize = (size: string): string => formatBytes(toBytes(size));
 
-const describeDisk = ({ size, pool, image, bus, limits, detached }: AuditedVm['spec']['disks'][number]): string =>
+const describeDisk = ({
+  size,
+  pool,
+  image,
+  bus,
+  serial,
+  limits,
+  detached,
+}: AuditedVm['spec']['disks'][number]): string =>
   join([
     `${formatSize(size)} on ${pool}`,
     image && `from ${image}`,
     bus,
+    serial && `serial number ${serial}`,
     limits?.bytesPerSecond && `${formatSize(limits.bytesPerSecond)}/s`,
     limits?.iops && `${limits.iops} IOPS`,
     detached && 'detached',

@@ -91,8 +91,9 @@ export const createDiskOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
       const current = requireDisk(record.spec, input.disk);
       const { bus = current.bus, bytesPerSecond = current.limits?.bytesPerSecond, iops = current.limits?.iops } = input;
       const limits = normalizeLimits({ bytesPerSecond: bytesPerSecond ?? undefined, iops: iops ?? undefined });
-      validateDisks(record.spec, [{ bus }]);
-      return toChange(record, withChangedDisk(record.spec, input.disk, { bus, limits }));
+      const spec = withChangedDisk(record.spec, input.disk, { bus, serial: input.serial ?? current.serial, limits });
+      validateDisks(spec, getAllDisks(spec));
+      return toChange(record, spec);
     }),
     /** Also throws `CONFIRMATION_REQUIRED`, or `IN_USE` if the disk is attached or is part of a snapshot. */
     deleteDisk: defineOperation('vm.delete-disk', planDelete),
@@ -120,7 +121,7 @@ const planAdd = async (
   const cluster = await readPlacementState(deps, signal);
   const defaultPool = requireDisk(spec, FIRST_DISK_SLOT).volume.pool;
   const { pool, ...planned } = await planDisk(deps, { request: input, cluster, defaultPool, vm: spec }, signal);
-  validateDisks(spec, [planned]);
+  validateDisks(spec, [...getAllDisks(withoutDisk(spec, slot)), { ...planned, slot }]);
   const pools = [{ name: pool.name, bytes: 0 }];
   await cluster.place({ ...getRequirements(spec), memoryBytes: 0, pools, node, ignoresRules: true });
   // The random part keeps a new disk from taking over a file that an earlier disk in this slot has left behind.

@@ -3,7 +3,8 @@
 import type { DiskRequest } from '@quorate/core/api/vm-disks';
 import type { DiskSpec, VmRequestSpec } from '@quorate/core/api/vm-spec';
 import { ALLOW_ALL, type ProjectSpec } from '@quorate/core/compute/project';
-import type { DiskLimits, PoolLocation, VmDisk, VmSpec } from '@quorate/core/compute/vm';
+import { type DiskLimits, getSlot, type PoolLocation, type VmDisk, type VmSpec } from '@quorate/core/compute/vm';
+import { DISK_BUSES, getDiskBus, getDiskSerial } from '@quorate/core/compute/vm-disks';
 import { getVmSettings, type SomeVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
 import { toBytes } from '@quorate/core/resources/size';
@@ -22,17 +23,35 @@ export const normalizeLimits = (limits: DiskLimits | undefined): DiskLimits | un
   limits?.bytesPerSecond === undefined && limits?.iops === undefined ? undefined : limits;
 
 /**
- * Checks that a VM's hardware supports its disks.
+ * Checks that a VM's hardware supports all of its disks, and that the guest can tell them apart.
  *
  * @throws AppError `INVALID_INPUT`.
  */
-export const validateDisks = (vm: SomeVmSettings, disks: readonly Pick<VmDisk, 'bus'>[]): void => {
+export const validateDisks = (vm: SomeVmSettings, disks: readonly Pick<VmDisk, 'bus' | 'serial' | 'slot'>[]): void => {
   const hasSata = disks.some(({ bus }) => bus === 'sata');
   if (hasSata && getVmSettings(vm).arch !== 'x86_64')
     throw new AppError('INVALID_INPUT', {
       message: 'SATA disks are available only for x86_64 VMs',
-      hint: 'Use the bus "virtio".',
+      hint: 'Use the bus "virtio" or "scsi".',
     });
+  const slotsBySerial = new Map<string, number>();
+  for (const [index, disk] of disks.entries()) {
+    const slot = getSlot(disk, index);
+    const serial = getDiskSerial({ ...disk, slot });
+    const { label, maxSerialLength } = DISK_BUSES[getDiskBus(vm, disk)];
+    if (serial.length > maxSerialLength)
+      throw new AppError('INVALID_INPUT', {
+        message: `the serial number of disk ${slot} has ${serial.length} characters, but a ${label} disk allows ${maxSerialLength}`,
+        hint: 'Use a shorter serial number, or the bus "scsi".',
+      });
+    // Multipath software in the guest would treat the two disks as one.
+    if (slotsBySerial.has(serial))
+      throw new AppError('INVALID_INPUT', {
+        message: `disks ${slotsBySerial.get(serial)} and ${slot} have the same serial number "${serial}"`,
+        hint: 'Give each disk of the VM its own serial number.',
+      });
+    slotsBySerial.set(serial, slot);
+  }
 };
 
 type DiskContext = {
@@ -68,16 +87,18 @@ export const planDisk = async (
     sizeBytes,
     image: image?.name ?? null,
     ...(request.bus && { bus: request.bus }),
+    ...(request.serial && { serial: request.serial }),
     ...(limits && { limits }),
   };
 };
 
 /** Converts a disk in a spec to the request that adds the disk to a VM. */
-export const toDiskRequest = ({ size, image, pool, bus, limits }: DiskSpec): DiskRequest => ({
+export const toDiskRequest = ({ size, image, pool, bus, serial, limits }: DiskSpec): DiskRequest => ({
   sizeBytes: toBytes(size),
   image,
   pool,
   bus,
+  serial,
   limits: limits && { ...limits, bytesPerSecond: toBytes(limits.bytesPerSecond) },
 });
 
@@ -103,7 +124,8 @@ export const planNewVmDisks = async (
   signal: AbortSignal,
 ): Promise<PlannedDisk[]> => {
   const requests = specs.map(toDiskRequest);
-  const disks: PlannedDisk[] = [{ ...first, bus: requests[0]?.bus, limits: normalizeLimits(requests[0]?.limits) }];
+  const { bus, serial, limits } = requests[0] ?? {};
+  const disks: PlannedDisk[] = [{ ...first, bus, serial, limits: normalizeLimits(limits) }];
   for (const request of requests.slice(1))
     disks.push(await planDisk(deps, { request, cluster, defaultPool: first.pool, vm }, signal));
   validateDisks(settings, disks);

@@ -217,6 +217,7 @@ const planClone = async (
     nics,
     seed: originalSpec.seed && volume(originalSpec.seed.pool, 'seed', originalSpec.seed.format),
     isolated,
+    smbiosUuid: 'auto',
   };
   const { labels } = original.metadata;
   const warnings = await readCopyWarnings(deps, { spec, labels, originalName: name }, signal);
@@ -248,7 +249,7 @@ const planRestore = async (deps: VmsDeps, input: RestoreRequest, context: Reques
   }));
   // The rules must not prevent a restore, for example in a rebuilt cluster whose nodes have no labels yet.
   const requirements = { name, project, cpus, pools, nics, placement, labels, node: input.node, ignoresRules: !start };
-  const settings = { ...getVmSettings(template.settings), isolated };
+  const settings = { ...getVmSettings(template.settings), isolated, ...(restored.isCopy && { smbiosUuid: 'auto' }) };
   const capabilities = getRequiredCapabilities(settings);
   const sizes = backupDisks.map((disk, index) => ({ pool: diskPools[index] ?? pool, sizeBytes: disk.virtualBytes }));
   const place = createNewVmPlacer(deps, { cluster, disks: sizes }, signal);

@@ -1,7 +1,7 @@
 /**
  * Decides what a restored VM takes from its backup. Every restored VM gets the original's device layout, so that the
  * guest boots. A VM that is restored under the original's last name also gets the original's identity: its ID, which is
- * the guest's system UUID and part of its cloud-init instance ID, its MAC and IP addresses, its port forwards, and HA.
+ * part of its cloud-init instance ID, its SMBIOS UUID, its MAC and IP addresses, its port forwards, and HA.
  * The identity of a VM that has moved belongs to its new project, so its earlier backups are always restored as copies.
  * A copy is isolated by default, and does not get the original's IP addresses even if they are free.
  */

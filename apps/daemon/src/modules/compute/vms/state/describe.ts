@@ -37,12 +37,13 @@ export const describeVm = (record: VmRecord, toImageName = (fullName: string) =>
   return {
     cpus: spec.cpus,
     memory: toSize(spec.memoryBytes),
-    disks: getAllDisks(spec).map(({ slot, sizeBytes, image, volume, bus, limits }) => ({
+    disks: getAllDisks(spec).map(({ slot, sizeBytes, image, volume, bus, serial, limits }) => ({
       slot,
       size: toSize(sizeBytes),
       image: image === null ? undefined : toImageName(image),
       pool: volume.pool.name,
       bus,
+      serial,
       limits: limits && { ...limits, bytesPerSecond: toSize(limits.bytesPerSecond) },
       detached: spec.unusedDisks?.some((disk) => disk.slot === slot) || undefined,
     })),
