@@ -37,6 +37,7 @@ const NOT_EXCEEDED = {
   deletedUploads: 'It takes 1,000 consecutive requests, and leaves only small markers. See upload-budgets.test.ts.',
   tunnels: 'A tunnel needs a guest with a server. Tunnels use the same limiter and route as consoles.',
   fileRestores: 'It needs libguestfs, and a node enforces it. See sessions.test.ts of the agent.',
+  allowedAddresses: 'They count toward selectorMatches, which this drill uses up. See allowed-addresses.int.test.ts.',
   events: 'It rejects nothing. Old events are deleted every five minutes.',
   finishedJobs: 'It rejects nothing. Old jobs are deleted every five minutes.',
   runningJobs: 'It rejects nothing. Further jobs wait, as those that create the VMs of this drill do.',

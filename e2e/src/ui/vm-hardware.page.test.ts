@@ -123,9 +123,19 @@ test.describe("a VM's hardware in the dashboard", { tag: '@extended' }, () => {
     const added = page.getByRole('group', { name: 'NIC 2' });
     await added.getByLabel('Model').selectOption('e1000e');
     await added.getByLabel('Port forwarding').fill('53:53/udp');
+    await added.getByLabel('Allowed addresses').fill('10.92.9');
+    await expect(added).toContainText('Enter up to 16 IPv4 addresses or ranges');
+    await added.getByLabel('Allowed addresses').fill('10.92.9.9, 10.1.0.0/24');
+    await expectAccessibleAndResponsive(page, 'vm-edit-nics');
+    const allowedAddresses = ['10.92.9.9', '10.1.0.0/24'];
     const nics = [
       { network: 'office', mac: '52:54:00:00:01:02', vlan: 30, rateLimitMbps: null, forwards: [] },
-      { network: 'default', model: 'e1000e', forwards: [{ protocol: 'udp', hostPort: 53, guestPort: 53 }] },
+      {
+        network: 'default',
+        model: 'e1000e',
+        allowedAddresses,
+        forwards: [{ protocol: 'udp', hostPort: 53, guestPort: 53 }],
+      },
     ];
     expect(await submit(page, 'Save')).toEqual([['update', { name: 'db1', metadata: VERSION, spec: { nics } }]]);
   });

@@ -37,11 +37,13 @@ const selectEntries = (text: string, model: NetworkModel | undefined, { mac }: N
   const [member] = model?.findMembers('mac', mac) ?? [];
   if (!overlay || !member?.address) return '';
   const own = [`${member.address}/32`, `${getEui64Address(overlay.ipv6Cidr, mac)}/128`];
+  const floating = new Set(member.floatingAddresses);
   const isIn = (blocks: readonly string[]) => (address: string) =>
     isIP(address) !== 0 && blocks.some((block) => cidrContains(block, address));
   const entries = text.split('\n').filter((line) => {
     const addresses = ENTRY.exec(line)?.slice(1, 3) ?? [];
-    return addresses.some(isIn(own)) && addresses.every(isIn([overlay.cidr, overlay.ipv6Cidr, PROXY_CIDR]));
+    const isOwn = addresses.some((address) => floating.has(address) || isIn(own)(address));
+    return isOwn && addresses.every(isIn([overlay.cidr, overlay.ipv6Cidr, PROXY_CIDR]));
   });
   return entries
     .slice(0, MAX_ENTRIES)

@@ -16,7 +16,7 @@ import type { StateCopy } from './state/copy';
 /** The changed members by key. `before` is undefined for a new member, and `after` for a removed one. */
 export type MemberChanges = Map<string, { readonly before: Member | undefined; readonly after: Member | undefined }>;
 export type NetworkModel = ReturnType<typeof createNetworkModel>;
-type Index = 'mac' | 'address' | 'selector';
+type Index = 'mac' | 'address' | 'floating' | 'selector';
 
 /** Creates the model. The lists that it returns stay the same objects until their content changes. */
 export const createNetworkModel = (copy: StateCopy) => {
@@ -92,7 +92,12 @@ const compare = (a: string, b: string): number => Number(a > b) - Number(a < b);
 const listIndexKeys = (member: Member | undefined): string[] =>
   member === undefined
     ? []
-    : [`mac/${member.mac}`, `address/${member.address}`, ...member.selectors.map((id) => `selector/${id}`)];
+    : [
+        `mac/${member.mac}`,
+        `address/${member.address}`,
+        ...(member.floatingAddresses ?? []).map((address) => `floating/${address}`),
+        ...member.selectors.map((id) => `selector/${id}`),
+      ];
 
 /** The order does not depend on the order of the updates, so a restart does not reload HAProxy. */
 const listBalancers = (entries: readonly StateEntry[]): ResolvedBalancer[] => {

@@ -7,7 +7,13 @@ import { FILTER_TABLE, type PortsInput, renderHostBridgeTables } from './firewal
 import { createLane } from './lane';
 import { createNetworkModel, type NetworkModel } from './model';
 import type { NodeState } from './node-state';
-import { createOverlayNetwork, type OverlayNetwork, removeOverlayNetwork, withoutDisplaced } from './overlay-network';
+import {
+  createOverlayNetwork,
+  type OverlayNetwork,
+  removeOverlayNetwork,
+  withoutDisplaced,
+  withoutTakenAddresses,
+} from './overlay-network';
 import type { Failure } from './protocol';
 import type { StateCopy } from './state/copy';
 import { startPass } from './steps';
@@ -68,7 +74,7 @@ const createBridgeDriver = (node: NodeState, { network, model, onDrift }: Driver
   );
   return {
     apply: ({ isRepair }: PassOptions): Promise<Failure[]> => {
-      const ports = node.getPorts(network);
+      const ports = withoutTakenAddresses(node.getPorts(network), model);
       const connected = new Set(withoutDisplaced(ports, model));
       const render = getRender(ports.flatMap((port) => (connected.has(port) ? [] : port.tap)).join(' '));
       return applyFilters({ ports, tracking: node.getTracking(), isRepair, render });

@@ -84,7 +84,7 @@ export const createOverlayNetwork = (node: NodeState, { model, overlay: first, o
   return {
     /** Applies the model and the network's ports, and returns the failures. Calls must not overlap. */
     apply: async (options: PassOptions) => {
-      const ports = withoutDisplaced(node.getPorts(name), model);
+      const ports = withoutTakenAddresses(withoutDisplaced(node.getPorts(name), model), model);
       const taps = ports.map(({ tap }) => tap);
       let isNew = false;
       const setup = startPass(applied, false);
@@ -123,6 +123,23 @@ export const withoutDisplaced = (ports: readonly LocalPort[], model: NetworkMode
       model.getBalancers().some((balancer) => balancer.address === address));
   // The filters are rendered again for each new list.
   return ports.some(isDisplaced) ? ports.filter((port) => !isDisplaced(port)) : ports;
+};
+
+/**
+ * Removes the floating addresses that a port must not use. A port follows the VM's spec on this node, so after a cluster
+ * restore, the state can assign the address to another NIC or to a load balancer.
+ */
+export const withoutTakenAddresses = (ports: readonly LocalPort[], model: NetworkModel): readonly LocalPort[] => {
+  const checked = ports.map((port) => {
+    const isTaken = (address: string): boolean =>
+      model.findMembers('address', address).length > 0 ||
+      model.getBalancers().some((balancer) => balancer.address === address) ||
+      // An unlisted NIC can belong to an earlier project with the same name.
+      (model.findMembers('floating', address).length > 0 && model.findPortMembers(port).length === 0);
+    if (!port.floatingAddresses?.some(isTaken)) return port;
+    return { ...port, floatingAddresses: port.floatingAddresses.filter((address) => !isTaken(address)) };
+  });
+  return checked.some((port, index) => port !== ports[index]) ? checked : ports;
 };
 
 /** Returns false if the network has no bridge. */

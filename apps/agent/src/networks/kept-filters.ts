@@ -72,6 +72,12 @@ const isAtLeastAsStrict = (rules: NetworkRules, kept: NetworkRules): boolean =>
   isDenyingAll(rules) ||
   (rules.allow.every((rule) => kept.allow.includes(rule)) && kept.deny.every((rule) => rules.deny.includes(rule)));
 
+/** A floating address from the backup must not get the access that the NIC's selectors have. */
+const withFloatingAddresses = ({ floatingAddresses: _, ...entry }: Entry<'member'>, { floatingAddresses }: Member) => ({
+  ...entry,
+  ...(floatingAddresses && { floatingAddresses }),
+});
+
 const mergeMembers = ({ kept, restored, isReleased }: States): MergedMember[] => {
   const keptMembers = select(kept, 'member');
   const byMac = new Map(keptMembers.map((member) => [member.mac, member]));
@@ -87,7 +93,8 @@ const mergeMembers = ({ kept, restored, isReleased }: States): MergedMember[] =>
   return select(restored, 'member').map((entry): MergedMember => {
     const old = byMac.get(entry.mac);
     const { shortId, keptGroups } = old ?? byVm.get(entry.vm) ?? {};
-    const own = keptGroups !== undefined && shortId === entry.shortId ? { ...entry, keptGroups } : entry;
+    const grouped = keptGroups !== undefined && shortId === entry.shortId ? { ...entry, keptGroups } : entry;
+    const own = old === undefined ? grouped : withFloatingAddresses(grouped, old);
     const withSelectors = (selectors: readonly string[]) => ({ ...own, selectors: [...new Set(selectors)].sort() });
     if (isReleased('vm', entry.vm)) {
       // The cluster cannot evaluate the selector of a group that it has lost.

@@ -3,6 +3,7 @@
  * the VM's NIC file before it is performed, so that the next agent can complete or undo it.
  */
 import { isDeepStrictEqual } from 'node:util';
+import { resolveAllowedAddresses } from '@quorate/core/compute/allowed-addresses';
 import type { NetworkBackend } from '@quorate/core/compute/network-backend';
 import { getNetworkId, isBridgeId, type LocalPort } from '@quorate/core/compute/network-state';
 import type { Forward, VmNic, VmSpec } from '@quorate/core/compute/vm';
@@ -127,7 +128,8 @@ const createPortOperations = ({ clock, nicFiles, taps, sync }: AttachmentDeps) =
   const toPort = ({ spec }: Vm, nic: SlottedNic): LocalPort => {
     const { mac, address, forwards, securityGroups, antiSpoofing } = nic;
     const network = getNetworkId(nic.network, spec.project);
-    const port = { vmId: spec.id, tap: taps.tapName(spec.id, nic.slot), mac, address, forwards, network };
+    const allowed = resolveAllowedAddresses(nic, spec);
+    const port = { vmId: spec.id, tap: taps.tapName(spec.id, nic.slot), mac, address, forwards, network, ...allowed };
     if (nic.network.type === 'bridge') return { ...port, securityGroups, antiSpoofing };
     if (sync.state.getOverlay(network) && sync.state.findMember(network, { vm: spec.name, mac })) return port;
     throw new AppError('NODE_UNSCHEDULABLE', {
@@ -167,7 +169,13 @@ const createPortOperations = ({ clock, nicFiles, taps, sync }: AttachmentDeps) =
       const nic = { ...to, address: from.address, forwards: from.forwards };
       const recorded = nicFiles.get(vm.spec.id).ports.find((port) => port.tap === tap);
       const fields = ['forwards', 'securityGroups', 'antiSpoofing'] as const;
-      if (fields.every((key) => [from, recorded].every((entry) => isDeepStrictEqual(entry?.[key], nic[key])))) return;
+      const isUnchanged = fields.every((key) =>
+        [from, recorded].every((entry) => isDeepStrictEqual(entry?.[key], nic[key])),
+      );
+      // Allowed addresses also depend on the VM's isolation, whose last change may have failed.
+      const allowed =
+        from.allowedAddresses ?? to.allowedAddresses ?? recorded?.floatingAddresses ?? recorded?.routedRanges;
+      if (isUnchanged && allowed === undefined) return;
       await sync.requireService(vm.signal);
       await sync.refreshState([getId(vm, to)], vm.signal);
       await operations.put(vm, [nic]);

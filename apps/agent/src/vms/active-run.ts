@@ -4,8 +4,9 @@
  */
 
 import { hasOverlayNic } from '@quorate/core/compute/network-backend';
-import type { ProcessState, VmSample, VmSpec } from '@quorate/core/compute/vm';
+import type { ProcessState, VmSpec } from '@quorate/core/compute/vm';
 import { findDifferingSlots, findDisk } from '@quorate/core/compute/vm-disks';
+import type { VmSample } from '@quorate/core/compute/vm-sample';
 import { pickVmSettings } from '@quorate/core/compute/vm-settings';
 import { isSameVmConfig } from '@quorate/qemu/arguments';
 import { findFailedDisk } from '@quorate/qemu/disks';

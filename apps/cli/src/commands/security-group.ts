@@ -68,7 +68,7 @@ const createCommand: CommandFactory = (run) =>
   withSpecOptions(
     defineNamedCommand(
       'create',
-      'Create a security group. A direction that you omit is not restricted. The protocol is tcp, udp, icmp or any. The peer is any, network, proxy (load balancers, port forwards and "quorate ssh"), lb:NAME, a CIDR block or a label selector.',
+      'Create a security group. A direction that you omit is not restricted. The protocol is tcp, udp, icmp, vrrp or any. The peer is any, network, proxy (load balancers, port forwards and "quorate ssh"), lb:NAME, a CIDR block or a label selector.',
       [
         "db --selector app=db --inbound 'tcp:5432 from app=web' --inbound 'tcp:22 from proxy'",
         "internal --all-vms --outbound 'any to network'",

@@ -22,18 +22,20 @@ import { type TaskOptions, VM_ARGUMENT } from './vm-task';
 
 type NicOptions = Partial<Readonly<Record<'address' | 'mac' | 'model' | 'vlan' | 'rate', string>>> & {
   readonly forward?: readonly string[];
+  readonly allowAddress?: readonly string[];
   readonly securityGroups?: string;
   readonly antiSpoofing?: string;
 };
 type NicEdit = TaskOptions & { readonly name: string; readonly verb: string; readonly change: object };
 
 const SLOT_ARGUMENT = ['<slot>', 'slot of the NIC, as shown by "quorate vm nic list"'] as const;
-const INLINE_OPTIONS = ['mac', 'model', 'vlan', 'rate', 'security-groups', 'anti-spoofing'];
+const INLINE_OPTIONS = ['mac', 'model', 'vlan', 'rate', 'security-groups', 'anti-spoofing', 'allow-address'];
 
 const COLUMNS: readonly Column<Vm['status']['nics'][number]>[] = [
   { title: 'SLOT', cell: ({ slot }) => String(slot) },
   { title: 'NETWORK', cell: ({ network }) => network },
   { title: 'ADDRESSES', cell: (nic) => listNicAddresses(nic).join(' ') || '-' },
+  { title: 'ALLOWED ADDRESSES', cell: ({ allowedAddresses }) => allowedAddresses?.join(' ') ?? '-' },
   { title: 'MAC', cell: ({ mac }) => mac },
   { title: 'MODEL', cell: ({ model }) => model },
   { title: 'VLAN', cell: ({ vlan }) => String(vlan ?? '-') },
@@ -74,7 +76,17 @@ const parseSwitch = (option: string, text: string | undefined): boolean | undefi
 };
 
 /** The API's schema validates the result. */
-const parseNicOptions = ({ address, mac, model, vlan, rate, forward, securityGroups, antiSpoofing }: NicOptions) => ({
+const parseNicOptions = ({
+  address,
+  mac,
+  model,
+  vlan,
+  rate,
+  forward,
+  securityGroups,
+  antiSpoofing,
+  allowAddress,
+}: NicOptions) => ({
   address,
   ...(mac !== undefined && { mac: mac.toLowerCase() }),
   model: model as NicRequest['model'],
@@ -82,6 +94,7 @@ const parseNicOptions = ({ address, mac, model, vlan, rate, forward, securityGro
   rateLimitMbps: parseNumberOrNone('--rate', rate),
   securityGroups: parseSwitch('--security-groups', securityGroups),
   antiSpoofing: parseSwitch('--anti-spoofing', antiSpoofing),
+  allowedAddresses: allowAddress?.flatMap((text) => text.split(',')).filter((text) => text !== 'none'),
   forwards: forward?.filter((text) => text !== 'none').map(parsePortForward),
 });
 
@@ -92,10 +105,12 @@ export const parseNetworkOption = (text: string): Omit<NicRequest, 'forwards'> =
   if (invalid !== undefined)
     throw new AppError('INVALID_INPUT', {
       message: `invalid option ${JSON.stringify(invalid.join('='))} in --network`,
-      hint: 'The options are mac=ADDRESS, model=MODEL, vlan=ID, rate=MBITS, security-groups=on and anti-spoofing=on, for example --network office,vlan=20.',
+      hint: 'The options are mac=ADDRESS, model=MODEL, vlan=ID, rate=MBITS, allow-address=ADDRESS, security-groups=on and anti-spoofing=on, for example --network office,vlan=20.',
     });
   const { 'security-groups': securityGroups, 'anti-spoofing': antiSpoofing, ...others } = Object.fromEntries(options);
-  const { forwards: _, ...nic } = parseNicOptions({ ...others, securityGroups, antiSpoofing, address });
+  const allowAddress = options.flatMap(([key, value = '']) => (key === 'allow-address' ? value : []));
+  const allowed = allowAddress.length > 0 && { allowAddress };
+  const { forwards: _, ...nic } = parseNicOptions({ ...others, securityGroups, antiSpoofing, address, ...allowed });
   return { network, ...nic };
 };
 
@@ -107,6 +122,11 @@ const withNicOptions = (command: Command): Command =>
     .option('--rate <mbits>', 'limit for each direction in Mbit/s, for a NIC on a bridge, or "none"')
     .option('--security-groups <on|off>', "apply the VM's security groups to a NIC on a bridge")
     .option('--anti-spoofing <on|off>', 'drop packets with a forged source address from a NIC on a bridge')
+    .option(
+      '--allow-address <address>',
+      'additional address, FIRST-LAST or CIDR block that the guest may use, such as a floating IP; repeat for each, or use "none"',
+      (value: string, before: readonly string[] = []) => [...before, value],
+    )
     .option(
       '--forward <[udp:]host:guest>',
       'forward a port on the node to this NIC; repeat for each port, or use "none"',
@@ -169,6 +189,7 @@ const setCommand: CommandFactory = (run) =>
     defineVmChangeCommand('set', 'Change a NIC of a running or stopped VM. The NIC keeps its slot and MAC address.', [
       'quorate vm nic set web1 0 --forward 2222:22 --forward 8081:80',
       'quorate vm nic set web1 1 --vlan 30 --rate none',
+      'quorate vm nic set web1 0 --allow-address 10.92.200.1',
     ]),
   )
     .argument(...SLOT_ARGUMENT)

@@ -158,6 +158,7 @@ const formatNicLine = ({
   rateLimitMbps,
   securityGroups,
   antiSpoofing,
+  allowedAddresses,
 }: VmStatus['nics'][number]): string =>
   [
     `network ${network}`,
@@ -168,6 +169,7 @@ const formatNicLine = ({
     ...(rateLimitMbps === undefined ? [] : [`limited to ${rateLimitMbps} Mbit/s`]),
     ...(securityGroups ? ['security groups'] : []),
     ...(antiSpoofing ? ['anti-spoofing'] : []),
+    ...(allowedAddresses === undefined ? [] : [`allowed addresses ${allowedAddresses.join(' ')}`]),
     ...forwards.map(
       ({ protocol, hostPort, guestPort }) => `node port ${hostPort}/${protocol} → guest port ${guestPort}`,
     ),

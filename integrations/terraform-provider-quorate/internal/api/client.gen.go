@@ -355,28 +355,30 @@ type NetworkStatus struct {
 
 // NicRequest defines model for NicRequest.
 type NicRequest struct {
-	Address        *string                  `json:"address,omitempty"`
-	AntiSpoofing   *bool                    `json:"antiSpoofing,omitempty"`
-	Forwards       *[]ForwardRequest        `json:"forwards,omitempty"`
-	Mac            *string                  `json:"mac,omitempty"`
-	Model          *string                  `json:"model,omitempty"`
-	Network        string                   `json:"network"`
-	RateLimitMbps  nullable.Nullable[int64] `json:"rateLimitMbps,omitempty"`
-	SecurityGroups *bool                    `json:"securityGroups,omitempty"`
-	Vlan           nullable.Nullable[int64] `json:"vlan,omitempty"`
+	Address          *string                  `json:"address,omitempty"`
+	AllowedAddresses *[]string                `json:"allowedAddresses,omitempty"`
+	AntiSpoofing     *bool                    `json:"antiSpoofing,omitempty"`
+	Forwards         *[]ForwardRequest        `json:"forwards,omitempty"`
+	Mac              *string                  `json:"mac,omitempty"`
+	Model            *string                  `json:"model,omitempty"`
+	Network          string                   `json:"network"`
+	RateLimitMbps    nullable.Nullable[int64] `json:"rateLimitMbps,omitempty"`
+	SecurityGroups   *bool                    `json:"securityGroups,omitempty"`
+	Vlan             nullable.Nullable[int64] `json:"vlan,omitempty"`
 }
 
 // NicUpdate defines model for NicUpdate.
 type NicUpdate struct {
-	Address        *string                  `json:"address,omitempty"`
-	AntiSpoofing   *bool                    `json:"antiSpoofing,omitempty"`
-	Forwards       *[]ForwardRequest        `json:"forwards,omitempty"`
-	Mac            *string                  `json:"mac,omitempty"`
-	Model          *string                  `json:"model,omitempty"`
-	Network        string                   `json:"network"`
-	RateLimitMbps  nullable.Nullable[int64] `json:"rateLimitMbps,omitempty"`
-	SecurityGroups *bool                    `json:"securityGroups,omitempty"`
-	Vlan           nullable.Nullable[int64] `json:"vlan,omitempty"`
+	Address          *string                  `json:"address,omitempty"`
+	AllowedAddresses *[]string                `json:"allowedAddresses,omitempty"`
+	AntiSpoofing     *bool                    `json:"antiSpoofing,omitempty"`
+	Forwards         *[]ForwardRequest        `json:"forwards,omitempty"`
+	Mac              *string                  `json:"mac,omitempty"`
+	Model            *string                  `json:"model,omitempty"`
+	Network          string                   `json:"network"`
+	RateLimitMbps    nullable.Nullable[int64] `json:"rateLimitMbps,omitempty"`
+	SecurityGroups   *bool                    `json:"securityGroups,omitempty"`
+	Vlan             nullable.Nullable[int64] `json:"vlan,omitempty"`
 }
 
 // PlacementRequest defines model for PlacementRequest.
@@ -567,10 +569,11 @@ type VmDisk struct {
 
 // VmNic defines model for VmNic.
 type VmNic struct {
-	Address      nullable.Nullable[string] `json:"address"`
-	AntiSpoofing *bool                     `json:"antiSpoofing,omitempty"`
-	DnsName      *string                   `json:"dnsName,omitempty"`
-	Forwards     []struct {
+	Address          nullable.Nullable[string] `json:"address"`
+	AllowedAddresses *[]string                 `json:"allowedAddresses,omitempty"`
+	AntiSpoofing     *bool                     `json:"antiSpoofing,omitempty"`
+	DnsName          *string                   `json:"dnsName,omitempty"`
+	Forwards         []struct {
 		GuestPort int64  `json:"guestPort"`
 		HostPort  int64  `json:"hostPort"`
 		Protocol  string `json:"protocol"`
@@ -617,9 +620,10 @@ type VmSpec struct {
 	Isolated        *bool   `json:"isolated,omitempty"`
 	Memory          string  `json:"memory"`
 	Nics            []struct {
-		Address      *string `json:"address,omitempty"`
-		AntiSpoofing *bool   `json:"antiSpoofing,omitempty"`
-		Forwards     *[]struct {
+		Address          *string   `json:"address,omitempty"`
+		AllowedAddresses *[]string `json:"allowedAddresses,omitempty"`
+		AntiSpoofing     *bool     `json:"antiSpoofing,omitempty"`
+		Forwards         *[]struct {
 			GuestPort int64  `json:"guestPort"`
 			HostPort  int64  `json:"hostPort"`
 			Protocol  string `json:"protocol"`
@@ -1101,15 +1105,16 @@ type VmsUpdateJSONBody struct {
 	Metadata   *MetadataUpdate `json:"metadata,omitempty"`
 	RemoveNic  *int64          `json:"removeNic,omitempty"`
 	SetNic     *struct {
-		Address        *string                  `json:"address,omitempty"`
-		AntiSpoofing   *bool                    `json:"antiSpoofing,omitempty"`
-		Forwards       *[]ForwardRequest        `json:"forwards,omitempty"`
-		Model          *string                  `json:"model,omitempty"`
-		Network        *string                  `json:"network,omitempty"`
-		RateLimitMbps  nullable.Nullable[int64] `json:"rateLimitMbps,omitempty"`
-		SecurityGroups *bool                    `json:"securityGroups,omitempty"`
-		Slot           int64                    `json:"slot"`
-		Vlan           nullable.Nullable[int64] `json:"vlan,omitempty"`
+		Address          *string                  `json:"address,omitempty"`
+		AllowedAddresses *[]string                `json:"allowedAddresses,omitempty"`
+		AntiSpoofing     *bool                    `json:"antiSpoofing,omitempty"`
+		Forwards         *[]ForwardRequest        `json:"forwards,omitempty"`
+		Model            *string                  `json:"model,omitempty"`
+		Network          *string                  `json:"network,omitempty"`
+		RateLimitMbps    nullable.Nullable[int64] `json:"rateLimitMbps,omitempty"`
+		SecurityGroups   *bool                    `json:"securityGroups,omitempty"`
+		Slot             int64                    `json:"slot"`
+		Vlan             nullable.Nullable[int64] `json:"vlan,omitempty"`
 	} `json:"setNic,omitempty"`
 	Spec     *VmSpecUpdate `json:"spec,omitempty"`
 	Status   any           `json:"status,omitempty"`

@@ -36,7 +36,7 @@ type peerModel struct {
 
 func newSecurityGroup() resource.Resource {
 	rule := attributes{
-		"protocol":    required.enum("Protocol.", "tcp", "udp", "icmp", "any"),
+		"protocol":    required.enum("Protocol.", "tcp", "udp", "icmp", "vrrp", "any"),
 		"ports":       stringsOrEmpty("Destination ports, such as `443` or `8000-8099`. An empty list means all ports."),
 		"description": optional.string("Description of the rule."),
 		"peer": required.object("The other side of the connection.", attributes{

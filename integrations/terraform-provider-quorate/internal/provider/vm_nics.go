@@ -17,6 +17,7 @@ type nicModel struct {
 	RateLimitMbps  *int64         `tfsdk:"rate_limit_mbps"`
 	SecurityGroups *bool          `tfsdk:"security_groups"`
 	AntiSpoofing   *bool          `tfsdk:"anti_spoofing"`
+	Allowed        []string       `tfsdk:"allowed_addresses"`
 	Forwards       []forwardModel `tfsdk:"forwards"`
 	IPv6Address    *string        `tfsdk:"ipv6_address"`
 	DNSName        *string        `tfsdk:"dns_name"`
@@ -31,14 +32,15 @@ type forwardModel struct {
 
 func nicsAttribute() schema.Attribute {
 	return required.objects("NICs. A NIC that stays in its network keeps its addresses.", attributes{
-		"network":         required.string("Network, such as `default`."),
-		"address":         automatic.string("IPv4 address. It is null if an external DHCP server assigns the address."),
-		"mac":             automatic.string("MAC address in lowercase."),
-		"model":           automatic.string("Device model, such as `virtio` or `e1000e`."),
-		"vlan":            automatic.int("VLAN tag on a bridge, or 0 for none."),
-		"rate_limit_mbps": optional.int("Limit for each direction on a bridge, in Mbit/s."),
-		"security_groups": automatic.bool("Whether security groups apply. This is always true in an overlay network."),
-		"anti_spoofing":   automatic.bool("Whether forged packets are dropped. This is always true in an overlay network."),
+		"network":           required.string("Network, such as `default`."),
+		"address":           automatic.string("IPv4 address. It is null if an external DHCP server assigns the address."),
+		"mac":               automatic.string("MAC address in lowercase."),
+		"model":             automatic.string("Device model, such as `virtio` or `e1000e`."),
+		"vlan":              automatic.int("VLAN tag on a bridge, or 0 for none."),
+		"rate_limit_mbps":   optional.int("Limit for each direction on a bridge, in Mbit/s."),
+		"security_groups":   automatic.bool("Whether security groups apply. This is always true in an overlay network."),
+		"anti_spoofing":     automatic.bool("Whether forged packets are dropped. This is always true in an overlay network."),
+		"allowed_addresses": stringsOrEmpty("Additional IPv4 addresses, ranges and CIDR blocks that the guest may use."),
 		"forwards": objectsOrEmpty("Ports that are forwarded from the node.", attributes{
 			"protocol":   withDefault("tcp", optional.enum("Protocol.", "tcp", "udp")),
 			"host_port":  required.int("Port on the node."),
@@ -89,15 +91,16 @@ func toNICRequests(nics []nicModel) *[]api.NicRequest {
 			nic.VLAN = nil
 		}
 		requests[index] = api.NicRequest{
-			Network:        *nic.Network,
-			Address:        nic.Address,
-			Mac:            nic.MAC,
-			Model:          nic.Model,
-			Vlan:           toNullable(nic.VLAN),
-			RateLimitMbps:  toNullable(nic.RateLimitMbps),
-			SecurityGroups: nic.SecurityGroups,
-			AntiSpoofing:   nic.AntiSpoofing,
-			Forwards:       &forwards,
+			Network:          *nic.Network,
+			Address:          nic.Address,
+			Mac:              nic.MAC,
+			Model:            nic.Model,
+			Vlan:             toNullable(nic.VLAN),
+			RateLimitMbps:    toNullable(nic.RateLimitMbps),
+			SecurityGroups:   nic.SecurityGroups,
+			AntiSpoofing:     nic.AntiSpoofing,
+			AllowedAddresses: new(orEmpty(nic.Allowed)),
+			Forwards:         &forwards,
 		}
 	}
 	return &requests
@@ -130,6 +133,7 @@ func toNICModels(prior []nicModel, nics []api.VmNic) []nicModel {
 			RateLimitMbps:  nic.RateLimitMbps,
 			SecurityGroups: new(isOverlay || deref(nic.SecurityGroups)),
 			AntiSpoofing:   new(isOverlay || deref(nic.AntiSpoofing)),
+			Allowed:        orEmpty(deref(nic.AllowedAddresses)),
 			Forwards:       forwards,
 			IPv6Address:    nic.Ipv6Address,
 			DNSName:        nic.DnsName,

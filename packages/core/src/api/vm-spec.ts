@@ -1,6 +1,7 @@
 /** The spec of a VM in requests, responses and manifests. Nodes use another form, `VmSpec` in `compute/vm.ts`. */
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
+import { AllowedAddressesSchema } from '../compute/allowed-addresses';
 import { MAX_SPREAD_VMS, PlacementRulesInputSchema, PlacementRulesSchema } from '../compute/placement-rules';
 import {
   ComputeNameSchema,
@@ -56,6 +57,9 @@ export const NicRequestSchema = z.strictObject({
     .boolean()
     .optional()
     .describe('Drop packets with a forged source address. Off by default on a bridge, and always on otherwise.'),
+  allowedAddresses: AllowedAddressesSchema.optional().describe(
+    'Additional IPv4 addresses, ranges (`FIRST-LAST`) and CIDR blocks that the guest may use, such as a floating IP or the subnets behind a router. An empty list removes all.',
+  ),
 });
 export type NicRequest = z.output<typeof NicRequestSchema>;
 

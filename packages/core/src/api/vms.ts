@@ -85,6 +85,8 @@ const VM_STATUS = {
       /** The filters of a NIC on a bridge. An overlay network always applies both. */
       securityGroups: z.boolean().optional(),
       antiSpoofing: z.boolean().optional(),
+      /** They have no effect while the VM is isolated. */
+      allowedAddresses: z.array(z.string()).optional(),
     }),
   ),
   /** How to log in, or null if the VM has no forward to port 22 and no known address on a bridge. */

@@ -55,6 +55,7 @@ export const BUDGETS = {
   // Network state
   nics: { label: 'NICs', unit: 'count', default: 1_000, inDefaultProject: null },
   portForwards: { label: 'port forwards', unit: 'count', default: 500, inDefaultProject: null },
+  allowedAddresses: { label: 'allowed addresses', unit: 'count', default: 2_500, inDefaultProject: null },
   securityRules: { label: 'security group rules', unit: 'count', default: 2_500, inDefaultProject: null },
   selectors: { label: 'distinct selectors', unit: 'count', default: 200, inDefaultProject: null },
   selectorMatches: { label: 'selector matches', unit: 'count', default: 20_000, inDefaultProject: null },

@@ -4,6 +4,7 @@
  */
 
 import { AppError } from '../errors/app-error';
+import { resolveAllowedAddresses } from './allowed-addresses';
 import {
   type ConnectionExplanation,
   type ExplainConnectionInput,
@@ -30,7 +31,11 @@ import { type Direction, formatSecurityRule, type SecurityRule } from './securit
 import type { NetworkConfig, VmNic } from './vm';
 
 /** `warning` says why the VM's node does not enforce its rules. */
-export type ExplainVm = LabeledVm & { readonly name: string; readonly warning: string | null };
+export type ExplainVm = LabeledVm & {
+  readonly name: string;
+  readonly warning: string | null;
+  readonly isolated?: boolean | undefined;
+};
 type Balancer = Pick<ResolvedBalancer, 'name' | 'address' | 'port' | 'backends'> & {
   readonly published: LoadBalancerSpec['published'];
   readonly network: string;
@@ -64,6 +69,9 @@ const toStep = (stage: ExplainStep['stage'], isAllowed: boolean, message: string
 });
 const noRoute = (message: string): ExplainStep[] => [toStep('route', false, message)];
 
+const hasFloatingAddress = ({ vm, nic }: Port, address: string): boolean =>
+  resolveAllowedAddresses(nic, vm).floatingAddresses?.includes(address) ?? false;
+
 /** Returns the NICs of the VM with this name, or the NICs with this address. */
 const findPorts = ({ vms, network }: Query, text: string): Port[] => {
   const hasAddress = (nic: VmNic) =>
@@ -71,10 +79,17 @@ const findPorts = ({ vms, network }: Query, text: string): Port[] => {
   return vms
     .flatMap((vm) => vm.nics.map((nic) => ({ vm, nic })))
     .filter(({ nic }) => network === undefined || nic.network.name === network)
-    .filter(({ vm, nic }) => (isAddress(text) ? hasAddress(nic) : vm.name === text));
+    .filter(({ vm, nic }) =>
+      isAddress(text) ? hasAddress(nic) || hasFloatingAddress({ vm, nic }, text) : vm.name === text,
+    );
 };
 
-const getAddress = ({ from, to, warnings }: Query, { vm, nic }: Port): string => {
+/** `text` is the source or the destination of the query, whichever has selected the port. */
+const getAddress = ({ from, to, warnings }: Query, { vm, nic }: Port, text: string): string => {
+  if (hasFloatingAddress({ vm, nic }, text)) {
+    warnings.add(`${text} is a floating address. The result applies while VM ${vm.name} holds it.`);
+    return text;
+  }
   const usesIpv6 = isIpv6(from) || isIpv6(to);
   const address = getAssignedAddresses(nic, getPrefix(nic.network)).find((entry) => isIpv6(entry) === usesIpv6);
   if (address === undefined)
@@ -166,13 +181,15 @@ const explainFromVm = (query: Query, sources: readonly [Port, ...Port[]]): Expla
   const targets = findPorts(query, to);
   for (const source of sources) {
     const network = source.nic.network.name;
-    const target = targets.find(({ nic }) => nic.network.name === network && nic.vlan === source.nic.vlan);
+    const reachable = targets.filter(({ nic }) => nic.network.name === network && nic.vlan === source.nic.vlan);
+    // Only a floating address has several VMs.
+    const target = reachable.find(({ vm }) => vm !== source.vm) ?? reachable[0];
     if (target?.vm === source.vm) return [toStep('route', true, 'The connection does not leave the VM.')];
     if (target !== undefined)
       return [
         toStep('route', true, `Both VMs are in network ${network}.`),
-        checkGroups(query, 'outbound', { ...source, peer: getAddress(query, target) }),
-        checkGroups(query, 'inbound', { ...target, peer: getAddress(query, source) }),
+        checkGroups(query, 'outbound', { ...source, peer: getAddress(query, target, to) }),
+        checkGroups(query, 'inbound', { ...target, peer: getAddress(query, source, from) }),
       ];
     const balancer = query.balancers.find(
       (entry) => entry.network === network && [entry.name, entry.address].includes(to),
@@ -190,7 +207,7 @@ const explainFromVm = (query: Query, sources: readonly [Port, ...Port[]]): Expla
     return isAddress(to)
       ? explainEgress(query, source, to)
       : noRoute(`${from} and ${to} have no network in common. Overlay networks are isolated.`);
-  const address = getAddress(query, bridged);
+  const address = getAddress(query, bridged, to);
   if (address === UNKNOWN_ADDRESS)
     throw new AppError('INVALID_INPUT', {
       message: `the address of VM ${to} is unknown, because Quorate does not assign it`,
@@ -200,7 +217,7 @@ const explainFromVm = (query: Query, sources: readonly [Port, ...Port[]]): Expla
   query.warnings.add('The connection depends on routers outside Quorate.');
   if (usesNat)
     query.warnings.add(`${to} sees the address of a node as the source. Specify that address to check CIDR rules.`);
-  const peer = usesNat ? UNKNOWN_ADDRESS : getAddress(query, source);
+  const peer = usesNat ? UNKNOWN_ADDRESS : getAddress(query, source, from);
   return [...explainEgress(query, source, address), checkGroups(query, 'inbound', { ...bridged, peer })];
 };
 
@@ -229,6 +246,8 @@ const explainFromOutside = (query: Query): ExplainStep[] => {
     if (isBridged && from === PROXY_SOURCE) continue;
     const inbound = checkGroups(query, 'inbound', { ...target, peer: isBridged ? from : PROXY_ADDRESS });
     if (isBridged || from === PROXY_SOURCE) return [inbound];
+    // A port forward leads only to the NIC's own address.
+    if (hasFloatingAddress(target, to)) continue;
     const forward = target.nic.forwards.find((entry) => entry.guestPort === port && entry.protocol === protocol);
     if (forward !== undefined)
       return [toStep('route', true, `Port ${forward.hostPort} of the VM's node is forwarded to this port.`), inbound];

@@ -48,7 +48,7 @@ export type Peer = z.infer<typeof PeerSchema>;
 
 /** An allow rule. It matches the blocks in `peers`, and the addresses of the members that have its `selector`. */
 const ResolvedRuleSchema = z.object({
-  protocol: z.enum(['tcp', 'udp', 'icmp', 'any']),
+  protocol: z.enum(['tcp', 'udp', 'icmp', 'vrrp', 'any']),
   /** An empty list matches all ports. */
   ports: z.array(z.object({ first: PortSchema, last: PortSchema })),
   peers: z.array(CidrSchema),
@@ -75,6 +75,8 @@ const MemberSchema = z.object({
   predecessorShortId: z.string().max(8).optional(),
   mac: MacSchema,
   address: z.ipv4().nullable(),
+  /** The selectors also match these addresses. The NIC's own port decides which addresses the NIC may use. */
+  floatingAddresses: z.array(z.ipv4()).optional(),
   /** The selectors of security groups and their rules that match the VM. */
   selectors: z.array(SelectorIdSchema),
   /** Set only by the agent, for its own unmanaged VM. These groups apply instead of those that select the NIC. */
@@ -214,6 +216,9 @@ export const LocalPortSchema = z.object({
   /** The filters of a NIC on a host bridge. */
   securityGroups: z.boolean().optional(),
   antiSpoofing: z.boolean().optional(),
+  /** The other source addresses that pass anti-spoofing. See `resolveAllowedAddresses`. */
+  floatingAddresses: z.array(z.ipv4()).optional(),
+  routedRanges: z.array(z.object({ first: z.ipv4(), last: z.ipv4() })).optional(),
   forwards: z.array(ForwardSchema),
 });
 export type LocalPort = z.infer<typeof LocalPortSchema>;

@@ -6,6 +6,7 @@
 import { AppError } from '../errors/app-error';
 import { DEFAULT_PROJECT } from '../resources/metadata';
 import { describeForProject, toFullName } from '../resources/names';
+import { listFloatingAddresses } from './allowed-addresses';
 import { assignSlots, type NicOptionsRequest, planNicOptions } from './nic-options';
 import { type Forward, getSlot, type NetworkConfig, type VmNic, type VmSpec } from './vm';
 
@@ -68,8 +69,9 @@ type NicRequest = NicOptionsRequest & {
   readonly address?: string | undefined;
   readonly forwards: readonly Forward[];
 };
-type Holder = Pick<VmSpec, 'name' | 'project'>;
-type VmWithNics = Holder & { readonly nics: readonly VmNic[] };
+/** `isFloating` marks a VM that has the address only as an allowed address, which other VMs of its project can share. */
+type Holder = Pick<VmSpec, 'name' | 'project'> & { readonly isFloating?: boolean };
+type VmWithNics = Pick<VmSpec, 'name' | 'project'> & { readonly nics: readonly VmNic[] };
 type PlanNicsInput = {
   /** The VM's name. The addresses that a VM of this name holds count as free. */
   readonly name: string;
@@ -92,22 +94,25 @@ type FindHolder = (address: number) => string | undefined;
 export const createAddressIndex = () => {
   const macs = new Map<string, readonly Holder[]>();
   const byNetwork = new Map<string, Map<number, readonly Holder[]>>();
-  const update = ({ nics }: VmWithNics, change: (holders: readonly Holder[]) => readonly Holder[]): void => {
-    const apply = <Key>(index: Map<Key, readonly Holder[]>, key: Key): void => {
-      const holders = change(index.get(key) ?? []);
+  const update = (vm: VmWithNics, change: (holders: readonly Holder[], holder: Holder) => readonly Holder[]): void => {
+    const floating = { name: vm.name, project: vm.project, isFloating: true };
+    const apply = <Key>(index: Map<Key, readonly Holder[]>, key: Key, holder: Holder = vm): void => {
+      const holders = change(index.get(key) ?? [], holder);
       if (holders.length === 0) index.delete(key);
       else index.set(key, holders);
     };
-    for (const { network, mac, address } of nics) {
+    for (const nic of vm.nics) {
+      const { network, mac, address } = nic;
       apply(macs, mac);
       if (address === null) continue;
       const holders = byNetwork.get(network.name) ?? new Map<number, readonly Holder[]>();
       byNetwork.set(network.name, holders);
       apply(holders, ipv4ToNumber(address));
+      for (const shared of listFloatingAddresses(nic)) apply(holders, ipv4ToNumber(shared), floating);
     }
   };
   return {
-    add: (vm: VmWithNics): void => update(vm, (holders) => [...holders, vm]),
+    add: (vm: VmWithNics): void => update(vm, (holders, holder) => [...holders, holder]),
     remove: (vm: VmWithNics): void => update(vm, (holders) => holders.filter(({ name }) => name !== vm.name)),
     hasMac: (mac: string): boolean => macs.has(mac),
     /** Returns the VMs that hold each IP address of a network, by the address as a number. */
@@ -130,19 +135,23 @@ export const planNics = (input: PlanNicsInput): VmNic[] => {
   const matched = matchCurrentNics(input);
   const macs = new Set([...currentNics, ...matched].map(({ mac }) => mac));
   const assigned: { readonly network: string; readonly address: number }[] = [];
-  const describeHolder = (holder: Holder | undefined) =>
-    holder === undefined || holder.project === project ? holder?.name : 'a VM of another project';
   const assignAddress = (network: NetworkPlan, requested: string | null): string | null => {
     const holders = addresses.getHolders(network.name);
     const findHolder: FindHolder = (address) =>
-      describeHolder(holders?.get(address)?.find((holder) => holder.name !== name)) ??
+      describeHolder(
+        holders?.get(address)?.find((holder) => holder.name !== name),
+        project,
+      ) ??
       (assigned.some((entry) => entry.network === network.name && entry.address === address) ? 'this VM' : undefined);
     if (requested !== null) requireAvailable(network, requested, findHolder);
     const address = requested ?? findFreeAddress(network, findHolder);
     if (address !== null) assigned.push({ network: network.name, address: ipv4ToNumber(address) });
     return address;
   };
-  // Reserve the fixed addresses first, so that automatic assignment skips them.
+  // Reserve the floating and the fixed addresses first, so that automatic assignment skips them.
+  for (const { network, options } of matched)
+    for (const address of requireFloatingAvailable({ network, ...options }, input))
+      assigned.push({ network: network.name, address: ipv4ToNumber(address) });
   for (const { network, address } of matched) if (address !== null) assignAddress(network, address);
   const slots = assignSlots(matched.map(({ slot }) => slot));
   return matched.map(({ network, address, forwards, mac, options }, index) => {
@@ -165,6 +174,48 @@ export const planNics = (input: PlanNicsInput): VmNic[] => {
       ...options,
     };
   });
+};
+
+const describeHolder = (holder: Holder | undefined, project: string): string | undefined => {
+  if (holder === undefined) return undefined;
+  if (holder.project !== project) return 'a VM of another project';
+  return holder.isFloating ? `${holder.name}, as an allowed address` : holder.name;
+};
+
+/** Returns the holder that keeps a VM from using an address as a floating address. */
+const findRival = (holders: readonly Holder[] | undefined, vm: Holder): Holder | undefined =>
+  holders?.find(({ name, project, isFloating }) => name !== vm.name && !(isFloating && project === vm.project));
+
+/** Returns the floating addresses of a NIC. Throws like `requireAvailable`. */
+const requireFloatingAvailable = (
+  nic: Pick<VmNic, 'allowedAddresses'> & { readonly network: NetworkPlan },
+  vm: PlanNicsInput,
+): string[] => {
+  const floating = listFloatingAddresses(nic);
+  const holders = floating.length === 0 ? undefined : vm.addresses.getHolders(nic.network.name);
+  for (const address of floating) {
+    requireAvailable(nic.network, address, () => undefined);
+    const rival = describeHolder(findRival(holders?.get(ipv4ToNumber(address)), vm), vm.project);
+    if (rival !== undefined)
+      throw new AppError('IN_USE', {
+        message: `${address} cannot be an allowed address, because it belongs to ${rival} in network ${nic.network.name}`,
+        hint: 'Choose an address that is not assigned. Only the VMs of one project can share an allowed address.',
+      });
+  }
+  return floating;
+};
+
+/** Returns those allowed addresses that a NIC can keep if its VM gets another project, or the NIC another network. */
+export const listPortableAddresses = (
+  { network, allowedAddresses = [] }: VmNic,
+  target: Holder & Pick<PlanNicsInput, 'addresses'> & { readonly network: NetworkPlan },
+): string[] => {
+  if (network.cidr !== target.network.cidr || network.type !== target.network.type) return [];
+  const holders = target.addresses.getHolders(target.network.name);
+  const isFree = (address: string): boolean => findRival(holders?.get(ipv4ToNumber(address)), target) === undefined;
+  return allowedAddresses.filter((entry) =>
+    listFloatingAddresses({ network, allowedAddresses: [entry] }).every(isFree),
+  );
 };
 
 /** A guest could not tell which NIC leads to an address that two of its networks have. */

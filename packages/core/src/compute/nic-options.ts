@@ -1,5 +1,6 @@
 /** The slot, model, VLAN tag, rate limit and filters of a NIC: how they are planned and validated. Pure. */
 import { AppError } from '../errors/app-error';
+import { validateAllowedAddresses } from './allowed-addresses';
 import { getSlot, MAX_NICS, type NetworkConfig, type VmNic } from './vm';
 import { getVmSettings, type SomeVmSettings } from './vm-settings';
 
@@ -10,6 +11,8 @@ export type NicOptionsRequest = {
   readonly rateLimitMbps?: number | null | undefined;
   readonly securityGroups?: boolean | undefined;
   readonly antiSpoofing?: boolean | undefined;
+  /** An empty list removes all entries. */
+  readonly allowedAddresses?: readonly string[] | undefined;
 };
 
 /** Returns the VLAN of a NIC, or undefined if the NIC is on the bridge's untagged network. */
@@ -22,19 +25,21 @@ export const getNicModel = (vm: SomeVmSettings, { model }: Pick<VmNic, 'model'>)
 /**
  * Returns the options of a NIC after a request. Options without a value are left out.
  *
- * @param existing - The NIC that the request changes, if any. Its VLAN tag is not carried over to another network.
+ * @param existing - The NIC that the request changes, if any. Its VLAN tag and its allowed addresses are not carried
+ *   over to another network.
  * @throws AppError `INVALID_INPUT` for an option that the network does not allow.
  */
 export const planNicOptions = (
   { network, ...request }: NicOptionsRequest & { readonly network: NetworkConfig },
   existing: VmNic | undefined,
-): Pick<VmNic, 'model' | 'vlan' | 'rateLimitMbps' | 'securityGroups' | 'antiSpoofing'> => {
+): Pick<VmNic, 'model' | 'vlan' | 'rateLimitMbps' | 'securityGroups' | 'antiSpoofing' | 'allowedAddresses'> => {
   const {
     model = existing?.model,
     vlan = existing?.network.name === network.name ? existing.vlan : undefined,
     rateLimitMbps = network.type === 'bridge' ? existing?.rateLimitMbps : undefined,
     securityGroups = existing?.securityGroups,
     antiSpoofing = existing?.antiSpoofing,
+    allowedAddresses = (existing?.network.name === network.name && existing.allowedAddresses) || [],
   } = request;
   if (network.type === 'overlay' && (securityGroups === false || antiSpoofing === false))
     throw new AppError('INVALID_INPUT', {
@@ -51,12 +56,14 @@ export const planNicOptions = (
       message: `all NICs in network ${network.name} are in VLAN ${network.vlan}, so a NIC cannot use VLAN ${vlan}`,
       hint: 'Omit the VLAN tag, or choose another network.',
     });
+  validateAllowedAddresses(allowedAddresses, network);
   return {
     ...(model && { model }),
     ...(vlan && network.vlan === undefined && { vlan }),
     ...(rateLimitMbps && { rateLimitMbps }),
     ...(network.type === 'bridge' && securityGroups && { securityGroups }),
     ...(network.type === 'bridge' && antiSpoofing && { antiSpoofing }),
+    ...(allowedAddresses.length > 0 && { allowedAddresses: [...allowedAddresses] }),
   };
 };
 
@@ -81,6 +88,7 @@ export const toClonedNicRequest = (nic: VmNic, index: number) => {
     rateLimitMbps,
     securityGroups,
     antiSpoofing,
+    allowedAddresses: nic.allowedAddresses ?? [],
   };
 };
 

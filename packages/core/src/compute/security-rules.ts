@@ -39,7 +39,9 @@ export type RulePeer = z.infer<typeof PeerSchema>;
 
 const RuleSchema = z
   .strictObject({
-    protocol: z.enum(['tcp', 'udp', 'icmp', 'any'], { error: 'the protocol must be tcp, udp, icmp or any' }),
+    protocol: z.enum(['tcp', 'udp', 'icmp', 'vrrp', 'any'], {
+      error: 'the protocol must be tcp, udp, icmp, vrrp or any',
+    }),
     ports: z
       .array(PortRangeSchema)
       .max(MAX_PORT_RANGES)

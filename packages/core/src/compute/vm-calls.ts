@@ -11,11 +11,11 @@ import {
   DesiredPowerSchema,
   VmIdSchema,
   VmIsoSchema,
-  VmSampleSchema,
   VmSnapshotSchema,
   VmSpecSchema,
   VmStatusSchema,
 } from './vm';
+import { VmSampleSchema } from './vm-sample';
 
 const VmInputSchema = z.object({ id: VmIdSchema });
 /**

@@ -163,7 +163,7 @@ export const VM_SETTINGS = {
     fallback: false,
     label: 'Isolated',
     description:
-      'Keep production traffic away from the VM. Load balancers send it no connections, and its NICs in bridge networks are disconnected. Its security groups still apply.',
+      'Keep production traffic away from the VM. Load balancers send it no connections, it cannot use its allowed addresses, and its NICs in bridge networks are disconnected. Its security groups still apply.',
     defaultText: 'off, but on for a clone and a restored copy',
     needsRestart: false,
   }),

@@ -1,10 +1,10 @@
 /**
- * The schemas of a VM: its spec, which both the cluster and its node store, and the states and metrics of its QEMU
- * process.
+ * The schemas of a VM: its spec, which both the cluster and its node store, and the states of its QEMU process.
  */
 
 import { z } from 'zod';
 import { getLocalName, isFullNameIn, PROJECT_PATTERN, ProjectNameSchema } from '../resources/names';
+import { AllowedAddressesSchema } from './allowed-addresses';
 import { GuestAgentReportSchema } from './guest-addresses';
 import { NetworkBackendSchema } from './network-backend';
 import { PlacementRulesSchema } from './placement-rules';
@@ -152,6 +152,8 @@ export const VmNicSchema = z.object({
   /** These two filters are optional on a bridge. An overlay network always applies both. */
   securityGroups: z.literal(true).optional(),
   antiSpoofing: z.literal(true).optional(),
+  /** The entries as the user wrote them. Read them with `resolveAllowedAddresses`. */
+  allowedAddresses: AllowedAddressesSchema.optional(),
   /** Set only in a node's description of a running process, for a NIC that is incomplete and must be removed. */
   isDetaching: z.literal(true).optional(),
 });
@@ -419,22 +421,3 @@ export const VmStatusSchema = z.object({
   isBooting: z.boolean().optional(),
 });
 export type VmStatus = z.infer<typeof VmStatusSchema>;
-
-/**
- * One sample of a VM's metrics. `memoryBytes` is the host memory that the process uses, and `guestMemoryBytes` is what
- * the guest reports as used. The other metrics are totals since the process started.
- */
-export const VmSampleSchema = z.object({
-  atMs: z.number(),
-  cpuSeconds: z.number(),
-  memoryBytes: z.number(),
-  diskReadBytes: z.number(),
-  diskWrittenBytes: z.number(),
-  networkReceivedBytes: z.number(),
-  networkSentBytes: z.number(),
-  guestMemoryBytes: z.number().optional(),
-  cpuWaitSeconds: z.number().optional(),
-  diskOperations: z.number().optional(),
-  diskSeconds: z.number().optional(),
-});
-export type VmSample = z.infer<typeof VmSampleSchema>;

@@ -16,6 +16,8 @@ export type VmCopy = {
   /** The network of each NIC. */
   readonly networks: readonly Pick<NetworkConfig, 'name' | 'type'>[];
   readonly isolated: boolean;
+  /** The entries of all NICs, if they are known. */
+  readonly allowedAddresses?: readonly string[];
   /** The last name of the original VM. */
   readonly originalName: string;
 };
@@ -59,6 +61,11 @@ export const listCopyWarnings = (copy: VmCopy, selectors: VmSelectors): Warning[
       isolated
         ? `VM ${name} is isolated, so it is disconnected from its bridge networks: ${list}. Make sure that the guest does not have the original's static address. ${remedy}`
         : `If the guest of VM ${name} has a static address, it takes the original's traffic in these bridge networks: ${list}.`,
+    ),
+    ...warn('COPY_HAS_ALLOWED_ADDRESSES', copy.allowedAddresses ?? [], (list) =>
+      isolated
+        ? `VM ${name} is isolated, so it cannot use its allowed addresses: ${list}. ${remedy}`
+        : `VM ${name} can take over the allowed addresses of the original: ${list}.`,
     ),
     ...warn(
       'COPY_HAS_ORIGINAL_NAME',

@@ -1,7 +1,7 @@
 /** The rules that keep a guest from using addresses that are not its own, and from acting as a DHCP server or router. */
 import { getInterfaceId, LINK_LOCAL_CIDR } from '@quorate/core/compute/ip-ranges';
 import type { LocalPort } from '@quorate/core/compute/network-state';
-import { type Chain, matchAny, quoteTap } from './syntax';
+import { type Chain, formatRange, matchAny, quoteTap } from './syntax';
 
 /** The EtherType of RARP, with which QEMU announces a MAC address after a migration. */
 export const RARP = '0x8035';
@@ -34,7 +34,9 @@ export const renderAntiSpoofing = (ports: readonly LocalPort[], ipv6Cidr: string
   const managed = ports.filter(({ address }) => address !== null);
   const unmanaged = ports.filter(({ address }) => address === null);
   const macs = ports.map((port) => `${quoteTap(port)} . ${port.mac}`);
-  const addresses = managed.map((port) => `${quoteTap(port)} . ${port.address}`);
+  const addresses = managed.flatMap((port) =>
+    [port.address, ...(port.floatingAddresses ?? [])].map((address) => `${quoteTap(port)} . ${address}`),
+  );
   const ids = managed.map((port) => `${quoteTap(port)} . 0x${Buffer.from(getInterfaceId(port.mac)).toString('hex')}`);
   const anyProtocol = [
     // This also drops frames with a VLAN tag, which could hide a packet from the other checks.
@@ -64,10 +66,24 @@ export const renderAntiSpoofing = (ports: readonly LocalPort[], ipv6Cidr: string
     ...matchAny(`ether type ip6 iifname . ${SOURCE_INTERFACE_ID}`, ids, 'accept'),
     ...(ipv6Cidr === null ? [] : RANDOM_SOURCE_RULES),
   ];
+  // These rules come last, so only the packets that a router forwards have to pass them one by one.
+  const routed = managed.flatMap((port) => {
+    const ranges = (port.routedRanges ?? []).map(({ first, last }) => formatRange(first, last));
+    return ['ip saddr', 'arp saddr ip'].flatMap((key) =>
+      matchAny(`iifname ${quoteTap(port)} ${key}`, ranges, 'accept'),
+    );
+  });
   return [
     {
       name: 'check_addresses',
-      rules: [...anyProtocol, ...matchAny('iifname', unmanaged.map(quoteTap), 'accept'), ...ipv4, ...ipv6, 'drop'],
+      rules: [
+        ...anyProtocol,
+        ...matchAny('iifname', unmanaged.map(quoteTap), 'accept'),
+        ...ipv4,
+        ...ipv6,
+        ...routed,
+        'drop',
+      ],
     },
     { name: 'anti_spoofing', rules: [...matchAny('iifname . ether saddr', macs, 'goto check_addresses'), 'drop'] },
   ];

@@ -35,6 +35,8 @@ type FilterPass = {
 type PlanArguments = [FilterPass['render'], FilterPass['ports'], Tracking, ...unknown[]];
 
 const MAX_DELETE_ATTEMPTS = 10;
+/** The VMs that share a floating address count as one owner. */
+const FLOATING = 'floating';
 const NO_TRACKING = 'security groups require the kernel module nf_conntrack_bridge or br_netfilter';
 
 /**
@@ -57,7 +59,7 @@ export const createFilters = (options: FilterOptions) => {
   const { host, rulesets, model, namespace, prefix, onDrift, ipv6Cidr } = options;
   const takeChanges = model.trackMembers('filters');
   const blocker = createBlocker(options);
-  /** The MAC address that last had each IPv4 address. */
+  /** The MAC address that last had each IPv4 address, or `FLOATING`. */
   const owners = new Map<string, string>();
   /** The remaining arguments identify what `listLocalGroups` reads from the model. */
   const plan = memoizeLast((...[render, ports, tracking]: PlanArguments) => {
@@ -69,12 +71,15 @@ export const createFilters = (options: FilterOptions) => {
   const deleteStaleConnections = async (changes: MemberChanges): Promise<void> => {
     for (const { after } of ipv6Cidr === null ? [] : changes.values()) {
       if (!after?.address) continue;
-      const { address, mac } = after;
-      const owner = owners.get(address);
-      if (owner !== undefined && !model.findMembers('address', address).some((member) => member.mac === owner))
-        for (const option of ['--orig-src', '--reply-src']) await deleteConnections(host, namespace, [option, address]);
-      owners.set(address, mac);
+      await setOwner(after.address, after.mac);
+      for (const address of after.floatingAddresses ?? []) await setOwner(address, FLOATING);
     }
+  };
+  const setOwner = async (address: string, next: string): Promise<void> => {
+    const owner = owners.get(address) ?? next;
+    if (owner !== next && !model.findMembers('address', address).some((member) => member.mac === owner))
+      for (const option of ['--orig-src', '--reply-src']) await deleteConnections(host, namespace, [option, address]);
+    owners.set(address, next);
   };
 
   return async ({ ports, tracking, isRepair, render }: FilterPass): Promise<Failure[]> => {
@@ -124,23 +129,37 @@ export const listLocalGroups = (model: NetworkModel, ports: readonly LocalPort[]
   ].filter((group) => group.ports.length > 0);
 };
 
-/** Adopted VMs can share an address, which then stays in a set as long as one of them has the selector. */
+/** VMs can share a floating address, and adopted VMs any address. It stays in a set while one of them has the selector. */
 const getElements = (model: NetworkModel, memberChanges: MemberChanges, ipv6Cidr: string | null): SetElements => {
   const families = [
-    { family: 'ip', index: 'address', format: ({ address }: Member) => address },
-    { family: 'ip6', index: 'mac', format: ({ mac }: Member) => ipv6Cidr && getEui64Address(ipv6Cidr, mac) },
+    {
+      family: 'ip',
+      format: ({ address, floatingAddresses = [] }: Member) => [address ?? [], floatingAddresses].flat(),
+      findHolders: (element: string) => [
+        ...model.findMembers('address', element),
+        ...model.findMembers('floating', element),
+      ],
+    },
+    {
+      family: 'ip6',
+      format: ({ mac }: Member) => (ipv6Cidr === null ? [] : [getEui64Address(ipv6Cidr, mac)]),
+      findHolders: (_element: string, { mac }: Member) => model.findMembers('mac', mac),
+    },
   ] as const;
   const changes = new Map<string, Map<string, boolean>>();
   for (const member of [...memberChanges.values()].flatMap(({ before, after }) => [before ?? [], after ?? []].flat()))
-    for (const { family, index, format } of member.selectors.length > 0 ? families : []) {
-      const element = format(member);
-      if (element === null) continue;
-      const current = new Set(model.findMembers(index, member[index] ?? '').flatMap(({ selectors }) => selectors));
-      for (const selector of member.selectors) {
-        const set = getSetName(family, selector);
-        changes.set(set, (changes.get(set) ?? new Map<string, boolean>()).set(element, current.has(selector)));
-      }
-    }
+    for (const { family, format, findHolders } of member.selectors.length > 0 ? families : [])
+      for (const element of format(member))
+        for (const selector of member.selectors) {
+          const set = getSetName(family, selector);
+          const elements = changes.get(set) ?? new Map<string, boolean>();
+          changes.set(set, elements);
+          if (elements.has(element)) continue;
+          elements.set(
+            element,
+            findHolders(element, member).some(({ selectors }) => selectors.includes(selector)),
+          );
+        }
   const list = (set: string): string[] => {
     const [name, selector = ''] = set.split('_');
     const format = families.find(({ family }) => family === name)?.format;

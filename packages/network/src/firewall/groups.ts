@@ -24,6 +24,10 @@ type GroupsInput = {
 /** An expression that identifies a port in a packet, and its values for a port. */
 type PortKey = readonly [expression: string, getValues: (port: LocalPort) => string | string[]];
 
+/** The IP protocol and the multicast groups of VRRP (RFC 9568). nft knows the name only from /etc/protocols. */
+const VRRP_PROTOCOL = 112;
+const VRRP_GROUPS = ['224.0.0.18/32', 'ff02::12/128'];
+
 /** Without this traffic, a guest could not get an address or find its neighbors. */
 const LINK_RULES = [
   `meta protocol { arp, ${RARP} } accept`,
@@ -55,12 +59,16 @@ export const listAddressSets = (groups: readonly LocalGroup[]): NonNullable<Tabl
       ]),
   );
 
+/** A multicast advertisement has no destination that a peer could match. Its receivers check the source instead. */
+const withVrrpGroup = (rule: ResolvedRule, direction: Direction): ResolvedRule =>
+  rule.protocol === 'vrrp' && direction === 'outbound' ? { ...rule, peers: [...rule.peers, ...VRRP_GROUPS] } : rule;
+
 const renderRule = ({ protocol, ports, peers, selector }: ResolvedRule, direction: Direction): string[] =>
   (['ip', 'ip6'] as const).flatMap((family) => {
     const transport = protocol === 'icmp' && family === 'ip6' ? 'icmpv6' : protocol;
     const ranges = ports.map(({ first, last }) => formatRange(first, last));
     const action = [
-      ...(protocol === 'any' ? [] : [`meta l4proto ${transport}`]),
+      ...(protocol === 'any' ? [] : [`meta l4proto ${protocol === 'vrrp' ? VRRP_PROTOCOL : transport}`]),
       ...(ranges.length === 0 ? [] : [`th dport ${formatSet(ranges)}`]),
       'accept',
     ];
@@ -99,7 +107,7 @@ export const renderGroups = ({ groups, tracking, overlay }: GroupsInput): Chain[
     ...DIRECTIONS.flatMap((direction) =>
       getRestrictions(direction).map(({ name, rules }) => ({
         name,
-        rules: rules.flatMap((rule) => renderRule(rule, direction)),
+        rules: rules.flatMap((rule) => renderRule(withVrrpGroup(rule, direction), direction)),
       })),
     ),
     // br_netfilter runs at priority 0 of the prerouting hook.

@@ -87,7 +87,14 @@ export const renderNetworkTables = (
     {
       name: 'to_bridge',
       hook: filterHook('input', 0),
-      rules: [`${BRIDGE_CONTROL_FRAMES} drop`, `iifname "${vxlan}" drop`],
+      rules: [
+        `${BRIDGE_CONTROL_FRAMES} drop`,
+        // The gateway must notice that a floating address has a new holder, because that VM can migrate to this node.
+        'ether type arp ether daddr ff:ff:ff:ff:ff:ff accept',
+        `iifname "${vxlan}" drop`,
+        // The gateway has no route to the sources behind a router VM, so its responses would leave the network.
+        `iifname != "${proxyPort}" ip saddr != { 0.0.0.0, ${overlay.cidr} } drop`,
+      ],
     },
     {
       // The device of a removed port is still on the bridge when its groups are unloaded.
@@ -123,6 +130,8 @@ export const renderNetworkTables = (
       ACCEPT_UDP_FORWARDS,
       // Only proxy addresses are routed to these ports.
       `iifname "${bridge}" oifname { "${vxlan}", "${proxyPort}" } accept`,
+      // A router VM can forge the first packet of a connection from outside, whose replies would count as established.
+      `iifname "${bridge}" oifname "${uplink}" ct direction reply drop`,
       `iifname "${bridge}" oifname "${uplink}" goto egress`,
       `iifname "${uplink}" ${ACCEPT_REPLIES}`,
     ],

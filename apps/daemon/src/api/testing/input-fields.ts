@@ -41,7 +41,7 @@ const NEUTRAL_FIELDS = [
   ...['serial', 'smbiosUuid'],
   // Addresses. The rules in `modules/compute/projects` restrict the dangerous ones.
   ...['address', 'allowedSources', 'bridge', 'cidr', 'dns', 'gateway', 'mac', 'ports', 'range.first', 'range.last'],
-  ...['searchDomains', 'images.create.spec.url', 'rules.allow', 'rules.deny'],
+  ...['searchDomains', 'images.create.spec.url', 'rules.allow', 'rules.deny', 'allowedAddresses'],
 ];
 
 /** Returns true if a field cannot name a resource of another project. */

@@ -1,11 +1,16 @@
 /** Checks that the VMs and load balancers of a plan do not request an address, a DNS name or a node port twice. */
 import type { FieldPath, ManifestProblem } from '@quorate/core/api/manifests';
+import { listFloatingAddresses } from '@quorate/core/compute/allowed-addresses';
 import type { Described, PlanContext } from './kind-handler';
+import { findSpec } from './kinds/references';
 import { listChanged, type PlanItem } from './plan-resource';
 import { listResulting } from './validate-references';
 
-/** `value` describes what is claimed. Port forwards can share a port, because their VMs can run on different nodes. */
-type Claim = { readonly value: string; readonly path: FieldPath; readonly isForward?: boolean };
+/**
+ * `value` describes what is claimed. Shared claims do not conflict with each other: port forwards, whose VMs can run on
+ * different nodes, and floating addresses.
+ */
+type Claim = { readonly value: string; readonly path: FieldPath; readonly isShared?: boolean };
 
 const listNetworkClaims = (
   name: string,
@@ -16,14 +21,19 @@ const listNetworkClaims = (
   ...(address ? [{ value: `the address ${address} in network ${network}`, path: [...path, 'address'] }] : []),
 ];
 
-const listVmClaims = ({ name, spec }: Described<'VM'>): Claim[] =>
+const listVmClaims = ({ name, spec }: Described<'VM'>, context: PlanContext): Claim[] =>
   (spec.nics ?? []).flatMap((nic, index) => [
     ...listNetworkClaims(name, nic, ['spec', 'nics', index]),
+    ...listFloatingAddresses({ ...nic, network: findSpec(context, 'Network', nic.network) ?? {} }).map((address) => ({
+      value: `the address ${address} in network ${nic.network}`,
+      path: ['spec', 'nics', index, 'allowedAddresses'],
+      isShared: true,
+    })),
     ...(nic.mac ? [{ value: `the MAC address ${nic.mac}`, path: ['spec', 'nics', index, 'mac'] }] : []),
     ...(nic.forwards ?? []).map(({ hostPort, protocol }, position) => ({
       value: `the node port ${hostPort}/${protocol}`,
       path: ['spec', 'nics', index, 'forwards', position, 'hostPort'],
-      isForward: true,
+      isShared: true,
     })),
   ]);
 
@@ -37,7 +47,10 @@ const listBalancerClaims = ({ name, spec }: Described<'LoadBalancer'>): Claim[] 
 /** Reports the conflicts of changed resources. A message never names the other resource, which may be hidden. */
 export const findConflicts = (items: readonly PlanItem[], context: PlanContext): ManifestProblem[] => {
   const changed = [
-    ...listChanged(items, 'VM').map((item) => ({ ...item, claims: item.desired ? listVmClaims(item.desired) : [] })),
+    ...listChanged(items, 'VM').map((item) => ({
+      ...item,
+      claims: item.desired ? listVmClaims(item.desired, context) : [],
+    })),
     ...listChanged(items, 'LoadBalancer').map((item) => ({
       ...item,
       claims: item.desired ? listBalancerClaims(item.desired) : [],
@@ -49,17 +62,17 @@ export const findConflicts = (items: readonly PlanItem[], context: PlanContext):
     for (const claim of claims) {
       const known = holders.get(claim.value) ?? [];
       // Two resources with each type of claim reveal every conflict. Keeping more would make the search quadratic.
-      const alike = known.filter(({ isForward }) => isForward === claim.isForward);
+      const alike = known.filter(({ isShared }) => isShared === claim.isShared);
       if (alike.length < 2 && alike[0]?.resource !== resource)
         holders.set(claim.value, [...known, { ...claim, resource }]);
     }
   };
-  for (const vm of listResulting('VM', items, context)) add(vm, listVmClaims(vm));
+  for (const vm of listResulting('VM', items, context)) add(vm, listVmClaims(vm, context));
   for (const balancer of listResulting('LoadBalancer', items, context)) add(balancer, listBalancerClaims(balancer));
   return changed.flatMap(({ document, desired, claims }) =>
     claims
-      .filter(({ value, isForward }) =>
-        holders.get(value)?.some((other) => other.resource !== desired && !(isForward && other.isForward)),
+      .filter(({ value, isShared }) =>
+        holders.get(value)?.some((other) => other.resource !== desired && !(isShared && other.isShared)),
       )
       .map(({ value, path }) => ({
         document,

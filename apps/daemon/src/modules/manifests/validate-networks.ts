@@ -18,7 +18,7 @@ type Stage = { readonly items: readonly PlanItem[]; readonly changes: StateChang
 const KINDS: readonly string[] = ['SecurityGroup', 'VM', 'LoadBalancer'];
 
 /** Security groups are saved before VMs and load balancers. They are deleted last, too late to free a budget. */
-const listStages = (saved: readonly PlanItem[]): Stage[] => {
+const listStages = (saved: readonly PlanItem[], context: PlanContext): Stage[] => {
   const groups = listChanged(saved, 'SecurityGroup').flatMap(({ desired }) => desired ?? []);
   const balancers = listChanged(saved, 'LoadBalancer').flatMap(({ desired }) => desired ?? []);
   const vms = listChanged(saved, 'VM')
@@ -27,7 +27,11 @@ const listStages = (saved: readonly PlanItem[]): Stage[] => {
       name,
       project,
       labels,
-      nics: nics.map(({ network, forwards = [] }) => ({ network: { name: network }, forwards })),
+      nics: nics.map(({ network, forwards = [], allowedAddresses }) => ({
+        network: { name: network, cidr: findSpec(context, 'Network', network)?.cidr },
+        forwards,
+        allowedAddresses,
+      })),
     }));
   return [
     { items: saved.filter(({ kind }) => kind === 'SecurityGroup'), changes: { groups } },
@@ -64,7 +68,10 @@ export const findNetworkProblems = async (
     await pause();
     const own = changed.filter((item) => item.project === project.name);
     let before = withoutDeleted(getState(project.name), own);
-    for (const stage of listStages(own.filter(({ desired }) => desired !== undefined))) {
+    for (const stage of listStages(
+      own.filter(({ desired }) => desired !== undefined),
+      context,
+    )) {
       const last = stage.items.at(-1);
       if (last === undefined) continue;
       const after = applyChanges(before, stage.changes);

@@ -23,6 +23,7 @@ const PROTOCOLS = [
   { value: 'tcp', label: 'TCP' },
   { value: 'udp', label: 'UDP' },
   { value: 'icmp', label: 'ICMP' },
+  { value: 'vrrp', label: 'VRRP' },
   { value: 'any', label: 'Any' },
 ];
 const COMMON_PEERS = [

@@ -137,7 +137,17 @@ const formatDisk = ({ size = '', pool, image }: DiskSpec): string => {
   return [sizeAndPool, image && `image=${image}`].filter(Boolean).join(',');
 };
 
-const formatNic = ({ network, address, mac, model, vlan, rateLimitMbps, securityGroups, antiSpoofing }: NicSpec) =>
+const formatNic = ({
+  network,
+  address,
+  mac,
+  model,
+  vlan,
+  rateLimitMbps,
+  securityGroups,
+  antiSpoofing,
+  allowedAddresses = [],
+}: NicSpec) =>
   [
     address === undefined ? network : `${network}=${address}`,
     mac && `mac=${mac}`,
@@ -146,6 +156,7 @@ const formatNic = ({ network, address, mac, model, vlan, rateLimitMbps, security
     rateLimitMbps && `rate=${rateLimitMbps}`,
     securityGroups && 'security-groups=on',
     antiSpoofing && 'anti-spoofing=on',
+    ...allowedAddresses.map((entry) => `allow-address=${entry}`),
   ]
     .filter(Boolean)
     .join(',');

@@ -5,6 +5,7 @@
 
 import type { NicRequest } from '@quorate/core/api/vm-spec';
 import type { CreateVmInput, Vm } from '@quorate/core/api/vms';
+import { AllowedAddressesSchema } from '@quorate/core/compute/allowed-addresses';
 import type { PlacementRulesInput } from '@quorate/core/compute/placement-rules';
 import type { Forward } from '@quorate/core/compute/vm';
 import { FALLBACK_USER, getDefaultSize } from '@quorate/core/compute/vm-defaults';
@@ -46,8 +47,13 @@ export type NicDraft = {
   /** The two filters are optional only on a bridge. */
   readonly securityGroups: boolean;
   readonly antiSpoofing: boolean;
+  /** The entries, separated by commas or spaces. */
+  readonly allowedAddresses: string;
   /** Absent for a new NIC. */
-  readonly existing?: Pick<Vm['status']['nics'][number], 'mac' | 'model' | 'securityGroups' | 'antiSpoofing'>;
+  readonly existing?: Pick<
+    Vm['status']['nics'][number],
+    'mac' | 'model' | 'securityGroups' | 'antiSpoofing' | 'allowedAddresses'
+  >;
 };
 export const NEW_NIC: NicDraft = {
   network: 'default',
@@ -59,6 +65,7 @@ export const NEW_NIC: NicDraft = {
   rateLimitMbps: '',
   securityGroups: false,
   antiSpoofing: false,
+  allowedAddresses: '',
 };
 /** The form values of the table of VM settings. An empty string leaves the setting at its default. */
 export type SettingDrafts = { readonly [Name in VmSettingName]: string };
@@ -183,31 +190,63 @@ export const parseForwards = (text: string): Forward[] | null => {
     : null;
 };
 
-/** Returns an error message if any NIC has invalid port forwarding rules, otherwise null. */
-export const validateNics = (nics: readonly NicDraft[]): string | null =>
-  nics.some(({ forwards }) => parseForwards(forwards) === null) ? 'Correct the port forwarding rules.' : null;
+/** Returns an error message if any NIC has invalid port forwarding rules or allowed addresses, otherwise null. */
+export const validateNics = (nics: readonly NicDraft[]): string | null => {
+  if (nics.some(({ forwards }) => parseForwards(forwards) === null)) return 'Correct the port forwarding rules.';
+  return nics.every((nic) => hasValidAllowedAddresses(nic.allowedAddresses)) ? null : 'Correct the allowed addresses.';
+};
 
 /** The API's messages about sizes contain units, but the form's fields are in MiB and GiB. */
 export const MEMORY_MESSAGE = 'Enter a whole number from 16 to 4194304.';
 export const DISK_MESSAGE = 'Enter a size from 0.001 to 65536 GiB.';
 
+const toAllowedAddresses = (text: string): string[] => text.split(/[\s,]+/).filter(Boolean);
+export const hasValidAllowedAddresses = (text: string): boolean =>
+  AllowedAddressesSchema.safeParse(toAllowedAddresses(text)).success;
+
 export const toNicDrafts = ({ status: { nics } }: Vm): NicDraft[] =>
-  nics.map(({ network, forwards, mac, model, vlan, rateLimitMbps, securityGroups = false, antiSpoofing = false }) => ({
-    network,
-    forwards: forwards.map(formatForward).join(', '),
-    address: '',
-    mac: '',
-    model,
-    vlan: String(vlan ?? ''),
-    rateLimitMbps: String(rateLimitMbps ?? ''),
-    securityGroups,
-    antiSpoofing,
-    existing: { mac, model, securityGroups, antiSpoofing },
-  }));
+  nics.map(
+    ({
+      network,
+      forwards,
+      mac,
+      model,
+      vlan,
+      rateLimitMbps,
+      securityGroups = false,
+      antiSpoofing = false,
+      allowedAddresses,
+    }) => ({
+      network,
+      forwards: forwards.map(formatForward).join(', '),
+      address: '',
+      mac: '',
+      model,
+      vlan: String(vlan ?? ''),
+      rateLimitMbps: String(rateLimitMbps ?? ''),
+      securityGroups,
+      antiSpoofing,
+      allowedAddresses: allowedAddresses?.join(', ') ?? '',
+      existing: { mac, model, securityGroups, antiSpoofing, allowedAddresses },
+    }),
+  );
 
 export const toNicRequests = (nics: readonly NicDraft[]): NicRequest[] =>
   nics.map(
-    ({ network, forwards, address, mac, model, vlan, rateLimitMbps, securityGroups, antiSpoofing, existing }) => {
+    ({
+      network,
+      forwards,
+      address,
+      mac,
+      model,
+      vlan,
+      rateLimitMbps,
+      securityGroups,
+      antiSpoofing,
+      allowedAddresses,
+      existing,
+    }) => {
+      const allowed = toAllowedAddresses(allowedAddresses);
       // An omitted option would keep the current value of an existing NIC.
       const none = existing === undefined ? undefined : null;
       return {
@@ -220,6 +259,7 @@ export const toNicRequests = (nics: readonly NicDraft[]): NicRequest[] =>
         rateLimitMbps: rateLimitMbps.trim() === '' ? none : toNumber(rateLimitMbps),
         securityGroups: securityGroups === Boolean(existing?.securityGroups) ? undefined : securityGroups,
         antiSpoofing: antiSpoofing === Boolean(existing?.antiSpoofing) ? undefined : antiSpoofing,
+        allowedAddresses: allowed.length > 0 || existing?.allowedAddresses ? allowed : undefined,
       };
     },
   );

@@ -21,7 +21,7 @@ import { Button } from '../../ui/button';
 import { InitialFocus } from '../../ui/dialog';
 import { IconButton } from '../../ui/icon-button';
 import { describeFencing } from './describe-vm';
-import { NEW_NIC, parseForwards, type VmDraft } from './vm-draft';
+import { hasValidAllowedAddresses, NEW_NIC, parseForwards, type VmDraft } from './vm-draft';
 
 const NIC_MODELS = NicModelSchema.options.map((value) => ({ value, label: value }));
 
@@ -144,6 +144,7 @@ export const NicFields = () => {
                 for (const field of ['vlan', isOverlay(network) ? 'rateLimitMbps' : 'forwards'] as const)
                   setValue(`nics.${index}.${field}`, '', { shouldDirty: true });
                 setValue(`nics.${index}.address`, '');
+                setValue(`nics.${index}.allowedAddresses`, '', { shouldDirty: true });
                 if (!isOverlay(network)) return;
                 // An overlay network always applies both filters, so the request must not change them.
                 for (const field of ['securityGroups', 'antiSpoofing'] as const)
@@ -158,6 +159,7 @@ export const NicFields = () => {
             />
             {!nic.existing && <AddressFields index={index} network={findResource(networks, nic.network)} />}
             {isOverlay(nic.network) ? <ForwardsField index={index} /> : <BridgeFields index={index} />}
+            {assignsAddresses(findResource(networks, nic.network)) && <AllowedAddressesField index={index} />}
           </div>
           <span className="pt-6.5">
             <IconButton icon={X} label={`Remove NIC ${index + 1}`} onClick={() => remove(index)} />
@@ -178,15 +180,41 @@ export const NicFields = () => {
   );
 };
 
+/** On a bridge without a subnet, an external DHCP server assigns the addresses. */
+const assignsAddresses = (network: Network | undefined): boolean =>
+  network?.spec.type !== 'bridge' || network.spec.cidr !== undefined;
+
+const AllowedAddressesField = ({ index }: { readonly index: number }) => {
+  const { control, watch } = useVmForm<'nics'>();
+  const name = `nics.${index}.allowedAddresses` as const;
+  const isValid = hasValidAllowedAddresses(watch(name) ?? '');
+  return (
+    <div className="col-span-full">
+      <FormText
+        control={control}
+        name={name}
+        label="Allowed addresses"
+        mono
+        autoComplete="off"
+        placeholder="None"
+        hint="Other addresses that the guest may use, such as a floating IP or the subnets behind a router."
+        externalError={
+          isValid
+            ? null
+            : 'Enter up to 16 IPv4 addresses or ranges, such as 10.0.0.5, 10.0.0.10-10.0.0.19, 10.1.0.0/24.'
+        }
+      />
+    </div>
+  );
+};
+
 const AddressFields = ({ index, network }: { readonly index: number; readonly network: Network | undefined }) => {
   const { control } = useVmForm<'nics'>();
   const field = { control, mono: true, autoComplete: 'off', autoCapitalize: 'none', spellCheck: false } as const;
   const cidr = network?.spec.cidr;
-  // On a bridge without a subnet, an external DHCP server assigns the addresses.
-  const assignsAddresses = network?.spec.type !== 'bridge' || cidr !== undefined;
   return (
     <>
-      {assignsAddresses && (
+      {assignsAddresses(network) && (
         <FormText
           {...field}
           name={`nics.${index}.address`}

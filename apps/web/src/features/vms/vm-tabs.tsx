@@ -63,6 +63,11 @@ const listNicColumns = (node: string): readonly Column<Nic>[] => [
             {address}
           </span>
         ))}
+        {nic.allowedAddresses?.map((entry) => (
+          <span key={entry} className="block text-xs leading-5 text-soft">
+            <span className="font-mono">{entry}</span> (allowed)
+          </span>
+        ))}
       </>
     ),
   },

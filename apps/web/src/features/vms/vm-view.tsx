@@ -282,8 +282,8 @@ const Notices = ({ vm, actions }: ActionProps) => {
       {vm.spec.isolated && (
         <Notice tone="info" title="This VM is isolated">
           <p>
-            Load balancers send it no connections, and its NICs in bridge networks are disconnected. Its security groups
-            apply.
+            Load balancers send it no connections, it cannot use its allowed addresses, and its NICs in bridge networks
+            are disconnected. Its security groups apply.
           </p>
           <div>
             <ActionButton size="small" action={actions.getAction(vm, 'endIsolation')} />

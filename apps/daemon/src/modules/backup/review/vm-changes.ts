@@ -32,6 +32,7 @@ const VmSchema = z.object({
         forwards: z.array(z.looseObject({ hostPort: z.number() })).default([]),
         securityGroups: z.boolean().optional(),
         antiSpoofing: z.boolean().optional(),
+        allowedAddresses: z.array(z.string()).optional(),
       }),
     ),
   }),
@@ -179,6 +180,11 @@ const compareNics = (current: Vm, target: Vm): Difference[] => {
     ...listForwards(target)
       .filter((port) => !listForwards(current).includes(port))
       .map((port) => `Node port ${port} is forwarded to the VM in the restored record.`),
+    ...target.spec.nics.flatMap(({ mac, allowedAddresses = [] }) =>
+      allowedAddresses
+        .filter((entry) => !current.spec.nics.find((nic) => nic.mac === mac)?.allowedAddresses?.includes(entry))
+        .map((entry) => `The NIC ${mac} may use ${entry} in the restored record.`),
+    ),
     ...unfiltered.map(({ mac }) => `The NIC ${mac} loses a filter in the restored record.`),
   ].map((text) => ({ text, opensAccess: true, changesFilters: true }));
 };

@@ -2,6 +2,7 @@
  * Checks the writes that add to a project's network state, which replicas compute and nodes load, against its budgets.
  */
 import { isDeepStrictEqual } from 'node:util';
+import { countAllowedAddresses } from '@quorate/core/compute/allowed-addresses';
 import { type BudgetedProject, createBudgetError, getBudget } from '@quorate/core/compute/budgets';
 import type { LoadBalancerSpec } from '@quorate/core/compute/load-balancer';
 import { type GroupDefinition, type LabeledVm, listSelectors } from '@quorate/core/compute/security-groups';
@@ -14,7 +15,11 @@ import { createProjectsStore } from '../definitions/project';
 import { createSecurityGroupsStore } from '../definitions/security-group';
 import { createVmsStore, type VmRecord } from '../definitions/vm';
 
-type Nic = { readonly network: { readonly name: string }; readonly forwards: readonly unknown[] };
+type Nic = {
+  readonly network: { readonly name: string; readonly cidr?: string | null | undefined };
+  readonly forwards: readonly unknown[];
+  readonly allowedAddresses?: readonly string[] | undefined;
+};
 type Vm = Omit<LabeledVm, 'nics'> & { readonly name: string; readonly nics: readonly Nic[] };
 type Balancer = { readonly name: string; readonly spec: Pick<LoadBalancerSpec, 'selector' | 'network'> };
 /** What counts toward the budgets of one project. */
@@ -35,6 +40,7 @@ type Pause = () => Promise<void>;
 const REMEDIES = {
   nics: 'Remove NICs or VMs that the project no longer needs.',
   portForwards: 'Remove port forwards, or use a load balancer.',
+  allowedAddresses: 'Allow smaller ranges, or allow them for fewer NICs.',
   securityRules: 'Combine rules that have the same peer, or delete rules.',
   selectors: 'Use the same selector in several rules, or delete rules.',
   selectorMatches: 'Use selectors that match fewer VMs, or the peer "network".',
@@ -47,11 +53,12 @@ const sum = <T>(items: readonly T[], count: (item: T) => number): number =>
 const countItems = ({ vms, groups }: ProjectState) => ({
   nics: sum(vms, ({ nics }) => nics.length),
   portForwards: sum(vms, ({ nics }) => sum(nics, ({ forwards }) => forwards.length)),
+  allowedAddresses: sum(vms, ({ nics }) => sum(nics, countAllowedAddresses)),
   securityRules: sum(groups, ({ spec }) => (spec.inbound?.length ?? 0) + (spec.outbound?.length ?? 0)),
   selectors: listSelectors(groups).length,
 });
 
-/** Counts each NIC once for each distinct selector that matches its VM, and each backend of a load balancer. */
+/** Counts each NIC and allowed address once for each selector that matches its VM, and each backend of a load balancer. */
 const countMatches = async ({ vms, groups, balancers }: ProjectState, pause?: Pause): Promise<number> => {
   const count = async (selector: string, weigh: (vm: Vm) => number): Promise<number> => {
     await pause?.();
@@ -59,8 +66,9 @@ const countMatches = async ({ vms, groups, balancers }: ProjectState, pause?: Pa
     return sum(vms, (vm) => (matches(vm.labels) ? weigh(vm) : 0));
   };
   const isIn = (vm: Vm, name: string) => vm.nics.some(({ network }) => network.name === name);
+  const weights = new Map(vms.map((vm) => [vm, vm.nics.length + sum(vm.nics, countAllowedAddresses)]));
   let total = 0;
-  for (const selector of listSelectors(groups)) total += await count(selector, ({ nics }) => nics.length);
+  for (const selector of listSelectors(groups)) total += await count(selector, (vm) => weights.get(vm) ?? 0);
   for (const { spec } of balancers) total += await count(spec.selector, (vm) => Number(isIn(vm, spec.network)));
   return total;
 };

@@ -4,14 +4,18 @@
  */
 import { type NicRequest, NicRequestSchema } from '@quorate/core/api/vm-spec';
 import type { Vm } from '@quorate/core/api/vms';
-import { ipv4ToNumber } from '@quorate/core/compute/network';
+import { isWithinRange } from '@quorate/core/compute/allowed-addresses';
 import { MAX_NICS } from '@quorate/core/compute/vm';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { toFullName } from '@quorate/core/resources/names';
 import type { ProjectCall } from '../../../platform/rpc/init';
 import { findOrNull } from './route-rules';
 
-type Nic = { readonly [Field in 'network' | 'mac' | 'address' | 'antiSpoofing']?: NicRequest[Field] | undefined } & {
+type Nic = {
+  readonly [Field in 'network' | 'mac' | 'address' | 'antiSpoofing' | 'allowedAddresses']?:
+    | NicRequest[Field]
+    | undefined;
+} & {
   readonly slot?: unknown;
 };
 type CurrentNics = Vm['status']['nics'];
@@ -24,7 +28,13 @@ type NicInput = {
 };
 
 /** Accepts every NIC that the routes accept, so a NIC that fails here is rejected by the route's own schema. */
-const NicSchema = NicRequestSchema.pick({ network: true, mac: true, address: true, antiSpoofing: true })
+const NicSchema = NicRequestSchema.pick({
+  network: true,
+  mac: true,
+  address: true,
+  antiSpoofing: true,
+  allowedAddresses: true,
+})
   .partial()
   .loose();
 
@@ -45,14 +55,16 @@ const isExempt = (nic: Nic, current: CurrentNics): boolean =>
 
 /** Other devices own the addresses of a bridge network that are outside its range. */
 const isOutsideRange = async (nic: Nic, current: CurrentNics, call: ProjectCall): Promise<boolean> => {
-  if (nic.address === undefined) return false;
+  const requested = [nic.address ?? [], nic.allowedAddresses ?? []].flat();
+  if (requested.length === 0) return false;
   const name = getBridgeName(nic, current);
   const { items } = await call.services.networks.list(call.signal, ({ fullName }) => fullName === name);
   const { type, range } = items[0]?.spec ?? {};
   if (type !== 'bridge' || range === undefined) return false;
-  if (current.some((entry) => entry.network === name && entry.address === nic.address)) return false;
-  const address = ipv4ToNumber(nic.address);
-  return address < ipv4ToNumber(range.first) || address > ipv4ToNumber(range.last);
+  const granted = current
+    .filter(({ network }) => network === name)
+    .flatMap(({ address, allowedAddresses = [] }) => [address, ...allowedAddresses]);
+  return requested.some((entry) => !granted.includes(entry) && !isWithinRange(entry, range));
 };
 
 /** Implements `findRestricted` for the routes that accept NICs. */

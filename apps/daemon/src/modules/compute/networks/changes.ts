@@ -3,6 +3,7 @@
  * do not show that a node has kept its rules: another replica may have sent it a state in between.
  */
 import { isDeepStrictEqual } from 'node:util';
+import { resolveAllowedAddresses } from '@quorate/core/compute/allowed-addresses';
 import { type BalancerResource, listBackends } from '@quorate/core/compute/load-balancer';
 import { getNetworkId } from '@quorate/core/compute/network-state';
 import { type GroupDefinition, listSelectors, usesSecurityGroups } from '@quorate/core/compute/security-groups';
@@ -45,7 +46,15 @@ export const listVmChanges = ({ before, after }: Write<NetworkedVm>, getCluster:
   const differs = (describe: (vm: NetworkedVm) => unknown): boolean =>
     !isDeepStrictEqual(before && describe(before), after && describe(after));
   const describeNics = ({ metadata: { project }, value: { spec } }: NetworkedVm) =>
-    spec.nics.map((nic) => [project, spec.id, nic.network.name, nic.mac, nic.address, usesSecurityGroups(nic)]);
+    spec.nics.map((nic) => [
+      project,
+      spec.id,
+      nic.network.name,
+      nic.mac,
+      nic.address,
+      usesSecurityGroups(nic),
+      resolveAllowedAddresses(nic, spec),
+    ]);
   if (!differs((vm) => [describeNics(vm), vm.metadata.labels, vm.value.spec.isolated])) return [];
   const cluster = getCluster();
   const versions = [before, after].filter((vm) => vm !== undefined);

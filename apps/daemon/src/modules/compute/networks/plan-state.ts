@@ -3,6 +3,7 @@
  * computed again only if its own input has changed.
  */
 import { isDeepStrictEqual } from 'node:util';
+import { resolveAllowedAddresses } from '@quorate/core/compute/allowed-addresses';
 import { type BalancerResource, findAddressHolder, resolveBalancer } from '@quorate/core/compute/load-balancer';
 import { type NetworkRules, NO_RULES } from '@quorate/core/compute/network-rules';
 import {
@@ -220,7 +221,8 @@ const getMembers = memoizeByObject((selectors: Selectors) =>
     return value.spec.nics.map((nic) => {
       const { mac, address } = nic;
       const entry: MemberEntry = { type: 'member', vm: name, ...ids, mac, address, selectors: matched };
-      return { nic, entry };
+      const { floatingAddresses } = resolveAllowedAddresses(nic, value.spec);
+      return { nic, entry: floatingAddresses === undefined ? entry : { ...entry, floatingAddresses } };
     });
   }),
 );

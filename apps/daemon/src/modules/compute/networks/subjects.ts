@@ -39,7 +39,7 @@ export const describeSubjects = (entries: readonly StateEntry[], cluster: Cluste
     if (entry.type === 'backend') select(`backends/${entry.balancer}`).texts.push(formatEntry(entry));
     if (entry.type !== 'member') continue;
     for (const { texts, nodes } of entry.selectors.map(select)) {
-      texts.push(entry.mac, entry.address ?? '');
+      texts.push(entry.mac, entry.address ?? '', ...(entry.floatingAddresses ?? []));
       for (const node of hosts.get(entry.vm) ?? []) nodes.add(node);
     }
   }

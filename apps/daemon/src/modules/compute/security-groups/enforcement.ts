@@ -21,7 +21,7 @@ export const listEnforcement = (vms: VmsStore['cache'], { groups, nodes }: Clust
   return vms.all().map(({ name, metadata: { labels }, value: { node, spec, desired } }) => {
     const { report } = vms.status(name);
     const isRunning = report === null ? desired === 'running' : hasProcess(report.state);
-    const vm = { name, node, project: spec.project, labels, nics: spec.nics, isRunning };
+    const vm = { name, node, project: spec.project, labels, nics: spec.nics, isolated: spec.isolated, isRunning };
     if (!capable.has(node) && requiresFirewall(groups, vm))
       return { ...vm, warning: `Node ${node} cannot enforce the VM's rules. Migrate the VM to another node.` };
     if ((report?.networkBackend ?? 'overlay') !== 'overlay' && findVmGroups(groups, vm).length > 0)

@@ -1,6 +1,7 @@
 /** The NICs of a VM in a manifest. A NIC keeps the addresses and the SSH port that Quorate has assigned to it. */
 import type { FieldPath } from '@quorate/core/api/manifests';
 import type { NicSpec } from '@quorate/core/api/vm-spec';
+import { listFloatingAddresses } from '@quorate/core/compute/allowed-addresses';
 import { DEFAULT_NETWORK, requireAvailable } from '@quorate/core/compute/network';
 import { planNicOptions } from '@quorate/core/compute/nic-options';
 import { SSH_PORT } from '@quorate/core/compute/ssh-access';
@@ -11,7 +12,14 @@ import { atField, toFullNetworkName } from './references';
  * The order of changes to VMs and load balancers. Updates release quota and addresses. Requested addresses and ports
  * must be taken before automatic assignment can choose them.
  */
-export const PRIORITY = { shrink: 4, update: 3, fixedAddress: 2, fixedPort: 1, automatic: 0 } as const;
+export const PRIORITY = {
+  shrink: 5,
+  update: 4,
+  fixedAddress: 3,
+  allowedAddress: 2,
+  fixedPort: 1,
+  automatic: 0,
+} as const;
 
 const findNetwork = (name: string, context: PlanContext) => {
   const found = context.existing('Network').get(name) ?? context.desired('Network').get(name);
@@ -56,6 +64,8 @@ export const resolveNics = ({ project, spec, current }: Target<'VM'>, context: P
     if (address !== kept?.address) requireUsableAddress({ network: networkName, address }, path, context);
     if (isBridge && forwards?.length) throw fieldError([...path, 'forwards'], 'is valid only in an overlay network');
     const options = network && atField(path, () => planNicOptions({ ...request, network }, undefined));
+    for (const floating of network ? listFloatingAddresses({ ...options, network }) : [])
+      atField([...path, 'allowedAddresses'], () => network && requireAvailable(network, floating, () => undefined));
     return {
       network: networkName,
       address,
@@ -66,6 +76,7 @@ export const resolveNics = ({ project, spec, current }: Target<'VM'>, context: P
       rateLimitMbps: options?.rateLimitMbps,
       securityGroups: isBridge ? (request.securityGroups ?? kept?.securityGroups) : undefined,
       antiSpoofing: isBridge ? (request.antiSpoofing ?? kept?.antiSpoofing) : undefined,
+      allowedAddresses: options?.allowedAddresses,
     };
   });
 };
@@ -78,6 +89,7 @@ export const toNicRequests = (nics: readonly NicSpec[] = [], currentNics: readon
       ...nic,
       vlan: nic.vlan ?? null,
       rateLimitMbps: nic.rateLimitMbps ?? null,
+      allowedAddresses: nic.allowedAddresses ?? [],
       // A developer may keep this filter off, but may not request that.
       antiSpoofing: nic.antiSpoofing === existing?.antiSpoofing ? undefined : nic.antiSpoofing,
     };

@@ -36,6 +36,7 @@ const getPriority = ({ spec, current }: Target<'VM'>): number => {
     return hasLessMemory || Number(spec.cpus) < Number(current.spec.cpus) ? PRIORITY.shrink : PRIORITY.update;
   }
   if (spec.nics?.some(({ address }) => address)) return PRIORITY.fixedAddress;
+  if (spec.nics?.some(({ allowedAddresses }) => allowedAddresses)) return PRIORITY.allowedAddress;
   return spec.nics?.some(({ forwards }) => forwards) ? PRIORITY.fixedPort : PRIORITY.automatic;
 };
 

@@ -95,6 +95,7 @@ const describeNic = (nic: AuditedVm['spec']['nics'][number]): string =>
     nic.rateLimitMbps && `${nic.rateLimitMbps} Mbit/s`,
     nic.securityGroups && 'security groups',
     nic.antiSpoofing && 'anti-spoofing',
+    ...(nic.allowedAddresses ?? []).map((entry) => `allowed address ${entry}`),
     ...(nic.forwards ?? []).map(({ hostPort, guestPort, protocol }) => `port ${hostPort}:${guestPort}/${protocol}`),
   ]);
 

@@ -22,8 +22,9 @@ export const readCopyWarnings = async (
   ]);
   const { name, project, nics, isolated = false } = spec;
   const networks = nics.map(({ network }) => network);
+  const allowedAddresses = nics.flatMap((nic) => nic.allowedAddresses ?? []);
   return listCopyWarnings(
-    { name, project, labels, networks, isolated, originalName },
+    { name, project, labels, networks, isolated, allowedAddresses, originalName },
     {
       loadBalancers: balancers.all().map(({ value }) => value),
       securityGroups: groups.all().map(({ value }) => value),

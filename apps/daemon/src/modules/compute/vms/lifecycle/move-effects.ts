@@ -86,6 +86,11 @@ const listNetworkNotes = ({ vm, spec, nics }: PlannedMove): string[] => {
       (slot) =>
         `NIC ${slot} has no anti-spoofing, so the developers of project ${spec.project} can use any address on its bridge.`,
     ),
+    ...vm.value.spec.nics.flatMap((nic, index) =>
+      (nic.allowedAddresses ?? [])
+        .filter((entry) => !nics[index]?.allowedAddresses?.includes(entry))
+        .map((entry) => `NIC ${getSlot(nic, index)} loses the allowed address ${entry}, which is not available to it.`),
+    ),
     ...(hasNewAddresses ? getCustomNetworkWarnings(spec) : []).map(({ message }) => message),
     ...outdated.map(
       ({ name }) =>

@@ -7,7 +7,7 @@ import type { PlanVmMoveInput, VmMovePlan } from '@quorate/core/api/vm-move';
 import { vmKind } from '@quorate/core/api/vms';
 import { isPublicImage } from '@quorate/core/catalog/public-images';
 import { requireRestoreComplete } from '@quorate/core/compute/instant-restore';
-import { ipv4ToNumber, type NetworkPlan } from '@quorate/core/compute/network';
+import { ipv4ToNumber, listPortableAddresses, type NetworkPlan } from '@quorate/core/compute/network';
 import type { MoveMark } from '@quorate/core/compute/pool-calls';
 import { toQuotaLimits, UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/compute/project';
 import { addUsage, findProjectViolations, getVmDemand, getVmUsage } from '@quorate/core/compute/project-limits';
@@ -243,14 +243,21 @@ const planMovedNics = async (deps: VmsDeps, move: Move): Promise<VmNic[] | null>
   const toRequest = (nic: VmNic, slot: number) => {
     const { mac, address, forwards } = nic;
     const target = requireTargetNetwork(networks, { nic, slot, input });
+    const allowedAddresses = listPortableAddresses(nic, { name, project: input.toProject, network: target, addresses });
     if (target.type === 'bridge') {
       // The NIC keeps the filters that an overlay network always applies.
       const filters = nic.network.type === 'overlay' ? { securityGroups: true, antiSpoofing: true } : {};
-      return { network: target.name, mac, forwards: [], ...filters };
+      return { network: target.name, mac, forwards: [], allowedAddresses, ...filters };
     }
     // With the same address, the guest's network configuration and its memory snapshots stay valid.
     const isFree = address !== null && addresses.getHolders(target.name)?.get(ipv4ToNumber(address)) === undefined;
-    return { network: target.name, mac, forwards, ...(isFree && target.cidr === nic.network.cidr && { address }) };
+    return {
+      network: target.name,
+      mac,
+      forwards,
+      allowedAddresses,
+      ...(isFree && target.cidr === nic.network.cidr && { address }),
+    };
   };
   const planned = await Promise.all(
     currentNics.map((nic, index) => attempt(move, () => toRequest(nic, getSlot(nic, index)))),

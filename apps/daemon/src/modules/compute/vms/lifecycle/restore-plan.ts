@@ -64,8 +64,10 @@ const planRestoredNics = async (deps: VmsDeps, restore: Restore, keepsIdentity: 
     input.nics ??
     networks.map((network, index) => {
       const { address, forwards = [] } = (keepsIdentity && originals[index]) || {};
+      // Allowed addresses belong to a project. They have no effect while a copy is isolated.
+      const allowedAddresses = template.project === input.project ? originals[index]?.allowedAddresses : undefined;
       // A backup that is restored into another project gets that project's networks of the same names.
-      return { network: getLocalName(network), address: address ?? undefined, forwards };
+      return { network: getLocalName(network), address: address ?? undefined, forwards, allowedAddresses };
     });
   const avoided = networks.flatMap((network, index) => {
     const address = originals[index]?.address;
@@ -75,8 +77,10 @@ const planRestoredNics = async (deps: VmsDeps, restore: Restore, keepsIdentity: 
   const planned = await cluster
     .planNics({ name: input.as, project: input.project, requests, avoided })
     .catch((error: unknown) => {
-      if (!keepsIdentity || input.nics !== undefined || !isAppError(error, 'IN_USE')) throw error;
-      const hint = 'Free the address, or keep the VM and MAC addresses but choose other IP addresses with --network.';
+      if (input.nics !== undefined || !isAppError(error, 'IN_USE')) throw error;
+      const hint = keepsIdentity
+        ? 'Free the address, or keep the VM and MAC addresses but choose other IP addresses with --network.'
+        : 'Choose the networks with --network, which restores the NICs without their allowed addresses.';
       throw new AppError('IN_USE', { message: error.message, hint });
     });
   const usedSlots = originals.slice(0, planned.length).map((nic, index) => getSlot(nic, index));
@@ -84,7 +88,7 @@ const planRestoredNics = async (deps: VmsDeps, restore: Restore, keepsIdentity: 
   return planned.map((nic, index) => {
     const original = originals[index];
     if (original === undefined) return { ...nic, slot: freeSlots.shift() };
-    const { mac, address: _address, forwards: _forwards, ...options } = original;
+    const { mac, address: _address, forwards: _forwards, allowedAddresses: _allowed, ...options } = original;
     const keepsMac = keepsIdentity && input.nics?.[index]?.mac === undefined;
     if (keepsMac && deps.allocations.addresses.hasMac(mac))
       throw new AppError('IN_USE', { message: `another VM has the MAC address ${mac}`, hint: NEW_IDENTITY_HINT });

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { nodeKind } from '@quorate/core/api/nodes';
 import type { AdoptVmInput, DiscardVmInput, UnmanagedVm } from '@quorate/core/api/unmanaged-vms';
 import type { VmChange } from '@quorate/core/api/vms';
-import { ipv4ToNumber } from '@quorate/core/compute/network';
+import { ipv4ToNumber, listPortableAddresses } from '@quorate/core/compute/network';
 import { toClonedNicRequest } from '@quorate/core/compute/nic-options';
 import { getOwnedVolumes, getSlot, includesVolume, type VmNic, type VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
@@ -258,7 +258,8 @@ const planAdoptedNics = async (
     const holders = address === null ? undefined : addresses.getHolders(target.name)?.get(ipv4ToNumber(address));
     const isFree = (holders ?? []).every((holder) => holder.name === name);
     const keptAddress = address !== null && isFree && target.cidr === nic.network.cidr ? { address } : {};
-    const common = { network: target.name, mac, ...keptAddress };
+    const allowedAddresses = listPortableAddresses(nic, { name, project: input.toProject, network: target, addresses });
+    const common = { network: target.name, mac, allowedAddresses, ...keptAddress };
     if (target.type === 'overlay') return { ...common, slot, model: nic.model, forwards };
     // The NIC keeps the filters that an overlay network always applies.
     const filters = nic.network.type === 'overlay' ? { securityGroups: true, antiSpoofing: true } : {};

@@ -151,7 +151,7 @@ const readHeldSpec = async ({ resources }: VmsDeps, spec: VmSpec, signal: AbortS
   return held === undefined ? spec : restrictSpec(spec, held.value.spec);
 };
 
-/** Returns a restored spec with only the NICs and port forwards that `newer` also has, and with the filters of both. */
+/** Returns a restored spec with only the NICs, forwards and allowed addresses of `newer`, and the filters of both. */
 export const restrictSpec = (spec: VmSpec, newer: VmSpec): VmSpec => {
   const kept = spec.nics.flatMap((nic, index) => {
     const other = newer.nics.find(({ mac }) => mac === nic.mac);
@@ -164,6 +164,7 @@ export const restrictSpec = (spec: VmSpec, newer: VmSpec): VmSpec => {
     forwards: nic.forwards.filter((forward) => other.forwards.some((rule) => isDeepStrictEqual(rule, forward))),
     securityGroups: nic.securityGroups ?? other.securityGroups,
     antiSpoofing: nic.antiSpoofing ?? other.antiSpoofing,
+    allowedAddresses: nic.allowedAddresses?.filter((entry) => other.allowedAddresses?.includes(entry)),
   }));
   return { ...spec, nics, isolated: newer.isolated || spec.isolated };
 };

@@ -113,4 +113,5 @@ const describeNic = (nic: VmNic): Spec['nics'][number] => ({
   rateLimitMbps: nic.rateLimitMbps,
   securityGroups: nic.network.type === 'bridge' ? (nic.securityGroups ?? false) : undefined,
   antiSpoofing: nic.network.type === 'bridge' ? (nic.antiSpoofing ?? false) : undefined,
+  allowedAddresses: nic.allowedAddresses,
 });
