@@ -1,6 +1,7 @@
 /** Tests floating addresses and router VMs with real packets and real keepalived, on two hosts. */
-import { existsSync } from 'node:fs';
+
 import { randomUUID } from 'node:crypto';
+import { existsSync } from 'node:fs';
 import { resolveAllowedAddresses } from '@quorate/core/compute/allowed-addresses';
 import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
 import type { LocalPort } from '@quorate/core/compute/network-state';
