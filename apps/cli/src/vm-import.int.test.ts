@@ -59,13 +59,21 @@ describe.skipIf(installedQemu === null)('quorate vm import', () => {
 
   it('previews an import, and creates a VM that boots and leaves no file or image behind', async () => {
     const preview = await importVm('erp.ova', '--dry-run');
-    expect(preview).toMatchObject({ status: 0, out: expect.stringMatching(/erp-server.*lsilogic.*dry run/s) });
+    expect(preview).toMatchObject({
+      status: 0,
+      out: expect.stringMatching(/erp-server.*emulated SCSI controller.*dry run/s),
+    });
     expect(await readState()).toMatchObject({ vms: [], files: [] });
 
-    expect(await importVm('erp.ova', '--network', 'DMZ=none', '--keep-macs', '--start')).toMatchObject({ status: 0 });
+    expect(await importVm('erp.ova', '--network', 'DMZ=none', '--start')).toMatchObject({ status: 0 });
     const vm = await query(vmKind.resourceSchema, 'vms.get', { name: 'erp-server' });
-    expect(vm.spec).toMatchObject({ cpus: 2, memory: '32MiB', profile: 'emulated', nics: [{ mac: MAC }] });
-    expect(vm.status.disks).toMatchObject([2, 1, 5].map((mib) => ({ sizeBytes: mib * MIB, image: null })));
+    expect(vm.spec).toMatchObject({
+      cpus: 2,
+      memory: '32MiB',
+      profile: 'linux',
+      nics: [{ mac: MAC, model: 'vmxnet3' }],
+    });
+    expect(vm.status.disks).toMatchObject([2, 1, 5].map((mib) => ({ sizeBytes: mib * MIB, image: null, bus: 'scsi' })));
     const volumes = vm.status.disks.map(({ volume }) => volume);
     expect(await readState()).toEqual({ vms: ['erp-server'], files: [], volumes });
     execFileSync('qemu-img', ['compare', '-U', join(dir, 'data.raw'), join(getPoolDir(), volumes[1] ?? '')]);
@@ -75,7 +83,7 @@ describe.skipIf(installedQemu === null)('quorate vm import', () => {
 
   it('rejects a MAC address that is in use and an unknown source network before the upload', async () => {
     const before = await readState();
-    expect((await importVm('erp.ova', '--name', 'twin', '--keep-macs')).err).toContain(`has the MAC address ${MAC}`);
+    expect((await importVm('erp.ova', '--name', 'twin')).err).toContain(`has the MAC address ${MAC}`);
     expect((await importVm('erp.ova', '--name', 'twin', '--network', 'LAN=default')).err).toContain('"VM Network"');
     expect(await readState()).toEqual(before);
   });
@@ -86,7 +94,7 @@ describe.skipIf(installedQemu === null)('quorate vm import', () => {
     const position = archive.lastIndexOf('disk1.vmdk.gz') + 600;
     archive.writeUInt8(archive.readUInt8(position) ^ 1, position);
     writeFileSync(join(dir, 'corrupt.ova'), archive);
-    const { status, err } = await importVm('corrupt.ova', '--name', 'corrupt');
+    const { status, err } = await importVm('corrupt.ova', '--name', 'corrupt', '--no-keep-macs');
     expect({ status, err }).toEqual({ status: 65, err: expect.stringContaining('disk1.vmdk.gz does not match') });
     expect(await readState()).toEqual(before);
   });
@@ -123,6 +131,6 @@ describe.skipIf(installedQemu === null)('quorate vm import', () => {
     execFileSync('tar', ['-xf', '../erp.ova'], { cwd: join(dir, folder) });
     const files = readdirSync(join(dir, folder)).map((file) => join(folder, file));
     execFileSync('tar', [`--format=${format}`, '-cf', 'long.ova', ...files], { cwd: dir });
-    expect(await importVm('long.ova', '--name', 'long', '--dry-run')).toMatchObject({ status: 0 });
+    expect(await importVm('long.ova', '--name', 'long', '--no-keep-macs', '--dry-run')).toMatchObject({ status: 0 });
   });
 });

@@ -84,7 +84,7 @@ test.describe('changing VMs in the dashboard', () => {
     await choose(archive.subarray(0, -2_000));
     await expectText(page, /cannot be imported: the OVA file is truncated/);
     await choose(archive);
-    await expectText(page, /The NIC model \(VmxNet3\) is replaced/);
+    await expectText(page, /The export has no checksum for disk0\.vmdk/);
     await page.getByLabel('Network for "DMZ"').selectOption('No NIC');
     await saveScreenshot(page, 'vm-import-preview');
     await page.getByRole('dialog').getByRole('button', { name: 'Import', exact: true }).click();

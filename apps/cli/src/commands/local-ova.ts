@@ -8,7 +8,7 @@ import path from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { AppError } from '@quorate/core/errors/app-error';
 import { decodeOvfText, listFileNameCandidates, readOva } from '@quorate/core/ova/ova';
-import { MAX_DESCRIPTOR_BYTES, parseOvf } from '@quorate/core/ova/ovf';
+import { MAX_DESCRIPTOR_BYTES, type OvfSelection, parseOvf } from '@quorate/core/ova/ovf';
 import { type ByteRange, layOutTar } from '@quorate/core/ova/tar';
 
 type LocalFile = { readonly name: string; readonly path: string; readonly sizeBytes: number };
@@ -23,11 +23,11 @@ const findFile = async (directory: string, name: string): Promise<LocalFile[]> =
 };
 
 /** Lists the descriptor, its manifest and certificate, and the disks. Reading the archive reports a missing disk. */
-const listExportFiles = async (descriptor: LocalFile, configuration: string | undefined): Promise<LocalFile[]> => {
+const listExportFiles = async (descriptor: LocalFile, selection: OvfSelection): Promise<LocalFile[]> => {
   if (descriptor.sizeBytes > MAX_DESCRIPTOR_BYTES) return [descriptor];
-  const { disks } = parseOvf(decodeOvfText(await readFile(descriptor.path)), configuration);
+  const { disks } = parseOvf(decodeOvfText(await readFile(descriptor.path)), selection);
   const base = descriptor.name.slice(0, -'.ovf'.length);
-  const diskNames = disks.flatMap(({ file }) => (file === null ? [] : listFileNameCandidates(file)));
+  const diskNames = disks.flatMap(({ part }) => (part === null ? [] : listFileNameCandidates(part)));
   const names = [...new Set([`${base}.mf`, `${base}.cert`, ...diskNames])];
   const found = await Promise.all(names.map((name) => findFile(path.dirname(descriptor.path), name)));
   return [descriptor, ...found.flat()];
@@ -53,7 +53,7 @@ async function* readParts(parts: readonly Part[], { offset, length }: ByteRange)
  * @returns The parsed export, and the archive in the form that `uploadContent` takes.
  * @throws AppError `OVA_INVALID`, or `INVALID_INPUT` if a file cannot be read.
  */
-export const openLocalOva = async (file: string, configuration: string | undefined) => {
+export const openLocalOva = async (file: string, selection: OvfSelection) => {
   const unreadable = new AppError('INVALID_INPUT', {
     message: `cannot read ${file}`,
     hint: 'Specify a local .ova file, or an .ovf file with its disks next to it. Download a URL first.',
@@ -61,9 +61,9 @@ export const openLocalOva = async (file: string, configuration: string | undefin
   const [local] = await findFile(path.dirname(file), path.basename(file));
   if (local === undefined) throw unreadable;
   try {
-    const parts = /\.ovf$/i.test(file) ? layOutTar(await listExportFiles(local, configuration)) : [local];
+    const parts = /\.ovf$/i.test(file) ? layOutTar(await listExportFiles(local, selection)) : [local];
     const sizeBytes = parts.reduce((sum: number, part) => sum + getSize(part), 0);
-    const ova = await readOva({ sizeBytes, read: (range) => buffer(readParts(parts, range)) }, configuration);
+    const ova = await readOva({ sizeBytes, read: (range) => buffer(readParts(parts, range)) }, selection);
     const read = (offset: number) => readParts(parts, { offset, length: sizeBytes - offset });
     return { ova, content: { label: file, sizeBytes, read } };
   } catch (error) {

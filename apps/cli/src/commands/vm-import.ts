@@ -24,7 +24,8 @@ import { followTask, NO_WAIT_OPTION, parseSize, type TaskOptions } from './vm-ta
 
 type ImportOptions = TaskOptions &
   SettingOptions &
-  Partial<Record<'name' | 'configuration' | 'cpus' | 'memory' | 'node' | 'pool', string>> &
+  Pick<ImportVmInput, 'diskBus' | 'nicModel'> &
+  Partial<Record<'name' | 'configuration' | 'sourceVm' | 'cpus' | 'memory' | 'node' | 'pool', string>> &
   Partial<Record<'keepMacs' | 'ha' | 'dryRun' | 'start', boolean>> & { readonly network?: readonly string[] };
 
 /** Parses the values of `--network`. A source name can contain "=", but the name of a cluster network cannot. */
@@ -41,14 +42,14 @@ const parseNetworks = (values: readonly string[] = []) => {
 };
 
 const parseOptions = (name: string, options: ImportOptions): ImportVmInput => {
-  const { configuration, cpus, memory, keepMacs, node, pool, ha, start } = options;
+  const { configuration, sourceVm, diskBus, nicModel, cpus, memory, keepMacs, node, pool, ha, start } = options;
   const size = {
     cpus: cpus === undefined ? undefined : parseWholeNumber('--cpus', cpus),
     memoryBytes: memory === undefined ? undefined : parseSize('--memory', memory),
   };
   const upload = { file: importFileName(suggestVmName(name)), deleteFile: true };
   const parsed = { ...size, ...upload, ...parseSettingOptions(options), ...parseNetworks(options.network) };
-  const input = { ...parsed, name, configuration, keepMacs, node, pool, ha, start };
+  const input = { ...parsed, name, configuration, sourceVm, diskBus, nicModel, keepMacs, node, pool, ha, start };
   return ImportVmInputSchema.parse(validateInput(ImportVmInputSchema, input, 'vm import'));
 };
 
@@ -69,8 +70,9 @@ const formatPlan = (plan: VmImportPlan): string => {
     ['High availability', plan.ha ? 'enabled' : 'disabled'],
     ['NICs', sanitizeLine(nics.join(', ')) || 'none'],
   ]);
-  const notes = plan.notes.map((note) => `- ${sanitizeLine(note)}\n`).join('');
-  return notes === '' ? summary : `${summary}\nNot carried over, or changed:\n${notes}`;
+  const formatList = (title: string, entries: readonly string[]): string =>
+    entries.length === 0 ? '' : `\n${title}:\n${entries.map((entry) => `- ${sanitizeLine(entry)}\n`).join('')}`;
+  return summary + formatList('Not carried over', plan.omitted) + formatList('Notes', plan.notes);
 };
 
 const startImport = (client: QuorateClient, input: ImportVmInput) =>
@@ -86,7 +88,7 @@ const startImport = (client: QuorateClient, input: ImportVmInput) =>
     });
 
 const importVm = async (session: Session, options: ImportOptions, path: string): Promise<void> => {
-  const { ova, content } = await openLocalOva(path, options.configuration);
+  const { ova, content } = await openLocalOva(path, options);
   const input = parseOptions(options.name ?? suggestVmName(ova.vm.name), options);
   const { file, deleteFile: _, ...request } = input;
   const client = await session.connect();
@@ -95,7 +97,7 @@ const importVm = async (session: Session, options: ImportOptions, path: string):
   const preview = await client.request(VmImportPlanSchema, (api, callOptions) =>
     api.vms.planImport.query({ ...request, hardware }, callOptions),
   );
-  const plan = { ...preview, notes: [...ova.vm.notes, ...ova.notes, ...preview.notes] };
+  const plan = { ...preview, notes: [...ova.notes, ...preview.notes] };
   if (options.dryRun)
     return printResult(session, plan, () => `${formatPlan(plan)}\nThis was a dry run. No VM was created.\n`);
   if (!session.isJson) session.terminal.err(`uploading ${formatBytes(content.sizeBytes)}\n`);
@@ -122,17 +124,20 @@ export const vmImportCommand: CommandFactory = (run) =>
       'Create a VM from an export of VMware or VirtualBox, and list what cannot be carried over. Settings default to those of the export. To resume an interrupted upload, run the same command again.',
       [
         'quorate vm import appliance.ova --dry-run',
-        'quorate vm import appliance.ova --name erp --network "VM Network=lan" --keep-macs --start',
+        'quorate vm import appliance.ova --name erp --network "VM Network=lan" --start',
       ],
     )
       .argument('<file>', 'an .ova file, or an .ovf file with its disks next to it')
       .option('--name <name>', 'name of the new VM (default: derived from the name in the export)')
       .option(
         '--network <[source=]network>',
-        'network for the NICs that were in the source network, or for all other NICs; "none" omits the NICs; can be repeated (default: "default")',
+        'network for the NICs that were in the source network, or for all other NICs; "none" omits the NICs; can be repeated (default: the bridge network with the same bridge and VLAN, or "default")',
         (value, before: readonly string[] = []) => [...before, value],
       )
-      .option('--keep-macs', 'keep the exported MAC addresses')
+      .option('--no-keep-macs', 'give the NICs new MAC addresses')
+      .option('--nic-model <model>', 'model of all NICs: virtio, e1000e, e1000 or vmxnet3 (default: as in the source)')
+      .option('--disk-bus <bus>', 'bus of all disks: virtio, scsi or sata (default: as in the source)')
+      .option('--source-vm <id>', 'ID or name of the VM to import from an export with several VMs')
       .option('--node <node>', 'node to create the VM on (default: chosen by the scheduler)')
       .option('--pool <pool>', 'storage pool for the disks (default: the default pool, or "local")')
       .option('--ha', 'enable high availability (default: enabled if the VM gets a shared default pool)')

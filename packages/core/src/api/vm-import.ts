@@ -1,27 +1,93 @@
-/** API schemas for importing a VM from an OVA file that was uploaded to the cluster. */
+/** API schemas for importing a VM from Proxmox VE, libvirt or an OVA file. */
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
-import { ComputeNameSchema, FullNameSchema, MAX_DISKS, MAX_NICS } from '../compute/vm';
+import {
+  ComputeNameSchema,
+  DiskBusSchema,
+  FullNameSchema,
+  MAX_DISKS,
+  MAX_NICS,
+  NicModelSchema,
+  VlanSchema,
+  VmIdSchema,
+} from '../compute/vm';
 import { VM_SETTING_FIELDS } from '../compute/vm-settings';
+import { DescriptionSchema, LabelsSchema } from '../resources/metadata';
 import { FileNameSchema } from './files';
 import { NicRequestSchema, VmMemoryBytesSchema, VmRequestSpecSchema } from './vm-spec';
 
 const SourceNetworkSchema = z.string().max(100);
 const TargetNetworkSchema = FullNameSchema.nullable();
 
-/** The hardware that an OVF descriptor describes. */
+/** The most entries in `omitted` and in `notes`, and the length of one entry. */
+export const SOURCE_LIST_LIMITS = { entries: 100, characters: 400 };
+const SourceTextSchema = z
+  .string()
+  .max(SOURCE_LIST_LIMITS.characters)
+  .regex(/^\P{Cc}*$/u, 'must not contain control characters');
+const SourceListSchema = z.array(SourceTextSchema).max(SOURCE_LIST_LIMITS.entries);
+/**
+ * Identifies content within its source: a device of a VMA file, such as `drive-scsi0`, a file of an OVA, or an entry of
+ * `parts` for a libvirt domain. It is never a path on a host.
+ */
+const PartSchema = z.string().min(1).max(255);
+/** The position in the boot order, where lower numbers come first. Null if the source does not boot from the device. */
+const BootPositionSchema = z.number().int().min(0).nullable();
+
+const ExportedDiskSchema = z.object({
+  /** The disk's name in the source, such as `scsi0` or `vda`. */
+  name: SourceTextSchema,
+  /** Null for an empty disk. */
+  part: PartSchema.nullable(),
+  /** Null if only the disk's content has the size. */
+  capacityBytes: z.number().int().positive().nullable(),
+  /** `scsi` is any SCSI controller other than virtio-scsi, such as LSI or PVSCSI. */
+  bus: z.enum(['virtio', 'virtio-scsi', 'scsi', 'sata', 'ide', 'other']),
+  serial: SourceTextSchema.nullable(),
+  bootPosition: BootPositionSchema,
+});
+export type ExportedDisk = z.infer<typeof ExportedDiskSchema>;
+
+const ExportedNicSchema = z.object({
+  /** The bridge or the network in the source. */
+  network: SourceNetworkSchema,
+  vlan: VlanSchema.nullable(),
+  mac: NicRequestSchema.shape.mac.unwrap().nullable(),
+  /** The source's name of the model in lowercase, such as `virtio` or `rtl8139`. Empty if it is not known. */
+  model: SourceTextSchema,
+  /** False if the source has the NIC's link down. */
+  isConnected: z.boolean(),
+  bootPosition: BootPositionSchema,
+});
+export type ExportedNic = z.infer<typeof ExportedNicSchema>;
+
+/** Describes a source VM in the same way for every format. The readers in `vm-import/` and `ova/` return it. */
 export const ExportedHardwareSchema = z.object({
+  format: z.enum(['proxmox', 'libvirt', 'ova']),
+  name: SourceTextSchema,
+  description: DescriptionSchema,
+  labels: LabelsSchema,
   cpus: z.number().int().positive(),
   memoryBytes: z.number().positive(),
   isWindows: z.boolean(),
   arch: VM_SETTING_FIELDS.arch.unwrap(),
+  chipset: z.enum(['i440fx', 'q35', 'other']),
   firmware: VM_SETTING_FIELDS.firmware.unwrap(),
   secureBoot: z.boolean(),
   tpm: z.boolean(),
-  disks: z.array(z.object({ capacityBytes: z.number().int().positive().nullable() })).max(MAX_DISKS),
-  nics: z
-    .array(z.object({ network: SourceNetworkSchema, mac: NicRequestSchema.shape.mac.unwrap().nullable() }))
-    .max(MAX_NICS),
+  smbiosUuid: VmIdSchema.nullable(),
+  /** Further settings that have an equivalent in the source. */
+  settings: z.object(VM_SETTING_FIELDS).pick({ startOrder: true, startDelay: true, deletionProtection: true }),
+  /** In the order in which the guest finds them. */
+  disks: z.array(ExportedDiskSchema).max(MAX_DISKS),
+  nics: z.array(ExportedNicSchema).max(MAX_NICS),
+  cdromBootPosition: BootPositionSchema,
+  /** The content of the UEFI variable store and of the TPM. Null if the source does not include it. */
+  firmwareParts: z.object({ firmwareVars: PartSchema.nullable(), tpmState: PartSchema.nullable() }),
+  /** The keys, elements and attributes that the reader did not consume. The entries contain no secret values. */
+  omitted: SourceListSchema,
+  /** Sentences about what the reader has changed or assumed. */
+  notes: SourceListSchema,
 });
 export type ExportedHardware = z.infer<typeof ExportedHardwareSchema>;
 
@@ -38,16 +104,21 @@ const ImportOptionsSchema = z.object({
     .max(256)
     .optional()
     .describe('Deployment option. Default: the one that the export prefers.'),
+  sourceVm: z.string().max(256).optional().describe('The ID or name of the VM to import from an OVA with several VMs.'),
   ...ImportedSizeSchema.shape,
-  network: TargetNetworkSchema.default('default').describe(
-    'Network of the NICs that `networkMap` does not cover. Use null to omit those NICs.',
+  network: TargetNetworkSchema.optional().describe(
+    'Network of the NICs that `networkMap` does not cover. A tagged NIC keeps its VLAN. Use null to omit those NICs. Default: the bridge network with the same bridge and VLAN, or else `default` for an untagged NIC.',
   ),
   networkMap: z
-    .array(z.strictObject({ from: SourceNetworkSchema, to: TargetNetworkSchema }))
-    .max(MAX_NICS)
+    .array(z.strictObject({ from: z.string().max(105), to: TargetNetworkSchema }))
+    .max(2 * MAX_NICS)
     .default([])
-    .describe('Maps the network names in the export to networks of the cluster. A target of null omits the NIC.'),
-  keepMacs: z.boolean().default(false).describe('Keep the exported MAC addresses.'),
+    .describe(
+      'Maps the bridges or networks of the source to networks of the cluster. Write a VLAN as `vmbr0.20`. A target of null omits the NIC.',
+    ),
+  keepMacs: z.boolean().default(true).describe('Keep the MAC addresses of the source.'),
+  diskBus: DiskBusSchema.optional().describe("Bus of all disks. Default: the source's bus, or the closest one."),
+  nicModel: NicModelSchema.optional().describe("Model of all NICs. Default: the source's model, or the closest one."),
   node: MemberNameSchema.optional().describe('Target node. Default: chosen by the scheduler.'),
   pool: ComputeNameSchema.optional().describe(
     "Storage pool for the disks. Default: the default pool, `local`, or the project's first pool.",
@@ -83,10 +154,23 @@ export const VmImportPlanSchema = z.object({
   memoryBytes: z.number(),
   ...VM_SETTING_FIELDS,
   /** `sizeBytes` is null if the size is known only after the disk has been converted. */
-  disks: z.array(z.object({ sizeBytes: z.number().nullable() })),
-  /** `from` is the network in the export. `mac` is null if the NIC gets a new MAC address. */
-  nics: z.array(z.object({ from: z.string(), network: z.string(), mac: z.string().nullable() })),
-  /** Sentences about everything that is not imported, or is imported in another form. */
+  disks: z.array(
+    z.object({ from: z.string(), sizeBytes: z.number().nullable(), bus: DiskBusSchema, serial: z.string().nullable() }),
+  ),
+  /** `from` is the key for `networkMap`. `mac` is null if the NIC gets a new address. `vlan` is the NIC's own tag. */
+  nics: z.array(
+    z.object({
+      from: z.string(),
+      network: z.string(),
+      mac: z.string().nullable(),
+      model: NicModelSchema,
+      vlan: z.number().int().nullable(),
+    }),
+  ),
+  labels: z.record(z.string(), z.string()),
+  /** The settings and devices of the source that are not carried over, as the source names them. */
+  omitted: z.array(z.string()),
+  /** Warnings, and sentences about everything that is imported in another form. */
   notes: z.array(z.string()),
 });
 export type VmImportPlan = z.infer<typeof VmImportPlanSchema>;

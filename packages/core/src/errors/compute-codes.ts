@@ -160,6 +160,12 @@ export const computeErrors = {
     exit: 65,
     remedy: 'Export a single VM as an OVA file, or import its disk with "quorate image create".',
   },
+  IMPORT_SOURCE_INVALID: {
+    http: 422,
+    trpc: 'BAD_REQUEST',
+    exit: 65,
+    remedy: 'Create the source again with "vzdump ID" or "virsh dumpxml --inactive NAME", and copy all of it.',
+  },
   LIBGUESTFS_MISSING: {
     ...conflict,
     remedy: 'Run "sudo apt-get install --no-install-recommends libguestfs0" on the VM host or on a trusted node.',

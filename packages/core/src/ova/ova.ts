@@ -1,6 +1,9 @@
 /** Reads an OVA file: a tar archive with an OVF descriptor, an optional manifest of checksums, and the VM's disks. */
-import { invalidOvaError, toSafeText } from './invalid-ova';
-import { MAX_DESCRIPTOR_BYTES, type OvfVm, parseOvf } from './ovf';
+
+import type { ExportedHardware } from '../api/vm-import';
+import { toSafeText } from '../vm-import/source-text';
+import { invalidOvaError } from './invalid-ova';
+import { MAX_DESCRIPTOR_BYTES, type OvfSelection, parseOvf } from './ovf';
 import { type ByteRange, listTarFiles, type RandomAccessFile } from './tar';
 
 export const CHECKSUM_ALGORITHMS = ['sha1', 'sha256', 'sha512'] as const;
@@ -10,7 +13,7 @@ export type OvaChecksum = { readonly algorithm: (typeof CHECKSUM_ALGORITHMS)[num
 export type OvaMember = ByteRange & { readonly name: string; readonly checksum: OvaChecksum | null };
 
 export type Ova = {
-  readonly vm: OvfVm;
+  readonly vm: ExportedHardware;
   readonly descriptor: OvaMember & { readonly text: string };
   /** The file of each entry of `vm.disks`, or null for an empty disk. */
   readonly diskFiles: readonly (OvaMember | null)[];
@@ -46,14 +49,13 @@ export const listFileNameCandidates = (reference: string): string[] => [referenc
 /**
  * Reads the descriptor and the manifest, and locates the disks. It does not read the disks or verify a checksum.
  *
- * @param configuration - The ID of a deployment option.
  * @param parseDescriptor - Replaces `parseOvf`, so that a replica can parse the descriptor in another process.
  * @throws AppError `OVA_INVALID`, and the errors of `file.read`.
  */
 export const readOva = async (
   file: RandomAccessFile,
-  configuration?: string,
-  parseDescriptor: (text: string, configuration?: string) => OvfVm | Promise<OvfVm> = parseOvf,
+  selection: OvfSelection = {},
+  parseDescriptor: (text: string, selection: OvfSelection) => ExportedHardware | Promise<ExportedHardware> = parseOvf,
 ): Promise<Ova> => {
   const files = await listTarFiles(file);
   const readText = async ([name, range]: readonly [string, ByteRange], maxBytes: number): Promise<string> => {
@@ -68,7 +70,7 @@ export const readOva = async (
   if (otherDescriptors.length > 0)
     throw invalidOvaError('the archive contains several OVF descriptors', 'Export each VM to its own OVA file.');
   const text = await readText(descriptor, MAX_DESCRIPTOR_BYTES);
-  const vm = await parseDescriptor(text, configuration);
+  const vm = await parseDescriptor(text, selection);
   const [manifest] = findBySuffix('.mf');
   const checksums = parseManifest(manifest === undefined ? '' : await readText(manifest, MAX_MANIFEST_BYTES));
   const directory = descriptor[0].slice(0, descriptor[0].lastIndexOf('/') + 1);
@@ -83,7 +85,7 @@ export const readOva = async (
       'Download or export the OVA file again.',
     );
   };
-  const diskFiles = vm.disks.map((disk) => (disk.file === null ? null : findMember(disk.file)));
+  const diskFiles = vm.disks.map((disk) => (disk.part === null ? null : findMember(disk.part)));
   const unverified = diskFiles.flatMap((member) => (member?.checksum === null ? [member.name] : []));
   const notes = [
     unverified.length > 0 && `The export has no checksum for ${toSafeText(unverified.join(', '), 200)}.`,

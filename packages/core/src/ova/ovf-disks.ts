@@ -1,17 +1,15 @@
 /** Finds the disks of the VM in an OVF descriptor, and the files that hold their content. */
-import { invalidOvaError, toSafeText } from './invalid-ova';
-import { appliesTo, getResourceType, parseUnit, RESOURCE_TYPES } from './ovf-items';
-import { findAll, getAttribute, getText, type XmlNode } from './xml';
 
-export type OvfDisk = {
-  /** The name of the file with the disk's content, or null for an empty disk. */
-  readonly file: string | null;
-  /** The size that the descriptor declares. It is null if only the disk's file has a valid size. */
-  readonly capacityBytes: number | null;
-};
+import type { ExportedDisk } from '../api/vm-import';
+import { MAX_DISKS } from '../compute/vm';
+import { toSafeText } from '../vm-import/source-text';
+import { findAll, getAttribute, getText, takeSubtrees, type XmlNode } from '../vm-import/xml';
+import { invalidOvaError } from './invalid-ova';
+import { appliesTo, getResourceType, parseUnit, RESOURCE_TYPES, takeItem } from './ovf-items';
+
+type OvfDisk = Pick<ExportedDisk, 'part' | 'capacityBytes'>;
 type Descriptor = { readonly envelope: XmlNode; readonly system: XmlNode; readonly configuration: string | null };
 
-const MAX_DISKS = 16;
 const MAX_CAPACITY_BYTES = 64 * 2 ** 40;
 const EXPORT_AGAIN = 'Export the VM again as a single OVA file.';
 
@@ -34,6 +32,7 @@ const getFileName = (envelope: XmlNode, id: string): string => {
     );
   if (!/^(|identity|gzip)$/.test(getAttribute(file, 'compression')))
     throw invalidOvaError(`the disk ${name} uses a compression other than gzip`, EXPORT_AGAIN);
+  takeSubtrees(file === undefined ? [] : [file]);
   return name;
 };
 
@@ -57,27 +56,38 @@ const toDisk = (descriptor: Descriptor, disk: XmlNode): OvfDisk => {
   const capacityBytes = bytes > 0 && bytes <= MAX_CAPACITY_BYTES ? bytes : null;
   if (file === null && capacityBytes === null)
     throw invalidOvaError(`the empty disk ${id} does not have a valid capacity of at most 64 TiB`);
-  return { file, capacityBytes };
+  takeSubtrees([disk]);
+  return { part: file, capacityBytes };
 };
 
 const findDisk = (descriptor: Descriptor, item: XmlNode): OvfDisk => {
   const { envelope } = descriptor;
   const reference = getText(item, 'hostresource');
   const [, kind, id = ''] = /^(?:ovf:)?\/{0,2}(disk|file)\/(.+)$/.exec(reference) ?? [];
-  if (kind === 'file') return { file: getFileName(envelope, id), capacityBytes: null };
+  if (kind === 'file') return { part: getFileName(envelope, id), capacityBytes: null };
   const disk = findAll(envelope, 'disksection', 'disk').find((entry) => getAttribute(entry, 'diskid') === id);
   if (disk === undefined)
     throw invalidOvaError(`the OVF descriptor does not define the disk "${toSafeText(reference)}"`);
   return toDisk(descriptor, disk);
 };
 
+const readBus = (controller: XmlNode | undefined): ExportedDisk['bus'] => {
+  const model = getText(controller, 'resourcesubtype');
+  takeItem(controller, ['resourcesubtype']);
+  if (/ahci|sata/i.test(model)) return 'sata';
+  if (/virtio/i.test(model)) return /scsi/i.test(model) ? 'virtio-scsi' : 'virtio';
+  const type = controller && getResourceType(controller);
+  if (type === RESOURCE_TYPES.scsiController) return 'scsi';
+  return type === RESOURCE_TYPES.ideController ? 'ide' : 'other';
+};
+
 /**
- * Returns the VM's disks. Controllers keep the order of their first disks in the descriptor, and the disks of one
+ * Returns the VM's disks with their items. Controllers keep the order of their first disks in the descriptor, and the disks of one
  * controller are ordered by their address.
  *
  * @throws AppError `OVA_INVALID`.
  */
-export const listDisks = (descriptor: Descriptor, items: readonly XmlNode[]): OvfDisk[] => {
+export const listDisks = (descriptor: Descriptor, items: readonly XmlNode[]) => {
   const types: readonly number[] = [RESOURCE_TYPES.disk, RESOURCE_TYPES.logicalDisk];
   const diskItems = items.filter((item) => types.includes(getResourceType(item)));
   if (diskItems.length > MAX_DISKS)
@@ -87,5 +97,10 @@ export const listDisks = (descriptor: Descriptor, items: readonly XmlNode[]): Ov
   const getAddress = (item: XmlNode) => Number(getText(item, 'addressonparent')) || 0;
   return diskItems
     .sort((a, b) => getController(a) - getController(b) || getAddress(a) - getAddress(b))
-    .map((item) => findDisk(descriptor, item));
+    .map((item, index) => {
+      const parent = getText(item, 'parent');
+      const bus = readBus(items.find((entry) => parent !== '' && getText(entry, 'instanceid') === parent));
+      takeItem(item, ['hostresource', 'automaticallocation']);
+      return { item, disk: { name: `disk${index}`, ...findDisk(descriptor, item), bus, serial: null } };
+    });
 };

@@ -1,6 +1,7 @@
 /** Selects the hardware items of an OVF descriptor for one deployment option, and parses their units. */
-import { invalidOvaError, toSafeText } from './invalid-ova';
-import { findAll, getAttribute, getText, isTrue, type XmlNode } from './xml';
+import { toSafeText } from '../vm-import/source-text';
+import { findAll, getAttribute, getText, isTrue, take, takeSubtrees, type XmlNode } from '../vm-import/xml';
+import { invalidOvaError } from './invalid-ova';
 
 /** The values of `ResourceType`. Source: DMTF, CIM_ResourceAllocationSettingData. */
 export const RESOURCE_TYPES = {
@@ -9,21 +10,36 @@ export const RESOURCE_TYPES = {
   ideController: 5,
   scsiController: 6,
   nic: 10,
-  floppyDrive: 14,
   cdDrive: 15,
   dvdDrive: 16,
   disk: 17,
-  otherController: 20,
   serialPort: 21,
   graphics: 24,
   logicalDisk: 31,
 } as const;
 
-const ITEM_ELEMENTS = ['item', 'storageitem', 'ethernetportitem'];
+export const ITEM_ELEMENTS = ['item', 'storageitem', 'ethernetportitem'];
+/** These elements name an item and place it on its bus. */
+const IDENTITY_ELEMENTS = [
+  'address',
+  'addressonparent',
+  'caption',
+  'description',
+  'elementname',
+  'instanceid',
+  'parent',
+  'resourcetype',
+];
 const MAX_ITEMS = 2_000;
 const UNIT_PREFIXES = ['', 'k', 'm', 'g', 't'];
 
 export const getResourceType = (item: XmlNode): number => Number(getText(item, 'resourcetype'));
+
+/** Consumes an item's identity, and the further elements that the import carries over. */
+export const takeItem = (item: XmlNode | undefined, elements: readonly string[]): void => {
+  take(item, { required: /^/, configuration: /^/, bound: /^/ });
+  takeSubtrees([...IDENTITY_ELEMENTS, ...elements].flatMap((name) => findAll(item, name)));
+};
 
 /**
  * Returns the ID of the deployment option to use, and the IDs of all options. `chosen` is null if there are none.

@@ -49,23 +49,27 @@ describe('parseOvf', () => {
     );
     expect(vm).toMatchObject({ cpus: 4, memoryBytes: 512 * MIB, firmware: 'uefi', secureBoot: true, tpm: true });
     expect(vm).toMatchObject({ name: 'appliance', isWindows: false, arch: 'x86_64' });
-    expect(vm.disks).toEqual([disks[0], { file: null, capacityBytes: 2 * GIB }]);
+    expect(vm.disks).toMatchObject([
+      { part: 'a.vmdk', capacityBytes: GIB, bus: 'scsi' },
+      { part: null, capacityBytes: 2 * GIB },
+    ]);
     expect(vm.nics.map(({ mac }) => mac)).toEqual(['00:50:56:aa:00:01', null]);
-    expect(vm.notes.join(' ')).toMatch(/lsilogic.*VmxNet3.*UEFI variables.*new TPM/);
+    expect(vm.nics[0]?.model).toBe('vmxnet3');
+    expect(vm.omitted).toEqual([]);
   });
 
   it('reads an export of VirtualBox in OVF 2.0', () => {
     const vm = parseOvf(VIRTUALBOX);
     expect(vm).toMatchObject({ cpus: 2, memoryBytes: 4 * GIB, isWindows: true, firmware: 'uefi', tpm: true });
-    expect(vm.disks).toEqual([{ file: 'win-disk001.vmdk', capacityBytes: 8 * GIB }]);
-    expect(vm.nics).toEqual([{ network: 'NAT', mac: '08:00:27:ab:cd:ef' }]);
-    expect(vm.notes.join(' ')).toMatch(/"Sound Card" \(ensoniq1371\) is not imported.*port forwarding/);
+    expect(vm.disks).toMatchObject([{ part: 'win-disk001.vmdk', capacityBytes: 8 * GIB }]);
+    expect(vm.nics).toMatchObject([{ network: 'NAT', mac: '08:00:27:ab:cd:ef' }]);
+    expect(vm.omitted).toEqual(['Item (Sound Card, ensoniq1371)', 'Network: Adapter NAT']);
   });
 
   it('reads the format from before OVF 1.0, and reports the defaults that it uses', () => {
     const vm = parseOvf(BEFORE_OVF_1);
     expect(vm).toMatchObject({ name: 'old', isWindows: true, cpus: 1, memoryBytes: GIB, firmware: 'bios' });
-    expect(vm.disks).toEqual([{ file: 'old.vmdk', capacityBytes: 512 }]);
+    expect(vm.disks).toMatchObject([{ part: 'old.vmdk', capacityBytes: 512 }]);
     expect(vm.notes.join(' ')).toMatch(/number of CPUs.*memory size/);
   });
 
@@ -94,7 +98,7 @@ describe('parseOvf', () => {
       <Configuration ovf:id="medium" ovf:default="true"/></DeploymentOptionSection>`;
     const text = buildOvf({ hardware }).replace('<VirtualSystem', `${options}<VirtualSystem`);
     const summarize = (option?: string) => {
-      const { cpus, memoryBytes, nics } = parseOvf(text, option);
+      const { cpus, memoryBytes, nics } = parseOvf(text, { configuration: option });
       return [cpus, memoryBytes / MIB, nics.length];
     };
     expect([summarize(), summarize('small'), summarize('large')]).toEqual([
@@ -102,21 +106,70 @@ describe('parseOvf', () => {
       [1, 64, 1],
       [1, 256, 2],
     ]);
-    expect(() => parseOvf(text, 'huge')).toThrow('no deployment option named huge');
+    expect(() => parseOvf(text, { configuration: 'huge' })).toThrow('no deployment option named huge');
   });
 
   it('orders the disks of a controller by their address', () => {
     const disks = ['data.vmdk', 'boot.vmdk'].map((file) => ({ file, capacityBytes: MIB }));
     const text = buildOvf({ disks }).replace('AddressOnParent>0<', 'AddressOnParent>5<');
-    expect(parseOvf(text).disks.map(({ file }) => file)).toEqual(['boot.vmdk', 'data.vmdk']);
+    expect(parseOvf(text).disks.map(({ part }) => part)).toEqual(['boot.vmdk', 'data.vmdk']);
   });
 
   it('takes the capacity of a disk from a property', () => {
     const text = buildOvf({ disks: [{ capacityBytes: 7 }] })
       .replace('capacity="7"', `capacity="$\{size}" ovf:capacityAllocationUnits="byte * 2^30"`)
       .replace('</VirtualSystem>', '<ProductSection><Property ovf:key="size" ovf:value="3"/></ProductSection>$&');
-    expect(parseOvf(text).disks).toEqual([{ file: null, capacityBytes: 3 * GIB }]);
-    expect(parseOvf(text).notes.join(' ')).toContain('not passed to the guest: size');
+    expect(parseOvf(text).disks).toMatchObject([{ part: null, capacityBytes: 3 * GIB }]);
+    expect(parseOvf(text).omitted).toEqual(['Property (size)']);
+  });
+
+  it('reads the boot order of VMware, which can name the second disk', () => {
+    const disks = ['data.vmdk', 'boot.vmdk'].map((file) => ({ file, capacityBytes: MIB }));
+    const order = `<vmw:BootOrderSection vmw:instanceId="101" vmw:type="disk"><Info>Boot</Info></vmw:BootOrderSection>
+      <vmw:BootOrderSection vmw:type="floppy"/><vmw:BootOrderSection vmw:instanceId="200" vmw:type="net"/>`;
+    const vm = parseOvf(buildOvf({ disks }).replace('</VirtualSystem>', `${order}$&`));
+    expect([...vm.disks, ...vm.nics].map(({ bootPosition }) => bootPosition)).toEqual([null, 0, 1]);
+    expect(vm.omitted).toEqual(['vmw:BootOrderSection (floppy)']);
+  });
+
+  it.each([
+    ['vmx-11', '42010203-0405-0607-0809-0a0b0c0d0e0f'],
+    ['vmx-19', '03020142-0504-0706-0809-0a0b0c0d0e0f'],
+  ])('reads the UUID that a guest of %s sees', (version, uuid) => {
+    const hardware = `<System><vssd:VirtualSystemType>${version}</vssd:VirtualSystemType></System>
+      <vmw:ExtraConfig vmw:key="uuid.bios" vmw:value="42 01 02 03 04 05 06 07-08 09 0a 0b 0c 0d 0e 0f"/>`;
+    expect(parseOvf(buildOvf({ hardware })).smbiosUuid).toBe(uuid);
+  });
+
+  it('reads one VM of several', () => {
+    const other = /<VirtualSystem .*<\/VirtualSystem>/s.exec(buildOvf({ name: 'db', cpus: 3 }))?.[0];
+    const text = buildOvf().replace(
+      /<VirtualSystem .*<\/VirtualSystem>/s,
+      `<VirtualSystemCollection>$&${other}</VirtualSystemCollection>`,
+    );
+    expect(parseOvf(text, { sourceVm: 'db' })).toMatchObject({
+      name: 'db',
+      cpus: 3,
+      omitted: ['VirtualSystem (appliance)'],
+    });
+    expect(() => parseOvf(text, { sourceVm: 'web' })).toThrow('no VM named web');
+  });
+
+  it('lists unknown elements and the keys of properties, but never their values', () => {
+    const hardware = '<vmw:ExtraConfig vmw:key="RemoteDisplay.vnc.password" vmw:value="hunter2"/>';
+    const sections = `<ProductSection><Property ovf:key="root" ovf:password="true" ovf:value="hunter2"/></ProductSection>
+      <x:FutureSection>hunter2</x:FutureSection>`;
+    const text = buildOvf({ hardware })
+      .replace('</VirtualSystem>', `${sections}$&`)
+      .replace('<rasd:VirtualQuantity>64', '<rasd:Reservation>64</rasd:Reservation>$&');
+    const vm = parseOvf(text);
+    expect(vm.omitted).toEqual([
+      'Item: rasd:Reservation',
+      'Property (root)',
+      'x:FutureSection',
+      'vmw:ExtraConfig (RemoteDisplay.vnc.password)',
+    ]);
+    expect(JSON.stringify(vm)).not.toContain('hunter2');
   });
 
   it.each([

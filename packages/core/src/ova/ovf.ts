@@ -2,63 +2,85 @@
  * Parses an OVF descriptor into the VM that it describes. It supports OVF 0.9, 1.x and 2.x (DMTF DSP0243). OVF has no
  * standard way to describe firmware, so the extensions of VMware and VirtualBox are also read.
  */
-import { invalidOvaError, toSafeText } from './invalid-ova';
-import { listDisks, type OvfDisk } from './ovf-disks';
-import { chooseConfiguration, getResourceType, parseUnit, RESOURCE_TYPES, selectItems } from './ovf-items';
-import { findAll, getAttribute, getText, isTrue, parseXmlTree, type XmlNode } from './xml';
+import type { ExportedHardware } from '../api/vm-import';
+import { MAX_NICS } from '../compute/vm';
+import { toBoundedList, toDescription, toMac, toSafeText, toUuid } from '../vm-import/source-text';
+import {
+  find,
+  findAll,
+  getAttribute,
+  getText,
+  isTrue,
+  parseXmlTree,
+  take,
+  takeAttribute,
+  takeSubtrees,
+  takeText,
+  type XmlNode,
+} from '../vm-import/xml';
+import { invalidOvaError } from './invalid-ova';
+import { listDisks } from './ovf-disks';
+import { chooseConfiguration, getResourceType, parseUnit, RESOURCE_TYPES, selectItems, takeItem } from './ovf-items';
+import { listUnconsumedOvf } from './ovf-unconsumed';
 
-export type OvfNic = {
-  /** The name of the network on the source system. */
-  readonly network: string;
-  /** The MAC address in lowercase with colons, or null if the export has no valid unicast address. */
-  readonly mac: string | null;
+export type OvfSelection = {
+  /** The ID of a deployment option. The default is the option that the descriptor prefers. */
+  readonly configuration?: string | undefined;
+  /** The ID or the name of a VM. It is required if the descriptor describes several VMs. */
+  readonly sourceVm?: string | undefined;
 };
 
-/** The VM that a descriptor describes. */
-export type OvfVm = {
-  readonly name: string;
-  readonly description: string;
-  readonly cpus: number;
-  /** A multiple of 1 MiB. */
-  readonly memoryBytes: number;
-  readonly isWindows: boolean;
-  readonly arch: 'x86_64' | 'aarch64';
-  readonly firmware: 'bios' | 'uefi';
-  readonly secureBoot: boolean;
-  readonly tpm: boolean;
-  readonly disks: readonly OvfDisk[];
-  readonly nics: readonly OvfNic[];
-  /** Sentences for users about everything that the imported VM does not get, or gets in another form. */
-  readonly notes: readonly string[];
+/** The elements that describe the chosen VM. `notes` collects sentences for the user. */
+type OvfSystem = {
+  readonly system: XmlNode;
+  readonly hardware: XmlNode;
+  readonly items: readonly XmlNode[];
+  /** VirtualBox's own description of the hardware. */
+  readonly virtualBox: XmlNode | undefined;
+  readonly notes: string[];
 };
 
 /** The size limit of a descriptor. Large descriptors consist mostly of license texts and translations. */
 export const MAX_DESCRIPTOR_BYTES = 2 ** 20;
 const MIB = 2 ** 20;
-const MAX_NICS = 8;
-const MAX_DEVICE_NOTES = 32;
+// terminology-ignore: VirtualBox names the element.
+const VIRTUALBOX_SECTION = 'machine';
+/** From this hardware version on, a guest of VMware reads the first three groups of its UUID in reverse byte order. */
+const VMWARE_REVERSED_UUID_VERSION = 13;
+/** The kinds of boot devices, as VMware and VirtualBox name them. */
+const BOOT_DEVICE_TYPES: readonly (readonly [RegExp, readonly number[]])[] = [
+  [/^(disk|harddisk)$/i, [RESOURCE_TYPES.disk, RESOURCE_TYPES.logicalDisk]],
+  [/^(cdrom|dvd)$/i, [RESOURCE_TYPES.cdDrive, RESOURCE_TYPES.dvdDrive]],
+  [/^(net|network|ethernet)$/i, [RESOURCE_TYPES.nic]],
+];
 /** The Windows versions among the operating system IDs. Source: DMTF, CIM_OperatingSystem.OSType. */
 const WINDOWS_IDS = [
   15, 16, 17, 18, 19, 58, 63, 67, 69, 70, 71, 72, 73, 74, 75, 76, 77, 103, 105, 111, 112, 113, 114, 115,
 ];
-const KNOWN_TYPES: readonly number[] = Object.values(RESOURCE_TYPES).filter(
-  (type) => type !== RESOURCE_TYPES.floppyDrive,
-);
 
-const findSystem = (envelope: XmlNode): XmlNode => {
+const chooseSystem = (envelope: XmlNode, requested: string | undefined) => {
   const collect = ({ children }: XmlNode): XmlNode[] =>
     children.flatMap((child) => {
       if (child.name === 'virtualsystemcollection') return collect(child);
       return child.name === 'virtualsystem' ? [child] : [];
     });
   const systems = envelope.name === 'envelope' ? collect(envelope) : [];
-  if (systems[0] === undefined) throw invalidOvaError('the OVF descriptor does not describe a VM');
-  if (systems.length === 1) return systems[0];
-  const names = toSafeText(systems.map((system) => getAttribute(system, 'id')).join(', '), 200);
-  throw invalidOvaError(
-    `the OVF descriptor describes ${systems.length} VMs (${names}), but only one VM can be imported at a time`,
-    'Export each VM to its own OVA file.',
-  );
+  if (systems.length === 0) throw invalidOvaError('the OVF descriptor does not describe a VM');
+  const getId = (system: XmlNode) => getAttribute(system, 'id');
+  const byId = systems.filter((system) => requested === undefined || getId(system) === requested);
+  const [system, ...ambiguous] =
+    byId.length > 0 ? byId : systems.filter((entry) => getText(entry, 'name') === requested);
+  const names = toSafeText(systems.map(getId).join(', '), 300);
+  if (system === undefined || ambiguous.length > 0)
+    throw invalidOvaError(
+      system === undefined
+        ? `the OVF descriptor has no VM named ${toSafeText(requested ?? '')}`
+        : `the OVF descriptor describes ${systems.length} VMs (${names}), but only one VM can be imported at a time`,
+      `Choose a VM with --source-vm: ${names}.`,
+    );
+  const others = systems.filter((entry) => entry !== system);
+  takeSubtrees(others);
+  return { system, otherVms: others.map((entry) => `VirtualSystem (${toSafeText(getId(entry))})`) };
 };
 
 const getQuantity = (item: XmlNode | undefined, what: string): number | null => {
@@ -69,9 +91,11 @@ const getQuantity = (item: XmlNode | undefined, what: string): number | null => 
 };
 
 const readSize = (items: readonly XmlNode[], notes: string[]) => {
-  const find = (type: number) => items.find((item) => getResourceType(item) === type);
-  const cpus = getQuantity(find(RESOURCE_TYPES.cpu), 'number of CPUs');
-  const memory = find(RESOURCE_TYPES.memory);
+  const findItem = (type: number) => items.find((item) => getResourceType(item) === type);
+  for (const type of [RESOURCE_TYPES.cpu, RESOURCE_TYPES.memory])
+    takeItem(findItem(type), ['virtualquantity', 'allocationunits']);
+  const cpus = getQuantity(findItem(RESOURCE_TYPES.cpu), 'number of CPUs');
+  const memory = findItem(RESOURCE_TYPES.memory);
   const quantity = getQuantity(memory, 'memory size');
   if (cpus === null) notes.push('The export does not state the number of CPUs. The default is 1.');
   if (quantity === null) notes.push('The export does not state the memory size. The default is 1 GiB.');
@@ -79,43 +103,62 @@ const readSize = (items: readonly XmlNode[], notes: string[]) => {
   return { cpus: cpus ?? 1, memoryBytes: Math.ceil(bytes / MIB) * MIB };
 };
 
-/** NAT networks reserve the prefix 52:55 for their gateways. */
-const toMac = (text: string): string | null => {
-  const digits = text.toLowerCase().replace(/[:-]/g, '');
-  return /^(?!0{12}|5255)[0-9a-f][02468ace][0-9a-f]{10}$/.test(digits) ? digits.replace(/..(?!$)/g, '$&:') : null;
-};
-
-const listNics = (items: readonly XmlNode[], virtualBox: XmlNode | undefined, notes: string[]): OvfNic[] => {
+const listNics = ({ items, virtualBox }: OvfSystem) => {
   // VirtualBox writes one item for each enabled adapter, and keeps the MAC addresses in its own section.
-  const adapters = findAll(virtualBox, 'network', 'adapter').filter((entry) => isTrue(getAttribute(entry, 'enabled')));
+  const allAdapters = findAll(virtualBox, 'network', 'adapter');
+  const adapters = allAdapters.filter((entry) => isTrue(getAttribute(entry, 'enabled')));
+  takeSubtrees(allAdapters.filter((entry) => !adapters.includes(entry)));
   const nics = items.filter((item) => getResourceType(item) === RESOURCE_TYPES.nic);
-  if (nics.length > MAX_NICS) notes.push(`Only the first ${MAX_NICS} of the ${nics.length} NICs are imported.`);
-  return nics.slice(0, MAX_NICS).map((item, index) => ({
-    network: toSafeText(getText(item, 'connection')),
-    mac: toMac(getText(item, 'address') || getAttribute(adapters[index], 'macaddress')),
-  }));
+  return nics.slice(0, MAX_NICS).map((item, index) => {
+    const adapter = adapters[index];
+    takeItem(item, ['connection', 'resourcesubtype', 'automaticallocation']);
+    take(adapter, { slot: /^/, enabled: /^/, type: /^/, macaddress: /^/ });
+    const model = getText(item, 'resourcesubtype') || getAttribute(adapter, 'type');
+    const nic = {
+      network: toSafeText(getText(item, 'connection')),
+      vlan: null,
+      mac: toMac(getText(item, 'address') || getAttribute(adapter, 'macaddress')),
+      model: toSafeText(model.toLowerCase()).replace(/^virtio.*/, 'virtio'),
+      isConnected: !/^(false|0)$/i.test(getText(item, 'automaticallocation')),
+    };
+    return { item, nic };
+  });
 };
 
-const isTpm = (item: XmlNode): boolean => /tpm/i.test(getText(item, 'resourcesubtype'));
-
-const readFirmware = (hardware: XmlNode, items: readonly XmlNode[], virtualBox: XmlNode | undefined) => {
+/** Consumes a setting of VMware and returns its value, or an empty string. */
+const takeVmwareSetting = (hardware: XmlNode, key: string): string => {
   const entries = [...findAll(hardware, 'config'), ...findAll(hardware, 'extraconfig')];
-  const vmware = new Map(
-    entries.map((entry) => [getAttribute(entry, 'key').toLowerCase(), getAttribute(entry, 'value')]),
-  );
-  const getType = (name: string) => getAttribute(findAll(virtualBox, name)[0], 'type');
-  const isUefi = /efi/i.test(vmware.get('firmware') ?? getType('firmware'));
-  const secureBootKeys = ['bootoptions.efisecurebootenabled', 'uefi.secureboot.enabled'];
+  const matching = entries.filter((entry) => getAttribute(entry, 'key').toLowerCase() === key);
+  takeSubtrees(matching);
+  return getAttribute(matching.at(-1), 'value');
+};
+
+const readFirmware = ({ hardware, items, virtualBox }: OvfSystem) => {
+  const takeType = (name: string) => takeAttribute(find(virtualBox, name), 'type');
+  const takeFlags = (...keys: string[]) => keys.map((key) => takeVmwareSetting(hardware, key)).some(isTrue);
+  const isUefi = /efi/i.test(takeVmwareSetting(hardware, 'firmware') || takeType('firmware'));
+  const tpmItem = items.find((item) => /tpm/i.test(getText(item, 'resourcesubtype')));
+  takeItem(tpmItem, ['resourcesubtype', 'automaticallocation']);
+  const hasVirtualBoxTpm = !/^(none)?$/i.test(takeType('trustedplatformmodule'));
   return {
     firmware: isUefi ? ('uefi' as const) : ('bios' as const),
-    secureBoot: isUefi && secureBootKeys.some((key) => isTrue(vmware.get(key))),
-    tpm:
-      items.some(isTpm) || isTrue(vmware.get('vtpm.present')) || !/^(none)?$/i.test(getType('trustedplatformmodule')),
+    secureBoot: takeFlags('bootoptions.efisecurebootenabled', 'uefi.secureboot.enabled') && isUefi,
+    tpm: takeFlags('vtpm.present') || tpmItem !== undefined || hasVirtualBoxTpm,
   };
 };
 
+const readSmbiosUuid = ({ system, hardware, virtualBox }: OvfSystem): string | null => {
+  const virtualBoxUuid = takeAttribute(virtualBox, 'uuid') || takeAttribute(find(system, VIRTUALBOX_SECTION), 'uuid');
+  if (virtualBoxUuid !== '') return toUuid(virtualBoxUuid);
+  const uuid = toUuid(takeVmwareSetting(hardware, 'uuid.bios') || takeVmwareSetting(hardware, 'uuid'));
+  const [, version] = /vmx-(\d+)/.exec(getText(hardware, 'system', 'virtualsystemtype')) ?? [];
+  if (uuid === null || !(Number(version) >= VMWARE_REVERSED_UUID_VERSION)) return uuid;
+  return uuid.replace(/^(..)(..)(..)(..)-(..)(..)-(..)(..)/, '$4$3$2$1-$6$5-$8$7');
+};
+
 const readGuest = (system: XmlNode) => {
-  const [section] = findAll(system, 'operatingsystemsection');
+  const section = find(system, 'operatingsystemsection');
+  takeSubtrees(findAll(system, 'operatingsystemsection'));
   const type = getAttribute(section, 'ostype') || getText(section, 'ostype');
   const hasWindowsId = WINDOWS_IDS.includes(Number(getAttribute(section, 'id')));
   return {
@@ -125,82 +168,81 @@ const readGuest = (system: XmlNode) => {
   };
 };
 
-const describeDevices = (items: readonly XmlNode[]): string[] => {
-  const listModels = (types: readonly number[], unchanged: RegExp): string => {
-    const matching = items.filter((item) => types.includes(getResourceType(item)));
-    const models = matching.map((item) => getText(item, 'resourcesubtype') || getName(item));
-    return toSafeText([...new Set(models.filter((model) => !unchanged.test(model)))].join(', '));
-  };
-  const getName = (item: XmlNode): string =>
-    getText(item, 'description') || getText(item, 'elementname') || getText(item, 'caption') || 'unnamed';
-  const { scsiController, otherController, nic, cdDrive, dvdDrive, serialPort } = RESOURCE_TYPES;
-  const ofType = (...types: number[]) => items.filter((item) => types.includes(getResourceType(item)));
-  const controllers = listModels([scsiController, otherController], /ahci|sata/i);
-  const nics = listModels([nic], /^e1000e$/i);
-  const others = items.filter((item) => !KNOWN_TYPES.includes(getResourceType(item)) && !isTpm(item));
-  const devices = others.map((item) => {
-    const subtype = getText(item, 'resourcesubtype');
-    return `The device "${toSafeText(getName(item))}"${subtype && ` (${toSafeText(subtype)})`} is not imported.`;
+/** Returns the items to boot from, in order. An entry of the boot order names one item, or all items of a kind. */
+const readBootOrder = ({ system, hardware, virtualBox }: OvfSystem, devices: readonly XmlNode[]): XmlNode[] => {
+  const getPosition = (entry: XmlNode) => Number(getAttribute(entry, 'position'));
+  const entries = [
+    ...[system, hardware].flatMap((parent) => findAll(parent, 'bootordersection')),
+    ...findAll(virtualBox, 'boot', 'order').toSorted((a, b) => getPosition(a) - getPosition(b)),
+  ];
+  const order = entries.slice(0, 64).flatMap((entry) => {
+    const kind = getAttribute(entry, 'type') || getAttribute(entry, 'device');
+    const id = getAttribute(entry, 'instanceid');
+    const [, types = []] = BOOT_DEVICE_TYPES.find(([pattern]) => pattern.test(kind)) ?? [];
+    const ofKind = devices.filter((item) => types.includes(getResourceType(item)));
+    const named = ofKind.filter((item) => id === '' || getText(item, 'instanceid') === id);
+    if (named.length > 0 || kind === 'None') takeSubtrees([entry]);
+    return named;
   });
-  return [
-    controllers && `The disk controller (${controllers}) is replaced. The guest needs a driver for SATA (AHCI).`,
-    nics && `The NIC model (${nics}) is replaced. The names of the network interfaces in the guest can change.`,
-    ofType(cdDrive, dvdDrive).some((item) => getText(item, 'hostresource') !== '') &&
-      'The media in the CD drives are not imported. Import each ISO file with "quorate image create".',
-    ofType(serialPort).length > 1 && 'Only the first serial port is imported.',
-    ...[...new Set(devices)].slice(0, MAX_DEVICE_NOTES),
-  ].filter((note): note is string => typeof note === 'string' && note !== '');
+  return [...new Set(order)];
 };
 
-const describeSections = (system: XmlNode, virtualBox: XmlNode | undefined): string[] => {
-  const keys = findAll(system, 'productsection', 'property').map((property) => getAttribute(property, 'key'));
-  const adapters = findAll(virtualBox, 'network', 'adapter');
-  return [
-    keys.length > 0 && `The OVF properties are not passed to the guest: ${toSafeText(keys.join(', '), 200)}.`,
-    findAll(system, 'eulasection').length > 0 && 'The export contains a license agreement, which is not shown.',
-    adapters.some((adapter) => findAll(adapter, 'nat', 'forwarding').length > 0) &&
-      'The port forwarding rules of VirtualBox are not imported.',
-    findAll(virtualBox, 'sharedfolders', 'sharedfolder').length > 0 && 'Shared folders are not imported.',
-  ].filter((note) => note !== false);
+const readDevices = (vm: OvfSystem, descriptor: Parameters<typeof listDisks>[0]) => {
+  const disks = listDisks(descriptor, vm.items);
+  if (disks.length === 0) throw invalidOvaError('the VM in the OVF descriptor has no disk');
+  const nics = listNics(vm);
+  const cdTypes: readonly number[] = [RESOURCE_TYPES.cdDrive, RESOURCE_TYPES.dvdDrive];
+  const cds = vm.items.filter((item) => cdTypes.includes(getResourceType(item)));
+  const order = readBootOrder(vm, [...[...disks, ...nics].map(({ item }) => item), ...cds]);
+  const toPosition = (index: number) => (index < 0 ? null : index);
+  if (cds.some((item) => getText(item, 'hostresource') !== ''))
+    vm.notes.push('The media in the CD drives are not imported. Import each ISO file with "quorate image create".');
+  return {
+    disks: disks.map(({ item, disk }) => ({ ...disk, bootPosition: toPosition(order.indexOf(item)) })),
+    nics: nics.map(({ item, nic }) => ({ ...nic, bootPosition: toPosition(order.indexOf(item)) })),
+    cdromBootPosition: toPosition(order.findIndex((item) => cds.includes(item))),
+  };
 };
 
 /**
- * Parses a descriptor.
+ * Parses a descriptor. The `part` of a disk is the name of its file.
  *
- * @param configuration - The ID of a deployment option. The default is the option that the descriptor prefers.
- * @throws AppError `OVA_INVALID` if the descriptor is invalid, describes several VMs, or refers to a disk by URL.
+ * @throws AppError `OVA_INVALID` if the descriptor is invalid, refers to a disk by URL, or does not match `selection`.
  */
-export const parseOvf = (text: string, configuration?: string): OvfVm => {
+export const parseOvf = (text: string, { configuration, sourceVm }: OvfSelection = {}): ExportedHardware => {
   if (text.length > MAX_DESCRIPTOR_BYTES) throw invalidOvaError('the OVF descriptor is larger than 1 MiB');
-  const envelope = parseXmlTree(text);
-  const system = findSystem(envelope);
-  const [hardware] = findAll(system, 'virtualhardwaresection');
+  const envelope = parseXmlTree(text, (problem) => invalidOvaError(`the OVF descriptor ${problem}`));
+  const { system, otherVms } = chooseSystem(envelope, sourceVm);
+  const hardware = find(system, 'virtualhardwaresection');
   if (hardware === undefined) throw invalidOvaError('the OVF descriptor does not describe the hardware of the VM');
   const { chosen, all } = chooseConfiguration(envelope, configuration);
   const items = selectItems(hardware, chosen);
-  const disks = listDisks({ envelope, system, configuration: chosen }, items);
-  if (disks.length === 0) throw invalidOvaError('the VM in the OVF descriptor has no disk');
-  // terminology-ignore: VirtualBox names the element.
-  const [virtualBox] = findAll(system, 'machine', 'hardware');
-  const firmware = readFirmware(hardware, items, virtualBox);
-  const notes = [...describeDevices(items), ...describeSections(system, virtualBox)];
-  if (firmware.firmware === 'uefi')
-    notes.push('The UEFI variables, such as boot entries and enrolled Secure Boot keys, are not imported.');
-  if (firmware.tpm)
-    notes.push('The VM gets a new TPM. An encrypted guest asks for its recovery key at the first boot.');
+  const notes: string[] = [];
+  const source = { system, hardware, items, virtualBox: find(system, VIRTUALBOX_SECTION, 'hardware'), notes };
   if (all.length > 1)
     notes.push(
       `The deployment option ${toSafeText(chosen ?? '')} is used. Options: ${toSafeText(all.join(', '), 200)}.`,
     );
-  const annotation = getText(system, 'annotationsection', 'annotation') || getText(system, 'productsection', 'product');
-  return {
-    name: toSafeText(getText(system, 'name') || getAttribute(system, 'id')),
-    description: toSafeText(annotation, 250),
+  if (find(system, 'productsection', 'property') !== undefined)
+    notes.push('The OVF properties are not passed to the guest. An appliance can need them for its first boot.');
+  take(find(system, 'annotationsection'));
+  const annotation =
+    takeText(system, 'annotationsection', 'annotation') || takeText(system, 'productsection', 'product');
+  const id = takeAttribute(system, 'id');
+  const vm = {
+    format: 'ova' as const,
+    name: toSafeText(takeText(system, 'name') || id),
+    description: toDescription(annotation, notes),
+    labels: {},
+    chipset: 'other' as const,
+    smbiosUuid: readSmbiosUuid(source),
+    settings: {},
+    firmwareParts: { firmwareVars: null, tpmState: null },
+    ...readDevices(source, { envelope, system, configuration: chosen }),
     ...readSize(items, notes),
     ...readGuest(system),
-    ...firmware,
-    disks,
-    nics: listNics(items, virtualBox, notes),
-    notes,
+    ...readFirmware(source),
   };
+  const omitted = toBoundedList([...otherVms, ...listUnconsumedOvf({ envelope, hardware, items })]);
+  return { ...vm, omitted, notes: toBoundedList(notes) };
 };

@@ -4,7 +4,8 @@
  *
  * Source: POSIX.1-2017, "pax", for ustar and extended headers, and the GNU tar manual for long names and sizes.
  */
-import { invalidOvaError, toSafeText } from './invalid-ova';
+import { toSafeText } from '../vm-import/source-text';
+import { invalidOvaError } from './invalid-ova';
 
 /** The position of a file's content, in bytes. */
 export type ByteRange = { readonly offset: number; readonly length: number };

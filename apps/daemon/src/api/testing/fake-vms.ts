@@ -238,7 +238,7 @@ export const fakeVms = (hasSampleData = false, networks = fakeNetworks(hasSample
     },
     planImport: async ({ name, pool = 'local', ha = false, hardware }) => {
       const { cpus = 1, memoryBytes = 256 * MIB } = hardware ?? {};
-      return { name, node: 'n1', pool, ha, cpus, memoryBytes, disks: [], nics: [], notes: [] };
+      return { name, node: 'n1', pool, ha, cpus, memoryBytes, disks: [], nics: [], labels: {}, omitted: [], notes: [] };
     },
     import: async ({ name, project, start }) => add({ name, project }, start),
     restore: async ({ as, project, start, isolated = true }) => add({ name: as, project }, start, { isolated }),

@@ -47,7 +47,7 @@ export const ImportVmDialog = ({ onClose }: { readonly onClose: () => void }) =>
   const sources = listSourceNetworks(chosen);
   const { form, control } = useApiForm({
     schema: ImportVmInputSchema,
-    defaultValues: { name: '', node: '', pool: '', keepMacs: false, start: false, targets: [] as string[] },
+    defaultValues: { name: '', node: '', pool: '', keepMacs: true, start: false, targets: [] as string[] },
     toInput: ({ name, node, pool, targets, ...options }) => ({
       ...options,
       name,
@@ -126,7 +126,7 @@ export const ImportVmDialog = ({ onClose }: { readonly onClose: () => void }) =>
           Start the VM after the import
         </FormCheckbox>
       </fieldset>
-      {chosen !== null && <ImportNotes notes={[...chosen.ova.vm.notes, ...chosen.ova.notes]} />}
+      {chosen !== null && <ImportNotes notes={listNotes(chosen.ova)} />}
       {upload.mutation.isPending && <UploadProgress {...upload.progress} />}
     </FormDialog>
   );
@@ -138,6 +138,12 @@ const describeFile = (chosen: Chosen | null): string => {
   const size = `${formatPlural(cpus, 'vCPU')}, ${formatBytes(memoryBytes)} memory`;
   return `${size}, ${formatPlural(disks.length, 'disk')}, ${firmware.toUpperCase()}`;
 };
+
+const listNotes = ({ vm, notes }: Ova): string[] => [
+  ...vm.notes,
+  ...notes,
+  ...vm.omitted.map((entry) => `Not carried over: ${entry}`),
+];
 
 const ImportNotes = ({ notes }: { readonly notes: readonly string[] }) =>
   notes.length > 0 && (

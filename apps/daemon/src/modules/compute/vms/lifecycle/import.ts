@@ -15,12 +15,13 @@ import {
 import type { VmTask } from '@quorate/core/api/vms';
 import { getRequiredCapabilities } from '@quorate/core/compute/capabilities';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
+import { isAllowed } from '@quorate/core/compute/project-limits';
 import type { VmDisk, VmSpec } from '@quorate/core/compute/vm';
 import { pickVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
-import { planImportedHardware } from '@quorate/core/ova/import-plan';
 import { CHECKSUM_ALGORITHMS, type OvaMember, readOva } from '@quorate/core/ova/ova';
 import type { ByteRange } from '@quorate/core/ova/tar';
+import { planImportedHardware } from '@quorate/core/vm-import/plan';
 import { z } from 'zod';
 import { readPlacementState } from '../placement/placement-state';
 import { admitVm, readProjectLimits } from '../state/admission';
@@ -78,7 +79,7 @@ const collect = async (content: AsyncIterable<Uint8Array>): Promise<Buffer> => {
 /** Reads an uploaded OVA file, and verifies the checksum of its descriptor. */
 const openOva = async (
   deps: VmsDeps,
-  input: Pick<ImportVmInput, 'configuration' | 'file'>,
+  input: Pick<ImportVmInput, 'configuration' | 'file' | 'sourceVm'>,
   { actor, signal }: RequestContext,
 ) => {
   const found = await deps.files.find(input.file, signal);
@@ -91,8 +92,8 @@ const openOva = async (
   const open = ({ offset, length }: ByteRange) => readRange(deps, { ...file, offset, length }, signal);
   const ova = await readOva(
     { ...file, read: (range) => collect(open(range)) },
-    input.configuration,
-    (text, configuration) => deps.parsing.open(actor, signal).parse(ovfParser, { text, configuration }),
+    { configuration: input.configuration, sourceVm: input.sourceVm },
+    (text, selection) => deps.parsing.open(actor, signal).parse(ovfParser, { text, ...selection }),
   );
   await collect(verify(open(ova.descriptor), ova.descriptor));
   return { ...ova, file };
@@ -113,14 +114,18 @@ const planVm = async (
 ) => {
   const { hardware, options } = source;
   const { name, project, start } = options;
-  const imported = planImportedHardware(hardware, options);
-  const { cpus, memoryBytes } = imported;
   const cluster = await readPlacementState(deps, context.signal);
+  const limits = await readProjectLimits(deps, project, context.signal);
+  const networks = await deps.networks.places(context.signal);
+  const imported = planImportedHardware(hardware, options, {
+    bridgeNetworks: networks.filter((network) => network.type === 'bridge' && isAllowed(limits.bridges, network.name)),
+    hasMac: deps.allocations.addresses.hasMac,
+  });
+  const { cpus, memoryBytes, labels } = imported;
   const settings = planNewSettings({ input: options, image: imported.settings, nodes: cluster.nodes });
-  const requests = imported.nics.map(({ network, mac }) => ({ network, mac: mac ?? undefined, forwards: [] }));
+  const requests = imported.nics.map(({ from: _, mac, ...nic }) => ({ ...nic, mac: mac ?? undefined, forwards: [] }));
   const nics = await cluster.planNics({ name, project, requests });
   if (!start) cluster.requireSizeFits({ name, cpus, memoryBytes });
-  const limits = await readProjectLimits(deps, project, context.signal);
   const request = { node: options.node, pool: options.pool, ha: options.ha };
   const { findHaProblem } = deps.pools;
   const storage = await applyDefaultPool(request, { cluster, limits, settings, findHaProblem });
@@ -133,15 +138,18 @@ const planVm = async (
     memoryBytes: start ? memoryBytes : 0,
     pools: [{ name: pool.name, bytes: source.contentBytes }],
     nics,
+    labels,
     node: options.node,
     capabilities: getRequiredCapabilities(settings),
   });
   const { fields, volume } = newVmIdentity(deps, { name, project }, context);
-  const disks = hardware.disks.map(({ capacityBytes }, index) => ({
+  const disks = imported.disks.map(({ sizeBytes, bus, serial }, index) => ({
     volume: volume(pool, `disk${index}`, 'qcow2'),
     // The job replaces the size of a disk that has a file with the size of the converted disk.
-    sizeBytes: Math.ceil((capacityBytes ?? MIB) / MIB) * MIB,
+    sizeBytes: Math.ceil((sizeBytes ?? MIB) / MIB) * MIB,
     image: null,
+    bus,
+    ...(serial !== null && { serial }),
   }));
   const spec: VmSpec = { ...fields, ...settings, cpus, memoryBytes, disks, iso: null, seed: null, nics, ha };
   // A preview must report the same errors as the import.
@@ -154,14 +162,16 @@ const planVm = async (
     ha,
     cpus,
     memoryBytes,
-    disks: hardware.disks.map(({ capacityBytes }) => ({ sizeBytes: capacityBytes })),
+    disks: imported.disks,
     nics: imported.nics,
+    labels,
+    omitted: imported.omitted,
     notes: [...imported.notes, ...listBridgeNotes(spec)],
   };
   return { spec, plan, allocationGuard: cluster.inventory.allocationGuard };
 };
 
-/** An export has no labels, so only a bridge can give the VM the traffic of an original that still runs. */
+/** A bridge can give the VM the traffic of an original that still runs. */
 const listBridgeNotes = ({ nics, isolated }: VmSpec): string[] =>
   isolated || nics.every(({ network }) => network.type !== 'bridge')
     ? []
@@ -181,7 +191,7 @@ const planFromFile = async (
     { hardware: ExportedHardwareSchema.parse(ova.vm), contentBytes, options: input },
     context,
   );
-  return { ...rest, ova, plan: { ...plan, notes: [...ova.vm.notes, ...ova.notes, ...plan.notes] } };
+  return { ...rest, ova, plan: { ...plan, notes: [...ova.notes, ...plan.notes] } };
 };
 
 const planTask = async (
@@ -192,7 +202,9 @@ const planTask = async (
   const { ova, spec, plan, allocationGuard } = await planFromFile(deps, input, context);
   const { file, diskFiles, vm } = ova;
   return {
-    records: [withMetadata(newStoredVm(spec, plan.node, input.start), { description: vm.description })],
+    records: [
+      withMetadata(newStoredVm(spec, plan.node, input.start), { description: vm.description, labels: plan.labels }),
+    ],
     payload: { file, diskFiles: [...diskFiles], deleteFile: input.deleteFile, notes: plan.notes },
     allocationGuard,
   };

@@ -1,0 +1,145 @@
+import { describe, expect, it } from 'vitest';
+import { ExportedHardwareSchema } from '../api/vm-import';
+import { describeVma } from './proxmox';
+
+const MIB = 2 ** 20;
+const DISK = 'scsi0: local-lvm:vm-100-disk-0,size=32G\n';
+
+const read = (config: string, drives = ['scsi0'], files = {}) =>
+  ExportedHardwareSchema.parse(
+    describeVma({
+      files: new Map(Object.entries({ 'qemu-server.conf': config, ...files })),
+      devices: drives.map((drive, index) => ({ id: index + 1, name: `drive-${drive}`, sizeBytes: MIB })),
+    }),
+  );
+
+describe('describeVma', () => {
+  it('reads a VM with UEFI, a TPM, two disks and a VLAN', () => {
+    const config = `#Caf%C3%A9 server
+#Owner%3A sales
+agent: 1
+bios: ovmf
+boot: order=virtio1;ide2;net0
+cores: 3
+efidisk0: local-lvm:vm-100-disk-2,efitype=4m,pre-enrolled-keys=1,size=4M
+ide2: none,media=cdrom
+machine: pc-q35-9.0
+memory: current=4096
+name: Shop
+net0: virtio=BC:24:11:00:00:01,bridge=vmbr0,tag=20
+net1: model=e1000,macaddr=BC:24:11:00:00:02,bridge=vmbr1,link_down=1
+ostype: win11
+protection: 1
+${DISK}scsihw: virtio-scsi-single
+smbios1: uuid=5A1B2C3D-0000-4000-8000-000000000001
+sockets: 2
+startup: order=3,up=30
+tags: prod;web
+tpmstate0: local-lvm:vm-100-disk-3,size=4M,version=v2.0
+virtio1: local-lvm:vm-100-disk-1,discard=on,iothread=1,serial=DATA%2D1
+#qmdump#map:scsi0:drive-scsi0:local-lvm:raw:
+`;
+    expect(read(config, ['efidisk0', 'scsi0', 'tpmstate0-backup', 'virtio1'])).toEqual({
+      ...{ format: 'proxmox', name: 'Shop', description: 'Café server\nOwner: sales', labels: { prod: '', web: '' } },
+      ...{ cpus: 6, memoryBytes: 4_096 * MIB, isWindows: true, arch: 'x86_64', chipset: 'q35' },
+      ...{ firmware: 'uefi', secureBoot: true, tpm: true, smbiosUuid: '5a1b2c3d-0000-4000-8000-000000000001' },
+      settings: { startOrder: 3, startDelay: 30, deletionProtection: true },
+      firmwareParts: { firmwareVars: 'drive-efidisk0', tpmState: 'drive-tpmstate0-backup' },
+      disks: [
+        {
+          name: 'virtio1',
+          part: 'drive-virtio1',
+          capacityBytes: MIB,
+          bus: 'virtio',
+          serial: 'DATA-1',
+          bootPosition: 0,
+        },
+        {
+          name: 'scsi0',
+          part: 'drive-scsi0',
+          capacityBytes: MIB,
+          bus: 'virtio-scsi',
+          serial: 'drive-scsi0',
+          bootPosition: null,
+        },
+      ],
+      nics: [
+        { network: 'vmbr0', vlan: 20, mac: 'bc:24:11:00:00:01', model: 'virtio', isConnected: true, bootPosition: 2 },
+        {
+          network: 'vmbr1',
+          vlan: null,
+          mac: 'bc:24:11:00:00:02',
+          model: 'e1000',
+          isConnected: false,
+          bootPosition: null,
+        },
+      ],
+      ...{ cdromBootPosition: 1, omitted: [], notes: [] },
+    });
+  });
+
+  it('uses the defaults of Proxmox VE for omitted keys', () => {
+    const vm = read(`${DISK}net0: rtl8139=BC:24:11:00:00:01\ntpmstate0: local:100/state.raw\n`);
+    expect(vm).toMatchObject({ cpus: 1, memoryBytes: 512 * MIB, chipset: 'i440fx', firmware: 'bios', tpm: false });
+    expect(vm).toMatchObject({
+      disks: [{ bus: 'scsi', bootPosition: 0 }],
+      nics: [{ network: 'user', bootPosition: 1 }],
+    });
+    expect(vm.omitted).toEqual(['tpmstate0 (TPM 1.2)']);
+  });
+
+  it('reads the old syntax of the boot order', () => {
+    const vm = read(`boot: dc\nbootdisk: scsi1\n${DISK}scsi1: a:b\nide2: none,media=cdrom\n`, ['scsi0', 'scsi1']);
+    expect([vm.cdromBootPosition, ...vm.disks.map(({ bootPosition }) => bootPosition)]).toEqual([0, null, 1]);
+  });
+
+  it('uses no value of a snapshot, a pending change or a special section', () => {
+    const vm = read(`cores: 2\n${DISK}\n[PENDING]\ncores: 8\n[special:cloudinit]\nname: x\n[old]\n#note\nscsi1: a:b\n`);
+    expect(vm).toMatchObject({ cpus: 2, name: '', description: '', disks: [{ name: 'scsi0' }] });
+    expect(vm.omitted).toEqual(['pending changes', 'section [special:cloudinit]', 'snapshot old']);
+  });
+
+  it('lists every key and property that it does not consume, without secrets', () => {
+    const config = `args: -spice password=hunter2
+cipassword: hunter2
+future: hunter2
+hookscript: local:snippets/hunter2.sh
+hostpci0: 0000:01:00,pcie=1
+ide0: local-lvm:vm-100-cloudinit,media=cdrom
+ide2: local:iso/debian.iso,media=cdrom
+net0: virtio=BC:24:11:00:00:01,bridge=vmbr0,firewall=1,future=hunter2
+scsi0: local-lvm:vm-100-disk-0,cache=writeback
+scsi1: /dev/disk/by-id/ata-1,backup=0
+tags: ok;c++
+hunter2
+`;
+    const vm = read(config, ['scsi0', 'scsi9'], { 'qemu-server.fw': '[RULES]' });
+    expect(vm.omitted).toEqual([
+      ...['device drive-scsi9 in the backup', 'qemu-server.fw (firewall rules)', 'args (QEMU arguments)'],
+      ...['cipassword (cloud-init)', 'future', 'hookscript', 'hostpci0 (PCI passthrough): 0000:01:00,pcie=1'],
+      ...['ide0 (cloud-init drive)', 'ide2 (CD medium debian.iso)', 'net0: firewall=1, future'],
+      ...[
+        'scsi0: cache=writeback',
+        'scsi1 (disk that is excluded from backups)',
+        'line 12, which is not a setting',
+        'tag c++',
+      ],
+    ]);
+    expect(JSON.stringify(vm)).not.toMatch(/hunter2|\/dev\//);
+  });
+
+  it('bounds the list and removes control characters', () => {
+    const keys = Array.from({ length: 500 }, (_, index) => `key${index}: 1\n`).join('');
+    const vm = read(`#%1B[2J${'x'.repeat(2_000)}\ncpu: \u001b[2J\u202e${'y'.repeat(999)}\n${DISK}${keys}`);
+    expect(vm.omitted.at(-1)).toBe('and 402 more');
+    expect(vm.description + vm.omitted.join()).not.toMatch(/[\p{Cc}\p{Cf}]/u);
+  });
+
+  it.each([
+    [`${DISK}scsi1: a:b`, 'does not contain the disk scsi1'],
+    ['name: empty', 'contains no disk'],
+    [`${DISK}memory: lots`, 'invalid value for memory'],
+    [`${DISK}net0: virtio,bridge=vmbr0,tag=5000`, 'invalid VLAN tag'],
+    [`${DISK}arch: riscv64`, 'not supported'],
+  ])('rejects invalid configuration %#', (config, message) => expect(() => read(config)).toThrow(message));
+});

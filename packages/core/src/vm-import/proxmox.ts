@@ -1,0 +1,139 @@
+/** Describes the VM in a backup of Proxmox VE. Omitted keys have the defaults of qm.conf(5). */
+import type { ExportedHardware } from '../api/vm-import';
+import { LabelKeySchema, MAX_LABELS } from '../resources/metadata';
+import { type ProxmoxConfig, parseProxmoxConfig } from './proxmox-config';
+import { FALSE, isOn, type ProxmoxSource, readProxmoxDevices, takeVolume } from './proxmox-devices';
+import { invalidSourceError, toBoundedList, toDescription, toSafeText, toUuid } from './source-text';
+import type { VmaHeader } from './vma-header';
+
+const CONFIG_FILE = 'qemu-server.conf';
+const FIREWALL_FILE = 'qemu-server.fw';
+const DEFAULT_MEMORY_MIB = 512;
+const WINDOWS_TYPES = /^(wxp|w2k\d?|wvista|win\d+)$/;
+
+const toCount = (name: string, text: string | undefined, fallback: number): number => {
+  if (text === undefined) return fallback;
+  if (/^[1-9]\d{0,6}$/.test(text)) return Number(text);
+  throw invalidSourceError(`the configuration of the VM has an invalid value for ${name}: "${toSafeText(text, 20)}"`);
+};
+
+const readSize = (config: ProxmoxConfig) => {
+  const takeCount = (key: string, fallback: number) => toCount(key, config.take(key), fallback);
+  const memoryMib = toCount('memory', config.open('memory', 'current').take('current'), DEFAULT_MEMORY_MIB);
+  return {
+    cpus: takeCount('vcpus', takeCount('sockets', 1) * takeCount('cores', 1)),
+    memoryBytes: memoryMib * 2 ** 20,
+  };
+};
+
+const readPlatform = (config: ProxmoxConfig): Pick<ExportedHardware, 'arch' | 'chipset' | 'isWindows'> => {
+  // terminology-ignore: Proxmox VE names the key.
+  const type = config.open('machine', 'type').take('type') ?? '';
+  const arch = config.take('arch') ?? (type.startsWith('virt') ? 'aarch64' : 'x86_64');
+  if (arch !== 'x86_64' && arch !== 'aarch64')
+    throw invalidSourceError(
+      `the architecture ${toSafeText(arch)} is not supported`,
+      'Import an x86_64 or aarch64 VM.',
+    );
+  const x86Chipset = type.includes('q35') ? 'q35' : 'i440fx';
+  const isWindows = WINDOWS_TYPES.test(config.take('ostype') ?? '');
+  return { arch, chipset: arch === 'x86_64' ? x86Chipset : 'other', isWindows };
+};
+
+const readFirmware = ({ config, devices }: ProxmoxSource) => {
+  const takePart = (key: string, names: readonly string[]): string | null => {
+    const part = devices.find(({ name }) => names.includes(name))?.name ?? null;
+    if (part !== null) takeVolume(config.open(key, 'file'));
+    return part;
+  };
+  const isUefi = config.take('bios', /^(ovmf|seabios)$/) === 'ovmf';
+  const efiDisk = config.open('efidisk0', 'file');
+  // The type and the certificates describe the content of the variable store.
+  if (isUefi) for (const name of ['efitype', 'ms-cert']) efiDisk.take(name);
+  const secureBoot = isUefi && isOn(efiDisk.take('pre-enrolled-keys'));
+  const tpm = config.open('tpmstate0', 'file').take('version', /^v2\.0$/) !== undefined;
+  if (!tpm) config.explain('tpmstate0', 'TPM 1.2');
+  return {
+    firmware: isUefi ? ('uefi' as const) : ('bios' as const),
+    secureBoot,
+    tpm,
+    firmwareParts: {
+      firmwareVars: isUefi ? takePart('efidisk0', ['drive-efidisk0']) : null,
+      tpmState: tpm ? takePart('tpmstate0', ['drive-tpmstate0-backup', 'drive-tpmstate0']) : null,
+    },
+  };
+};
+
+/** Each tag becomes a label with an empty value. */
+const readTags = (config: ProxmoxConfig) => {
+  const tags = [...new Set((config.take('tags') ?? '').split(/[;,\s]+/).filter((tag) => tag !== ''))];
+  const valid = new Set(tags.filter((tag) => LabelKeySchema.safeParse(tag).success).slice(0, MAX_LABELS));
+  return {
+    labels: Object.fromEntries([...valid].map((tag) => [tag, ''])),
+    omittedTags: tags.filter((tag) => !valid.has(tag)).map((tag) => `tag ${toSafeText(tag)}`),
+  };
+};
+
+const readSettings = (config: ProxmoxConfig): ExportedHardware['settings'] => {
+  const startup = config.open('startup', 'order');
+  // Quorate's default order is 100, and Proxmox VE starts the VMs without an order last.
+  const order = startup.take('order', /^(\d{1,3}|1000)$/);
+  const delay = startup.take('up', /^([1-5]?\d{1,2}|600)$/);
+  return {
+    ...(order !== undefined && { startOrder: Number(order) }),
+    ...(delay !== undefined && { startDelay: Number(delay) }),
+    ...(isOn(config.take('protection')) && { deletionProtection: true }),
+  };
+};
+
+/** Consumes the keys whose values describe what every VM in Quorate has. */
+const takeEquivalents = (config: ProxmoxConfig, isWindows: boolean): void => {
+  config.open('agent', 'enabled').take('enabled');
+  config.take('serial0', /^socket$/);
+  config.take('vga', /^(type=)?std$/);
+  for (const key of ['numa', 'template']) config.take(key, FALSE);
+  for (const key of ['acpi', 'kvm', 'tablet']) config.take(key, /^1$/);
+  config.take('localtime', isWindows ? /^1$/ : FALSE);
+  // These keys describe the file and not the VM.
+  for (const key of ['meta', 'digest', 'parent']) config.take(key);
+};
+
+/**
+ * Describes the VM in a VMA file. Each `part` is the name of one of the file's devices. Hooks, QEMU arguments and
+ * passed-through devices appear only in `omitted`.
+ *
+ * @throws AppError `IMPORT_SOURCE_INVALID` if the configuration is missing or invalid, or a disk is missing.
+ */
+export const describeVma = ({ files, devices }: Pick<VmaHeader, 'files' | 'devices'>): ExportedHardware => {
+  const text = files.get(CONFIG_FILE);
+  if (text === undefined) throw invalidSourceError(`the VMA file does not contain a VM configuration (${CONFIG_FILE})`);
+  const config = parseProxmoxConfig(text);
+  const notes: string[] = [];
+  const source = { config, devices, notes };
+  const smbios = config.open('smbios1');
+  const smbiosUuid = toUuid(smbios.get('uuid') ?? '');
+  if (smbiosUuid !== null) for (const name of ['uuid', 'base64']) smbios.take(name);
+  const { labels, omittedTags } = readTags(config);
+  const vm = {
+    format: 'proxmox' as const,
+    name: toSafeText(config.take('name') ?? ''),
+    description: toDescription(config.description, notes),
+    labels,
+    smbiosUuid,
+    settings: readSettings(config),
+    ...readSize(config),
+    ...readPlatform(config),
+    ...readFirmware(source),
+    ...readProxmoxDevices(source),
+  };
+  takeEquivalents(config, vm.isWindows);
+  const parts = [...vm.disks.map(({ part }) => part), ...Object.values(vm.firmwareParts)];
+  const otherFiles = [...files.keys()].filter((name) => name !== CONFIG_FILE);
+  const omitted = toBoundedList([
+    ...devices.filter(({ name }) => !parts.includes(name)).map(({ name }) => `device ${name} in the backup`),
+    ...otherFiles.map((name) => (name === FIREWALL_FILE ? `${name} (firewall rules)` : `file ${toSafeText(name)}`)),
+    ...config.listUnconsumed(),
+    ...omittedTags,
+  ]);
+  return { ...vm, omitted, notes: toBoundedList(notes) };
+};
