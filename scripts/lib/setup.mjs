@@ -10,6 +10,7 @@ import { ensureEtcd } from './etcd.mjs';
 import { ensurePinnedEtcd } from './etcd-release.mjs';
 import { ensureEtcdVersions } from './etcd-versions.mjs';
 import { ensureGuestfsAppliance } from './guestfs-appliance.mjs';
+import { ensureImportTools } from './import-tools.mjs';
 import { withSetupLock } from './lock.mjs';
 import { ensureNodeModules } from './node-modules.mjs';
 import { ensureGo, ensureOpenTofu } from './opentofu.mjs';
@@ -59,6 +60,7 @@ const tools = [
   { need: 'realHosts', ensure: ensureRealHostImage, skips: 'Real-host drills' },
   { need: 'debianKernel', ensure: ensureDebianKernel, skips: "Tests with Debian's kernel" },
   { need: 'guestfs', ensure: ensureGuestfsAppliance, skips: 'File restore tests' },
+  { need: 'importTools', ensure: ensureImportTools, skips: 'Tests with libvirt and a second VMA reader' },
   { need: 'openTofu', ensure: ensureOpenTofu, skips: 'Provider tests' },
   { need: 'seaweedFs', ensure: ensureSeaweedFs, skips: 'Tests of S3 Object Lock' },
   { need: 'etcdVersions', ensure: ensureEtcdVersions, skips: 'Tests of other etcd versions' },

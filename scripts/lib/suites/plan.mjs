@@ -109,6 +109,7 @@ const filesByNeed = {
   debianGuest: /(real-guests|guest-access|vlans|seed-guest)\.(e2e|drill)/,
   debianKernel: /debian-kernel\.drill/,
   guestfs: /file-restore\.drill/,
+  importTools: /independent-readers\.int/,
   openTofu: /opentofu\.e2e/,
   seaweedFs: /object-lock\.e2e/,
   chromium: /installation\/host-updates/,

@@ -9,6 +9,7 @@ import { accessSync, constants, existsSync } from 'node:fs';
 import { chmod, mkdir, open, rm, writeFile } from 'node:fs/promises';
 import type { Socket } from 'node:net';
 import { delimiter, join } from 'node:path';
+import { addAbortSignal } from 'node:stream';
 import { setTimeout as delay } from 'node:timers/promises';
 import { AppError } from '@quorate/core/errors/app-error';
 import { withTimeout } from '@quorate/kit/abort';
@@ -30,7 +31,7 @@ export const TPM_STATE_DIR = `${TPM_DIR}/${STATE_SUBDIR}`;
 export const TPM_SOCKET = `${TPM_STATE_DIR}/${SOCKET_FILE}`;
 
 /** The TPM's non-volatile memory is smaller than 256 KiB. */
-const MAX_STATE_BYTES = 512 * 1_024;
+export const MAX_STATE_BYTES = 512 * 1_024;
 /** The header of a state file has the file's length at this offset (`blobheader` in swtpm's swtpm_nvstore.c). */
 const STATE_LENGTH_OFFSET = 6;
 /** Commands of the control channel, from swtpm-ioctls(3). */
@@ -133,6 +134,32 @@ const loadState = async (
   }
   const flag = constants.O_WRONLY | constants.O_TRUNC | constants.O_NOFOLLOW;
   await writeFile(join(stateDir, STATE_FILE), state, { flag });
+};
+
+/**
+ * Returns false if this node's swtpm rejects a state, for example that of a newer swtpm. swtpm runs as for a VM, with
+ * an unprivileged user, so the state may be untrusted. The caller deletes `owner.dir`, which then holds the state.
+ *
+ * @throws AppError `QEMU_FAILED` or `NODE_UNSCHEDULABLE` if swtpm does not start.
+ */
+export const canLoadSwtpmState = async (
+  owner: TpmOwner,
+  options: { readonly program: string; readonly state: Buffer },
+  signal: AbortSignal,
+): Promise<boolean> => {
+  let socket: Socket | undefined;
+  try {
+    await startSwtpm(owner, options, signal);
+    socket = await connectSocket(join(owner.dir, TPM_SOCKET));
+    socket.write(CMD_INIT);
+    // A state can also crash swtpm, which closes the connection without a response.
+    for await (const response of addAbortSignal(withTimeout(signal, START_TIMEOUT_MS), socket))
+      return (response as Buffer).readUInt32BE(0) === 0;
+    return false;
+  } finally {
+    socket?.destroy();
+    await stopSwtpm(owner);
+  }
 };
 
 /** Returns the PID of the VM's swtpm, even if a previous agent started it, or undefined if it is not running. */

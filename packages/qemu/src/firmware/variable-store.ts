@@ -1,6 +1,7 @@
 /**
- * Reads the variable store of EDK II firmware (OVMF), and adds certificates to it. The layout is defined in EDK II's
- * MdeModulePkg/Include/Guid/VariableFormat.h, and signature lists in the UEFI specification, section 32.4.1.
+ * Reads the variable store of EDK II firmware (OVMF), copies its variables, and adds certificates to it. The layout is
+ * defined in EDK II's MdeModulePkg/Include/Guid/VariableFormat.h, and signature lists in the UEFI specification, section
+ * 32.4.1.
  */
 import { AppError } from '@quorate/core/errors/app-error';
 import { MICROSOFT_2023_CERTIFICATES } from './microsoft-certificates';
@@ -19,9 +20,13 @@ const MICROSOFT_OWNER = encodeGuid('77fa9abd-0359-4d32-bd60-28f4e78f784b');
 
 const VOLUME_HEADER_LENGTH_OFFSET = 48;
 const STORE_HEADER = { sizeOffset: 16, bytes: 28 };
-const VARIABLE_HEADER = { stateOffset: 2, nameSizeOffset: 36, dataSizeOffset: 40, bytes: 60 };
+const VARIABLE_HEADER = { stateOffset: 2, nameSizeOffset: 36, dataSizeOffset: 40, vendorOffset: 44, bytes: 60 };
+/** The largest builds reserve 256 KiB for variables. */
+const MAX_IMPORTED_STORE_BYTES = 4 * 2 ** 20;
 const VARIABLE_START = 0x55aa;
-const STATE = { added: 0x3f, deleted: 0x3c };
+const STATE = { added: 0x3f, beingReplaced: 0x3e, deleted: 0x3c };
+/** The value of flash memory that has not been written. */
+const ERASED = 0xff;
 
 /** A variable that has not been deleted. `offset` is the position of its header in the store. */
 export type UefiVariable = { readonly name: string; readonly data: Buffer; readonly offset: number };
@@ -37,28 +42,81 @@ const readStoreHeader = (store: Buffer): { readonly start: number; readonly end:
   return { start, end: Math.min(store.length, start + header.readUInt32LE(STORE_HEADER.sizeOffset)) };
 };
 
-/** Returns the variables, and the range of free space that follows them. */
+/** Returns the variables, the old copies of interrupted updates, and the range of free space that follows them. */
 const parseStore = (store: Buffer) => {
   const header = readStoreHeader(store);
   if (header === null) throw invalidStore('has an unknown format');
   const { start, end } = header;
   const variables: UefiVariable[] = [];
+  const beingReplaced: UefiVariable[] = [];
   let offset = start + STORE_HEADER.bytes;
   while (offset + VARIABLE_HEADER.bytes <= end && store.readUInt16LE(offset) === VARIABLE_START) {
     const nameStart = offset + VARIABLE_HEADER.bytes;
     const dataStart = nameStart + store.readUInt32LE(offset + VARIABLE_HEADER.nameSizeOffset);
     const dataEnd = dataStart + store.readUInt32LE(offset + VARIABLE_HEADER.dataSizeOffset);
-    if (store[offset + VARIABLE_HEADER.stateOffset] === STATE.added) {
+    const state = store[offset + VARIABLE_HEADER.stateOffset];
+    if (state === STATE.added || state === STATE.beingReplaced) {
       const name = store.toString('utf16le', nameStart, dataStart - 2);
-      variables.push({ name, data: store.subarray(dataStart, dataEnd), offset });
+      (state === STATE.added ? variables : beingReplaced).push({
+        name,
+        data: store.subarray(dataStart, dataEnd),
+        offset,
+      });
     }
     offset = Math.ceil(dataEnd / 4) * 4;
   }
-  return { variables, freeStart: offset, freeEnd: end };
+  return { variables, beingReplaced, freeStart: offset, freeEnd: end };
 };
 
 /** Returns the variables in a raw store. Throws `IMAGE_INVALID` if the store has another format. */
 export const listUefiVariables = (store: Buffer): readonly UefiVariable[] => parseStore(store).variables;
+
+/** Returns true if firmware with this store boots only signed boot loaders. */
+export const enforcesSecureBoot = (store: Buffer): boolean => {
+  const variables = listUefiVariables(store);
+  const isTurnedOff = variables.some(({ name, data }) => name === 'SecureBootEnable' && data[0] === 0);
+  return variables.some(({ name }) => name === 'PK') && !isTurnedOff;
+};
+
+/** Returns the header, name and data of each current variable of an untrusted store. */
+const listRecords = (store: Buffer): Buffer[] => {
+  const { variables, beingReplaced, freeEnd } = parseStore(store);
+  const records = new Map<string, Buffer>();
+  // An old copy is valid only if its replacement was not written.
+  for (const { offset } of [...beingReplaced, ...variables]) {
+    const nameBytes = store.readUInt32LE(offset + VARIABLE_HEADER.nameSizeOffset);
+    const dataStart = offset + VARIABLE_HEADER.bytes + nameBytes;
+    const dataEnd = dataStart + store.readUInt32LE(offset + VARIABLE_HEADER.dataSizeOffset);
+    if (nameBytes < 2 || nameBytes % 2 !== 0 || dataEnd > freeEnd) throw invalidStore('is corrupt');
+    const record = Buffer.from(store.subarray(offset, dataEnd));
+    record[VARIABLE_HEADER.stateOffset] = STATE.added;
+    records.set(store.toString('latin1', offset + VARIABLE_HEADER.vendorOffset, dataStart), record);
+  }
+  return [...records.values()];
+};
+
+/**
+ * Returns a copy of `template` that has exactly the variables of `source`, which is untrusted and can have another size.
+ *
+ * @throws AppError `IMAGE_INVALID` if the source has another format, is corrupt, or does not fit.
+ */
+export const copyUefiVariables = (source: Buffer, template: Buffer): Buffer => {
+  const sourceHeader = readStoreHeader(source);
+  if (sourceHeader !== null && sourceHeader.end > MAX_IMPORTED_STORE_BYTES) throw invalidStore('is too large');
+  const records = listRecords(source);
+  const header = readStoreHeader(template);
+  // The template for aarch64 can be blank, because that firmware formats it. All of its builds have the same layout.
+  if (header === null) return Buffer.concat([source], template.length);
+  const store = Buffer.from(template);
+  let offset = header.start + STORE_HEADER.bytes;
+  store.fill(ERASED, offset, header.end);
+  for (const record of records) {
+    if (offset + record.length > header.end) throw invalidStore("does not fit into the store of this node's firmware");
+    record.copy(store, offset);
+    offset = Math.ceil((offset + record.length) / 4) * 4;
+  }
+  return store;
+};
 
 const toSignatureList = (certificate: Buffer): Buffer => {
   const signatureBytes = MICROSOFT_OWNER.length + certificate.length;
