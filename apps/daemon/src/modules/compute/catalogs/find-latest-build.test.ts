@@ -118,3 +118,40 @@ describe('findLatestBuild', () => {
     await expect(find(name, arch)).rejects.toThrow(message);
   });
 });
+
+describe('a checksum file', () => {
+  const digest = sha256('image');
+  const other = sha256('other');
+  const lookUp = (checksums: string, text: string) =>
+    findLatestBuild(
+      'https://example.net/',
+      { directory: '', files: ['os.qcow2'], checksums },
+      { parse: async (parser, input) => parser.parse(input), readText: async () => text },
+    );
+
+  it.each([
+    ['{file}.sha256', `${digest}  os-Build6.qcow2\n`],
+    ['os.qcow2.sha256', `${digest}  os-Build6.qcow2\n`],
+    ['{file}.sha256', `${digest}  -\n`],
+    ['{file}.sha256', `\uFEFF${digest.toUpperCase()}\r\n`],
+    ['{file}.sha256', `sha256:${digest}`],
+    ['{file}.sha256', `SHA2-256(stdin)= ${digest}`],
+    ['{file}.sha256', `${digest} *My OS 6.qcow2`],
+    ['{file}.DIGESTS', `MD5 (a) = ${'0'.repeat(32)}\nSHA256 (a) = ${digest}\nSHA512 (a) = ${sha512('image')}`],
+    ['{file}.sha256', `${other}  os.iso\n${digest}  os.qcow2`],
+    ['SHA256SUMS', `${other}  /build/os.iso\n${digest}  /build/os.qcow2`],
+    ['SHA256SUMS', `${other}  old/os.qcow2\n${digest}  ./os.qcow2`],
+    ['SHA256SUMS', `sha256 (os.qcow2) = ${digest}`],
+  ])('named %s can contain %j', async (checksums, text) => {
+    expect(await lookUp(checksums, text)).toEqual({ url: 'https://example.net/os.qcow2', digest });
+  });
+
+  it.each([
+    ['{file}.sha256', `${digest}  a.qcow2\n${other}  b.qcow2`],
+    ['{file}.sha256', `${digest}\n${other}`],
+    ['SHA256SUMS', `${digest}  os-Build6.qcow2`],
+    ['SHA256SUMS', `${digest}  arm/os.qcow2\n${other}  x86/os.qcow2`],
+  ])('named %s is ambiguous with %j', async (checksums, text) => {
+    await expect(lookUp(checksums, text)).rejects.toMatchObject({ code: 'NOT_FOUND' });
+  });
+});

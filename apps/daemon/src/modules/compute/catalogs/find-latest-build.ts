@@ -27,13 +27,15 @@ export const findLatestBuild = async (
     if (file === null) throw new AppError('NOT_FOUND', { message: `${url} lists no file named ${files.join(' or ')}` });
     return file;
   };
+  const fixedName = files.length === 1 ? files.find((name) => !name.includes('*')) : undefined;
   const findInListing = async (): Promise<string> => {
-    const fixedName = files.length === 1 ? files.find((name) => !name.includes('*')) : undefined;
     if (fixedName !== undefined) return fixedName;
     const text = await readText(directoryUrl);
     return requireMatch(await parse(listingParser, { text, patterns: files }), directoryUrl);
   };
-  const listedFile = checksums.includes(FILE_PLACEHOLDER) ? await findInListing() : null;
+  const hasOwnFile =
+    checksums.includes(FILE_PLACEHOLDER) || (fixedName !== undefined && checksums.startsWith(`${fixedName}.`));
+  const listedFile = hasOwnFile ? await findInListing() : null;
   const checksumsUrl = directoryUrl + checksums.replace(FILE_PLACEHOLDER, listedFile ?? '');
   const found = await parse(checksumsParser, { text: await readText(checksumsUrl), patterns: files, listedFile });
   const file = requireMatch(found.file, checksumsUrl);

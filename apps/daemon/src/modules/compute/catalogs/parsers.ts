@@ -1,5 +1,11 @@
 /** The parsers for the files of a publisher, which can have several megabytes and are matched against patterns. */
-import { findLatestFile, parseChecksums, parseDirectoryListing } from '@quorate/core/catalog/publisher-files';
+import {
+  findChecksum,
+  findLatestFile,
+  parseChecksums,
+  parseDirectoryListing,
+  toBaseName,
+} from '@quorate/core/catalog/publisher-files';
 import type { Parser } from '../../../platform/parsing/parser';
 
 type Search = { readonly text: string; readonly patterns: readonly string[] };
@@ -18,8 +24,8 @@ export const checksumsParser: Parser<
   subject: 'the checksum file',
   parse: ({ text, patterns, listedFile }) => {
     const lines = parseChecksums(text);
-    const names = lines.flatMap((line) => line.file ?? []);
+    const names = lines.flatMap((line) => line.file ?? []).map(toBaseName);
     const file = listedFile ?? findLatestFile(patterns, names);
-    return { file, digest: lines.find((line) => (line.file ?? listedFile) === file)?.digest ?? null };
+    return { file, digest: file === null ? null : findChecksum(lines, file, listedFile !== null) };
   },
 };
