@@ -89,8 +89,8 @@ describe.skipIf(installedQemu === null || process.arch !== 'x64')('the image cat
     const image = publish(1);
     downloads = 0;
     const [printed] = await Promise.all([
-      outputOf(`vm create web --image debian/13 --ssh-key ${keyFile}`),
-      outputOf(`vm create db --image debian/13 --ssh-key ${keyFile} --user ada --no-start`),
+      outputOf(`vm create web --image debian/13 --ssh-key ${keyFile} --forward-ssh`),
+      outputOf(`vm create db --image debian/13 --ssh-key ${keyFile} --forward-ssh --user ada --no-start`),
     ]);
     const [web, db] = await Promise.all([getVm('web'), getVm('db')]);
     expect(downloads).toBe(1);
@@ -106,7 +106,7 @@ describe.skipIf(installedQemu === null || process.arch !== 'x64')('the image cat
     socket.destroy();
   });
 
-  it('uses the downloaded build without the mirror, and says so if no port is free', {
+  it('uses the downloaded build without the mirror, and prints a command that needs no port', {
     tags: ['extended'],
   }, async () => {
     files.clear();

@@ -107,11 +107,25 @@ describe.skipIf(installedQemu === null || installedRestic === null)('a project',
     await expectRejected('not allowed to use VLAN tag 11', ['vm set web.shop --network lan,vlan=11']);
   });
 
+  it('keeps the options of a load balancer until they are turned off', async () => {
+    const check = '--check-path /primary --check-port 8008 --check-tls on --close-connections on';
+    await run(`load-balancer create sql.shop --port 5432 --selector app=sql ${check}`);
+    expect(await run('load-balancer set sql.shop --proxy-protocol on')).toMatch(
+      /HTTPS GET \/primary on port 8008 every 2 s, closes connections on failure\nPROXY protocol +v2/,
+    );
+    const { spec } = await readJson('load-balancer set sql.shop --check-port none --check-tls off');
+    expect(spec.healthCheck).toEqual({ httpPath: '/primary', intervalSeconds: 2, closeConnections: true });
+    await run('load-balancer delete sql.shop --yes');
+  });
+
   it('publishes only its ports', async () => {
     const key = writeFile('key.pub', `ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI${'A'.repeat(43)} ada`);
     expect(await run(`vm create db.shop ${TINY} --ssh-key ${key}`)).toMatch(/quorate ssh db\S*\n$/);
+    await expectRejected('no free port that the project may publish', [`vm create app.shop ${TINY} --forward-ssh`]);
     await run('project set shop --ports 23457');
-    expect(await run(`vm create app.shop ${TINY} --ssh-key ${key}`)).toContain('ssh -p 23457');
+    expect(await run(`vm create private.shop ${TINY} --ssh-key ${key}`)).not.toContain('ssh -p');
+    await run('vm delete private.shop --yes');
+    expect(await run(`vm create app.shop ${TINY} --ssh-key ${key} --forward-ssh`)).toContain('ssh -p 23457');
     await expectRejected('not allowed to publish port 23458', [
       `vm create mail.shop ${TINY} --forward 23458:25`,
       'vm set db.shop --forward 23458:25',

@@ -95,7 +95,7 @@ describe.runIf(canRun)('a Debian guest', { timeout: 2 * STEP_MS }, () => {
     let backupId: string;
 
     step('boots through signed boot loaders', async () => {
-      const hardware = '--firmware uefi --secure-boot --tpm --memory 512M --disk 2G';
+      const hardware = '--firmware uefi --secure-boot --tpm --memory 512M --disk 2G --forward-ssh';
       await quorate(`vm create secure --image debian/12 ${hardware} --user ada --ssh-key ${file('key.pub')}`);
       const guest = await connectToVm(cluster, 'secure');
       await guest.waitForBoot();
@@ -202,7 +202,7 @@ describe.runIf(canRun)('a Debian guest', { timeout: 2 * STEP_MS }, () => {
     step('is created from the catalog with user data, and accepts the printed ssh command', async () => {
       writeFileSync(file('user-data'), USER_DATA);
       const options = `--image debian/12 --ssh-key ${file('key.pub')} --user-data ${file('user-data')}`;
-      const output = await quorate(`vm create web ${options}`);
+      const output = await quorate(`vm create web ${options} --forward-ssh`);
       expect(output).toMatch(/^ +ssh -p \d+ debian@\S+$/m);
       const guest = createSshGuest(cluster, /ssh -p .*/.exec(output)?.[0] ?? '');
       expect(await guest.waitForBoot()).toMatchObject({ hostname: 'web' });

@@ -39,7 +39,7 @@ it('configures a guest by DHCP and DHCPv6, and gives its address to the next gue
     `ia_addr1=${guest.ipv6}`,
   ])
     await expect.poll(readLog).toContain(line);
-  expect(await guest.sh('ip route')).toMatch(/^default via 10.92.0.1 .*^198.18.4.0\/22 via 10.92.0.1 /ms);
+  expect(await guest.sh('ip route')).toMatch(/^default via 10.92.0.1 .*^198.18.32.0\/19 via 10.92.0.1 /ms);
   expect(await guest.sh('ip -6 route show default')).toBe('');
   expect(await guest.sh('ip -6 address show deprecated')).toContain('inet6 fd92:');
   await guest.sh('ping -6 -c 1 -w 10 peer');

@@ -7,13 +7,13 @@ import type { Rulesets } from './firewall/rulesets';
 import type { Tracking } from './firewall/tracking';
 import type { Host } from './host';
 import type { NodeSettings } from './protocol';
-import type { UdpForwards } from './proxy/udp-forwards';
+import type { NatForwards } from './proxy/nat-forwards';
 
 /** The lists stay the same objects until their content changes. */
 export type NodeState = {
   readonly host: Host;
   readonly rulesets: Rulesets;
-  readonly udp: UdpForwards;
+  readonly natForwards: NatForwards;
   readonly vnis: ReturnType<typeof createVniClaims>;
   readonly getSettings: () => NodeSettings;
   readonly getPorts: (network: string) => readonly LocalPort[];

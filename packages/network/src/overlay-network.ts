@@ -1,6 +1,7 @@
 /** Applies one overlay network: its namespaces, filters, devices, dnsmasq and HAProxy. */
 import { compileFilter, type Endpoints } from '@quorate/core/compute/network-rules';
 import { type LocalPort, type Overlay, type ResolvedBalancer, toShortVmId } from '@quorate/core/compute/network-state';
+import { getProxyAddresses } from '@quorate/core/compute/overlay-addresses';
 import { memoizeLast } from '@quorate/kit/memoize';
 import { createNameServer, removeDnsmasq } from './dnsmasq';
 import { createFilters } from './firewall/filters';
@@ -18,8 +19,9 @@ import {
   moveTaps,
   returnTapsToHost,
 } from './overlay';
-import { listForwards } from './proxy/host-ports';
+import { listForwards, usesNat } from './proxy/host-ports';
 import { createProxy } from './proxy/proxy';
+import { renderSourceNat } from './proxy/source-addresses';
 import { type AppliedSteps, type Pass, startPass } from './steps';
 import { NAT_TABLE, UPLINK_NAT } from './uplink';
 
@@ -46,7 +48,7 @@ export const createOverlayNetwork = (node: NodeState, { model, overlay: first, o
   const applied: AppliedSteps = new Map();
   const applyFilters = createFilters({ host, rulesets, model, namespace, prefix: FILTER_TABLE, onDrift, ipv6Cidr });
   const applyNameServer = createNameServer(host, model, first);
-  const applyUdp = node.udp.forNetwork(vni, onDrift);
+  const applyNatForwards = node.natForwards.forNetwork(vni, onDrift);
   const proxy = createProxy(host, vni);
   const getRenderer = memoizeLast(
     (overlay: Overlay, balancers: readonly ResolvedBalancer[], endpoints: readonly Endpoints[]) => {
@@ -71,13 +73,13 @@ export const createOverlayNetwork = (node: NodeState, { model, overlay: first, o
     const input = {
       ...{ nodeIndex, forwardAddress, publishablePorts, nodeCount: overlay.nodeIndexes.length },
       balancers: model.getBalancers(),
-      forwards: listForwards(ports, vni, 'tcp'),
+      forwards: listForwards(ports, overlay, 'haproxy'),
     };
     await run({ subject: PROXY_STEP, input }, () => proxy.apply(input, { isRepair, announces }));
-    const forwards = listForwards(ports, vni, 'udp');
-    const taps = ports.flatMap((port) => (port.forwards.some(({ protocol }) => protocol === 'udp') ? port.tap : []));
-    await run({ subject: 'the UDP forwards', input: [forwards, forwardAddress], taps }, () =>
-      applyUdp({ forwards, isRepair }),
+    const forwards = listForwards(ports, overlay, 'nat');
+    const taps = ports.flatMap((port) => (port.forwards.some(usesNat) ? port.tap : []));
+    await run({ subject: 'the NAT forwards', input: [forwards, forwardAddress], taps }, () =>
+      applyNatForwards({ forwards, isRepair }),
     );
   };
 
@@ -106,6 +108,7 @@ export const createOverlayNetwork = (node: NodeState, { model, overlay: first, o
     /** Makes the next pass look at HAProxy, one of whose processes has exited. */
     recheckProxy: (): void => void applied.delete(PROXY_STEP),
     reportBalancers: proxy.report,
+    closeFailedConnections: proxy.closeFailedConnections,
   };
 };
 
@@ -156,6 +159,8 @@ const applyLinks = async (node: NodeState, pass: OverlayPass, onDrift: () => voi
   const others = overlay.nodeIndexes.filter((index) => index !== nodeIndex);
   await pass.run({ subject: 'the forwarding', input: [nodeIndex, others], taps }, async () => {
     await node.rulesets.apply({ namespace: `network-${vni}`, prefix: NAT_TABLE, onDrift }, [UPLINK_NAT], { isRepair });
+    const sourceNat = renderSourceNat(cidr, getProxyAddresses(vni, nodeIndex));
+    await node.rulesets.apply({ namespace: `proxy-${vni}`, prefix: NAT_TABLE, onDrift }, [sourceNat], { isRepair });
     await applyProxyRoutes(host, overlay, nodeIndex);
     await applyFloodList(host, vni, others);
   });

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { getEui64Address } from '@quorate/core/compute/ip-ranges';
 import { getNatAddresses, numberToIpv4, parseCidr } from '@quorate/core/compute/network';
 import type { Overlay } from '@quorate/core/compute/network-state';
-import { getProxyAddress } from '@quorate/core/compute/overlay-addresses';
+import { getProxyAddress, getProxyAddresses } from '@quorate/core/compute/overlay-addresses';
 import type { Host } from './host';
 import {
   DEVICES,
@@ -25,6 +25,7 @@ import {
   runIp,
   setParameters,
 } from './links';
+import { ALIAS_CIDR } from './proxy/source-addresses';
 
 type Layout = Pick<Overlay, 'vni' | 'cidr' | 'ipv6Cidr' | 'mtu'> & { readonly nodeIndex: number };
 
@@ -53,7 +54,13 @@ export const applyOverlayLinks = async (host: Host, { vni, cidr, ipv6Cidr, mtu, 
     // After a migration, a node sees connections whose earlier packets went through another node.
     'netfilter/nf_conntrack_tcp_be_liberal': 1,
   });
-  await setParameters(host, proxy, { 'ipv4/ip_forward': 0, 'ipv6/conf/default/disable_ipv6': 1 });
+  await setParameters(host, proxy, {
+    'ipv4/ip_forward': 0,
+    'ipv6/conf/default/disable_ipv6': 1,
+    // A connection fails if a guest acknowledges nothing for 51 seconds, instead of 15 minutes.
+    'ipv4/tcp_retries2': 7,
+    'netfilter/nf_conntrack_tcp_be_liberal': 1,
+  });
   // The device's UDP socket stays in the transit namespace.
   if (!devices.has(DEVICES.vxlan))
     await runIp(host, 'transit', [
@@ -79,7 +86,7 @@ export const applyOverlayLinks = async (host: Host, { vni, cidr, ipv6Cidr, mtu, 
     { name: DEVICES.uplink, addresses: [uplinkAddress], routes: [`default via ${TRANSIT_ADDRESS} onlink`] },
   ]);
   await configureLinks(host, proxy, [
-    { name: 'lo' },
+    { name: 'lo', routes: [`local ${ALIAS_CIDR}`] },
     {
       name: DEVICES.proxy,
       mtu,
@@ -87,7 +94,7 @@ export const applyOverlayLinks = async (host: Host, { vni, cidr, ipv6Cidr, mtu, 
       addresses: [`${proxyAddress}/32`],
       // The other addresses belong to load balancers.
       keepsOtherAddresses: true,
-      routes: [`${numberToIpv4(base)}/${prefix} src ${proxyAddress}`],
+      routes: [`${numberToIpv4(base)}/${prefix} src ${proxyAddress}`, getProxyAddresses(vni, nodeIndex).cidr],
     },
   ]);
 };
@@ -101,7 +108,10 @@ export const applyProxyRoutes = (host: Host, { vni, nodeIndexes }: Overlay, node
     ...[DEVICES.vxlan, DEVICES.proxyPort].map((device) => `link set dev ${device} arp off`),
     ...[...new Set([nodeIndex, ...nodeIndexes])].flatMap((index) => {
       const target = `${getProxyAddress(vni, index)} dev ${index === nodeIndex ? DEVICES.proxyPort : DEVICES.vxlan}`;
-      return [`neighbor replace ${target} lladdr ${getProxyMac(index)} nud permanent`, `route replace ${target}`];
+      return [
+        `neighbor replace ${target} lladdr ${getProxyMac(index)} nud permanent`,
+        `route replace ${getProxyAddresses(vni, index).cidr} via ${target} onlink`,
+      ];
     }),
   ]);
 

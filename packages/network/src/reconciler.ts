@@ -14,7 +14,7 @@ import { createVniClaims, type NodeState } from './node-state';
 import { withRestrictedPorts } from './protection';
 import type { Failure, NetworkStatus, NodeSettings } from './protocol';
 import { listForwards } from './proxy/host-ports';
-import { createUdpForwards } from './proxy/udp-forwards';
+import { createNatForwards } from './proxy/nat-forwards';
 import type { StateCopies } from './state/copies';
 import { createTransit } from './transit';
 import type { Mesh, Tunnel } from './wireguard';
@@ -44,7 +44,7 @@ export const startReconciler = (host: Host, options: ReconcilerOptions) => {
   const onDrift = (): void => shared.wake(true);
   const node: NodeState = {
     ...{ host, rulesets, ...view, getTracking: options.getTracking, vnis: createVniClaims() },
-    udp: createUdpForwards({ host, rulesets, onDrift, listAll: view.listUdpForwards }),
+    natForwards: createNatForwards({ host, rulesets, onDrift, listAll: view.listNatForwards }),
     requireTransit: () => shared.run(),
     wake: (network) => getLane(network).wake(),
   };
@@ -167,8 +167,8 @@ const createNodeView = ({ copies, settings: first }: ReconcilerOptions, lanes: R
       settings.nodeIndex === null
         ? null
         : { nodeIndex: settings.nodeIndex, peers: listPeers(), overlays: listOverlays() },
-    listUdpForwards: () => ({
-      forwards: listOverlays().flatMap(({ name, vni }) => listForwards(getPorts(name), vni, 'udp')),
+    listNatForwards: () => ({
+      forwards: listOverlays().flatMap((overlay) => listForwards(getPorts(overlay.name), overlay, 'nat')),
       forwardAddress: settings.forwardAddress,
     }),
   };

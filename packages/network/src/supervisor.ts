@@ -24,7 +24,7 @@ export const createSupervisor = async (host: Host, getReconciler: () => Reconcil
   };
 
   return {
-    /** Reacts to the changes that can be detected without running a command. */
+    /** Reacts to the changes that can be detected without starting a process. */
     supervise: async (): Promise<void> => {
       const reconciler = getReconciler();
       if (reconciler === null) return;
@@ -34,6 +34,9 @@ export const createSupervisor = async (host: Host, getReconciler: () => Reconcil
       await replaceExited(reconciler, false);
       reconciler.superviseRules();
       for (const lane of [reconciler.shared, ...reconciler.lanes.values()]) lane.retryIfDue();
+      await Promise.all(
+        [...reconciler.lanes.values()].map((lane) => lane.getOverlayNetwork()?.closeFailedConnections()),
+      );
     },
     /** Compares the shared parts with the kernel, and then all networks or the next one in turn. */
     repair: async (networks: 'all' | 'next'): Promise<void> => {

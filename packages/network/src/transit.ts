@@ -77,7 +77,7 @@ export const createTransit = (node: NodeState, options: TransitOptions) => {
     await pass.run({ subject: 'the namespaces of removed networks' }, () => removeUnused(node, mesh, options));
     if (mesh !== null && mesh.overlays.length > 0) await configure(pass, mesh, driver);
     else if (host.listNamespaces().join() === 'transit') await pass.run({ subject: 'the transit namespace' }, remove);
-    await pass.run({ subject: 'the UDP forwards' }, () => node.udp.applyShared(isRepair));
+    await pass.run({ subject: 'the NAT forwards' }, () => node.natForwards.applyShared(isRepair));
     return pass.failures;
   };
 };

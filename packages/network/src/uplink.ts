@@ -51,8 +51,8 @@ export const applyHostForwarding = async (host: Host, loadTable: (table: Table) 
   const macs = links.flatMap(({ address = '' }) => (/^(\w\w:){5}\w\w$/.test(address) ? [address] : []));
   const forward = [
     `oifname "${DEVICES.host}" ct state established,related accept`,
-    // These datagrams belong to UDP port forwards.
-    `oifname "${DEVICES.host}" meta l4proto udp ct status dnat accept`,
+    // These packets belong to port forwards.
+    `oifname "${DEVICES.host}" ct status dnat accept`,
     `oifname "${DEVICES.host}" drop`,
     ...matchAny('iifname', selectNames(false), 'drop'),
     // With br_netfilter, bridged packets pass this hook too. Routed packets are addressed to one of the host's devices.

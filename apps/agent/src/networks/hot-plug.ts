@@ -3,9 +3,10 @@
  * to change, and adds and removes the devices. See "Changing the NICs of a running VM" in DESIGN.md.
  */
 import { isDeepStrictEqual } from 'node:util';
+import type { Forward } from '@quorate/core/compute/forward';
 import type { GuestAgentReport } from '@quorate/core/compute/guest-addresses';
 import type { NetworkBackend } from '@quorate/core/compute/network-backend';
-import type { Forward, VmSpec } from '@quorate/core/compute/vm';
+import type { VmSpec } from '@quorate/core/compute/vm';
 import { isAppError } from '@quorate/core/errors/app-error';
 import type { Launcher, NetworkAccess } from '@quorate/qemu/launcher';
 import { passDevice } from '@quorate/qemu/pass-file';

@@ -4,9 +4,10 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { resolveAllowedAddresses } from '@quorate/core/compute/allowed-addresses';
+import type { Forward } from '@quorate/core/compute/forward';
 import type { NetworkBackend } from '@quorate/core/compute/network-backend';
 import { getNetworkId, isBridgeId, type LocalPort } from '@quorate/core/compute/network-state';
-import type { Forward, VmNic, VmSpec } from '@quorate/core/compute/vm';
+import type { VmNic, VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
 import { createMutex } from '@quorate/kit/mutex';

@@ -1,8 +1,10 @@
 /** Plans what one NIC needs on its node: QEMU's network backend, and usually a TAP device. Pure. */
+
+import type { Forward } from '@quorate/core/compute/forward';
 import { getNatAddresses } from '@quorate/core/compute/network';
 import type { NetworkBackend } from '@quorate/core/compute/network-backend';
 import { getNicModel, getVlan } from '@quorate/core/compute/nic-options';
-import { type Forward, getSlot, type VmNic, type VmSpec } from '@quorate/core/compute/vm';
+import { getSlot, type VmNic, type VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { getLocalName } from '@quorate/core/resources/names';
 import type { Tap } from './taps';

@@ -2,7 +2,7 @@
  * Changes the port forwards of QEMU's user networking. QMP has no commands for them, so these functions use the human
  * monitor, which reports errors as text.
  */
-import type { Forward } from '@quorate/core/compute/vm';
+import type { Forward } from '@quorate/core/compute/forward';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Qmp } from '@quorate/qemu/qmp';
 import { formatForwardRule, formatHostSide, type SlottedNic } from './nic-plan';

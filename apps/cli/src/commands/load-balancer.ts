@@ -1,8 +1,14 @@
 // Implements `quorate load-balancer`, which manages TCP load balancers in overlay networks.
 
-import { countBackends, type LoadBalancer, loadBalancerKind } from '@quorate/core/api/load-balancers';
+import {
+  countBackends,
+  describeHealthCheck,
+  type LoadBalancer,
+  loadBalancerKind,
+} from '@quorate/core/api/load-balancers';
 import type { LoadBalancerSpec } from '@quorate/core/compute/load-balancer';
 import { AppError } from '@quorate/core/errors/app-error';
+import { Option } from 'commander';
 import type { Session } from '../session';
 import { getLabelLines, LABELS_COLUMN, NAME_COLUMN } from '../view/labels';
 import { ENFORCED_COLUMN, formatEnforcement } from '../view/security-groups';
@@ -20,6 +26,10 @@ const TEXT_OPTIONS = [
   'publish',
   'checkPath',
   'checkInterval',
+  'checkPort',
+  'checkTls',
+  'closeConnections',
+  'proxyProtocol',
   'description',
 ] as const;
 type SpecOptions = Partial<Readonly<Record<(typeof TEXT_OPTIONS)[number], string>>> & {
@@ -52,7 +62,6 @@ const formatLoadBalancer = (balancer: LoadBalancer, { terminal }: Session): stri
   const { spec } = balancer;
   const name = balancer.metadata.fullName;
   const { state, message, address, node, backends, endpoints } = balancer.status;
-  const { httpPath, intervalSeconds } = spec.healthCheck;
   const facts = formatKeyValues([
     ['Name', name],
     ...getLabelLines(balancer),
@@ -64,11 +73,17 @@ const formatLoadBalancer = (balancer: LoadBalancer, { terminal }: Session): stri
     ['Published at', spec.published && (endpoints.join(', ') || `port ${spec.published.port}`)],
     ['Allowed sources', spec.published && (spec.published.allowedSources.join(', ') || 'any')],
     ['Selector', spec.selector],
-    ['Health check', `${httpPath === undefined ? 'TCP' : `HTTP GET ${httpPath}`} every ${intervalSeconds} s`],
+    ['Health check', describeHealthCheck(spec.healthCheck)],
+    ['PROXY protocol', spec.proxyProtocol ? 'v2' : null],
   ]);
   const summary = facts + formatEnforcement(balancer);
   return backends.length === 0 ? summary : `${summary}\n${formatTable(BACKEND_COLUMNS, backends, terminal)}`;
 };
+
+const switchOption = (flag: string, description: string): Option =>
+  new Option(`${flag} <on|off>`, `${description} (default: off)`).choices(['on', 'off']);
+const parseSwitch = (text: string | undefined, current: boolean | undefined): boolean | undefined =>
+  text === undefined ? current : text === 'on' || undefined;
 
 const withSpecOptions = (command: ReturnType<typeof defineCommand>) =>
   command
@@ -86,6 +101,10 @@ const withSpecOptions = (command: ReturnType<typeof defineCommand>) =>
     )
     .option('--check-path <path>', 'check the backends with an HTTP request for this path, or "none" for a TCP check')
     .option('--check-interval <seconds>', 'time between two checks of a backend (default: 2)')
+    .option('--check-port <port>', 'TCP port to check, or "none" for the port that receives the connections')
+    .addOption(switchOption('--check-tls', 'use TLS for the check, without verifying the certificate'))
+    .addOption(switchOption('--close-connections', 'close the connections of a backend that fails the check'))
+    .addOption(switchOption('--proxy-protocol', "send the client's address to the backends in a PROXY v2 header"))
     .option('--description <text>', 'description of the load balancer');
 
 const parseNumber = (option: string, text: string | undefined): number | undefined =>
@@ -101,7 +120,7 @@ const buildPublished = ({ publish, allowFrom }: SpecOptions, current: LoadBalanc
     });
   }
   if (allowFrom?.join() === 'any') return { port, allowedSources: [] };
-  const ranges = allowFrom?.map((range) => (range.includes('/') ? range.trim() : `${range.trim()}/32`));
+  const ranges = allowFrom?.map((range) => range.trim());
   return { port, allowedSources: ranges ?? current?.allowedSources };
 };
 
@@ -117,7 +136,14 @@ const buildSpec = (options: SpecOptions, current: Partial<LoadBalancerSpec> = {}
   healthCheck: {
     httpPath: options.checkPath === 'none' ? undefined : (options.checkPath ?? current.healthCheck?.httpPath),
     intervalSeconds: parseNumber('--check-interval', options.checkInterval) ?? current.healthCheck?.intervalSeconds,
+    port:
+      options.checkPort === 'none'
+        ? undefined
+        : (parseNumber('--check-port', options.checkPort) ?? current.healthCheck?.port),
+    tls: parseSwitch(options.checkTls, current.healthCheck?.tls),
+    closeConnections: parseSwitch(options.closeConnections, current.healthCheck?.closeConnections),
   },
+  proxyProtocol: parseSwitch(options.proxyProtocol, current.proxyProtocol),
 });
 
 const createCommand: CommandFactory = (run) =>
@@ -143,6 +169,7 @@ const setCommand: CommandFactory = (run) =>
   withSpecOptions(
     defineCommand('set', 'Change a load balancer. Settings that you do not specify are kept.', [
       'quorate load-balancer set shop --check-path /healthz',
+      'quorate load-balancer set db --check-path /primary --check-port 8008 --check-tls on --close-connections on',
       'quorate load-balancer set shop --publish none',
     ]),
   ).action(

@@ -1,6 +1,7 @@
 // Implements `quorate network`, which manages the overlay and bridge networks that VMs connect to.
 
 import { type Network, type NetworkTopology, NetworkTopologySchema, networkKind } from '@quorate/core/api/networks';
+import { formatForward } from '@quorate/core/compute/forward';
 import { NO_RULES } from '@quorate/core/compute/network-rules';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Session } from '../session';
@@ -42,8 +43,7 @@ const NIC_COLUMNS: readonly Column<Network['status']['vms'][number]>[] = [
   { title: 'MAC', cell: ({ mac }) => mac },
   {
     title: 'FORWARDED PORTS',
-    cell: ({ forwards }) =>
-      forwards.map(({ hostPort, guestPort, protocol }) => `${hostPort}:${guestPort}/${protocol}`).join(' '),
+    cell: ({ forwards }) => forwards.map((forward) => formatForward(forward, { showsTcp: true })).join(' '),
   },
 ];
 const BALANCER_COLUMNS: readonly Column<NetworkTopology['loadBalancers'][number]>[] = [

@@ -46,8 +46,8 @@ const withHardwareOptions = (command: Command): Command =>
       collect,
     )
     .option(
-      '--forward <[udp:]host:guest>',
-      'forward a port on the node to a port on the VM\'s first NIC; can be repeated, or "none"',
+      '--forward <host:guest[/udp]>',
+      'forward a port on the node to a port on the VM\'s first NIC; add +preserve or +proxy-protocol to pass on the client address; can be repeated, or "none"',
       collect,
     )
     .option(
@@ -136,13 +136,13 @@ type CreateOptions = TaskOptions &
   CloudInitOptions &
   LabelOptions &
   DiskAndPlacementOptions &
-  PlacementOptions & { readonly start: boolean };
+  PlacementOptions & { readonly start: boolean; readonly forwardSsh?: boolean };
 
 export const vmCreateCommand: CommandFactory = (run) =>
   withCreateOptions(
     defineCommand(
       'create',
-      'Create a VM and start it. The VM boots from a disk image or an ISO image. Its default size depends on the image, and it has one NIC on the network "default". With SSH keys and without --forward, a free port on the node is forwarded to port 22.',
+      'Create a VM and start it. The VM boots from a disk image or an ISO image. Its default size depends on the image, and it has one NIC on the network "default". No port is published unless you use --forward or --forward-ssh. "quorate ssh" needs neither.',
       [
         'quorate vm create web --image debian/13 --ssh-key ~/.ssh/id_ed25519.pub',
         'quorate vm create first --image tiny',
@@ -169,6 +169,10 @@ export const vmCreateCommand: CommandFactory = (run) =>
     .option(
       '--pool <pool>',
       'storage pool for the disk (default: the default pool, with high availability if it is shared; otherwise "local", or with --ha the shared pool that has the most free space)',
+    )
+    .option(
+      '--forward-ssh',
+      'forward a free port on the node to port 22, for SSH clients that cannot use "quorate ssh"',
     )
     .option('--no-ha', 'create the VM without high availability, even in a shared default pool')
     .option('--label <key=value>', 'label of the VM; can be repeated', collect)
@@ -197,7 +201,7 @@ export const vmCreateCommand: CommandFactory = (run) =>
           ...parsePlacementOptions(options),
           powerState: start ? undefined : ('stopped' as const),
           nics,
-          forwardSsh: options.forward === undefined ? undefined : false,
+          forwardSsh: options.forwardSsh,
           cloudInit: await readCloudInit(session, options),
         };
         const input = validateInput(vmKind.createSchema, { metadata, spec }, 'vm create');

@@ -2,6 +2,7 @@
 
 import type { NicRequest } from '@quorate/core/api/vm-spec';
 import { UpdateVmInputSchema, type Vm, vmKind } from '@quorate/core/api/vms';
+import { formatForward, parseForward } from '@quorate/core/compute/forward';
 import { listNicAddresses } from '@quorate/core/compute/guest-addresses';
 import { NicModelSchema } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -47,19 +48,17 @@ const COLUMNS: readonly Column<Vm['status']['nics'][number]>[] = [
   },
   {
     title: 'FORWARDED PORTS',
-    cell: ({ forwards }) =>
-      forwards.map(({ hostPort, guestPort, protocol }) => `${hostPort}:${guestPort}/${protocol}`).join(' '),
+    cell: ({ forwards }) => forwards.map((forward) => formatForward(forward, { showsTcp: true })).join(' '),
   },
 ];
 
 /** Parses the value of `--forward`. Throws `INVALID_INPUT`. */
 export const parsePortForward = (text: string): NicRequest['forwards'][number] => {
-  const [, protocol, host, guest] = /^(?:(tcp|udp):)?(\d{1,5}):(\d{1,5})$/.exec(text) ?? [];
-  if (guest !== undefined)
-    return { protocol: protocol === 'udp' ? 'udp' : 'tcp', hostPort: Number(host), guestPort: Number(guest) };
+  const forward = parseForward(text);
+  if (forward !== null) return forward;
   throw new AppError('INVALID_INPUT', {
     message: `invalid port forwarding rule ${JSON.stringify(text)}`,
-    hint: 'Use the format NODE_PORT:GUEST_PORT, for example --forward 2222:22.',
+    hint: 'Use the format NODE_PORT:GUEST_PORT, with ports from 1 to 65535, for example 2222:22, 5353:53/udp, 2222:22+preserve or, only for TCP, 8080:80+proxy-protocol.',
   });
 };
 
@@ -88,7 +87,7 @@ const parseNicOptions = ({
   allowAddress,
 }: NicOptions) => ({
   address,
-  ...(mac !== undefined && { mac: mac.toLowerCase() }),
+  ...(mac !== undefined && { mac }),
   model: model as NicRequest['model'],
   vlan: parseNumberOrNone('--vlan', vlan),
   rateLimitMbps: parseNumberOrNone('--rate', rate),
@@ -128,8 +127,8 @@ const withNicOptions = (command: Command): Command =>
       (value: string, before: readonly string[] = []) => [...before, value],
     )
     .option(
-      '--forward <[udp:]host:guest>',
-      'forward a port on the node to this NIC; repeat for each port, or use "none"',
+      '--forward <host:guest[/udp]>',
+      'forward a port on the node to this NIC; add +preserve or +proxy-protocol to pass on the client address; repeat for each port, or use "none"',
       (value: string, before: readonly string[] = []) => [...before, value],
     );
 

@@ -18,7 +18,7 @@ export const formatCreatedVm = (
       : `Created VM ${name} on node ${node}. The VM is stopped.`,
     `The VM has ${pluralize(vm.spec.cpus, 'vCPU')}, ${formatBytes(toBytes(vm.spec.memory))} of memory and ${formatBytes(diskBytes)} of disk space.`,
   ];
-  if (ssh !== null || (hasKeys && nics.length > 0))
+  if (ssh !== null || ((hasKeys || vm.spec.cloudInit !== undefined) && nics.length > 0))
     lines.push('When the guest has booted, log in with:', '', `  quorate ssh ${name}`);
   if (ssh !== null)
     lines.push('', 'To connect directly instead of through the API:', '', `  ${sanitizeLine(ssh.command)}`);

@@ -171,7 +171,8 @@ const formatNicLine = ({
     ...(antiSpoofing ? ['anti-spoofing'] : []),
     ...(allowedAddresses === undefined ? [] : [`allowed addresses ${allowedAddresses.join(' ')}`]),
     ...forwards.map(
-      ({ protocol, hostPort, guestPort }) => `node port ${hostPort}/${protocol} → guest port ${guestPort}`,
+      ({ protocol, hostPort, guestPort, clientAddress }) =>
+        `node port ${hostPort}/${protocol} → guest port ${guestPort}${clientAddress ? ` (${clientAddress})` : ''}`,
     ),
     ...(dnsName === undefined ? [] : [`DNS name ${dnsName}`]),
     ...(ipv6Address === undefined || guestAddresses.includes(ipv6Address) ? [] : [`IPv6 ${ipv6Address}`]),

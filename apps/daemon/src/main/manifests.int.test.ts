@@ -164,6 +164,26 @@ describe.skipIf(installedQemu === null)('manifests', () => {
     await developer.apply(documents, DELETE);
   });
 
+  it('accepts common spellings without a lasting difference, and publishes only requested ports', async () => {
+    const forward = { protocol: 'TCP', hostPort: 23_080, guestPort: 80, clientAddress: 'preserve' };
+    const nics = [{ network: 'default', mac: '00-50-56-AB-CD-EF', forwards: [forward] }];
+    const inbound = [{ protocol: 'tcp', ports: [22, 80], peer: { type: 'any' } }];
+    const toDocuments = (spec: object) => [
+      vm('spelled', { nics, cloudInit: { sshKeys: [SSH_KEY] }, ...spec }),
+      toDocument('SecurityGroup', 'spelled', { selector: 'app=none', inbound }),
+    ];
+    const readNic = async () => (await getVm('spelled')).status.nics[0];
+    await admin.apply(toDocuments({ forwardSsh: true }));
+    expect(await admin.apply(toDocuments({ forwardSsh: true }))).toEqual([]);
+    expect(await readNic()).toMatchObject({
+      mac: '00:50:56:ab:cd:ef',
+      forwards: [{ guestPort: 80 }, { guestPort: 22 }],
+    });
+    await admin.apply(toDocuments({}));
+    expect((await readNic())?.forwards).toEqual([{ ...forward, protocol: 'tcp' }]);
+    await admin.apply(toDocuments({}), DELETE);
+  });
+
   it('audits a denied manifest without its documents, but not an invalid manifest', async () => {
     const operator = await createManifestClient(replica, { name: 'audited', role: 'operator' });
     const denied = [toDocument('Project', 'green'), vm('allowed', { cloudInit: { password: 'not for the log' } })];
@@ -193,7 +213,13 @@ describe.skipIf(installedQemu === null)('manifests', () => {
           destination: { node: 'r0' },
         }),
         toDocument('LoadBalancer', named('lb'), { network: 'lan', port: 80, selector: 'app=shop' }),
-        vm(named('app'), { image: 'base-1.0', cloudInit, nics: [{ network: 'lan' }], spread: ['db'] }),
+        vm(named('app'), {
+          image: 'base-1.0',
+          cloudInit,
+          forwardSsh: true,
+          nics: [{ network: 'lan' }],
+          spread: ['db'],
+        }),
         vm(named('db'), { disks, nics: [{ network: 'lan', address: '10.77.0.3' }], startOrder: 5 }),
         toDocument('Image', named('base-1.0'), {
           url: `${getServerUrl()}?key=hidden-3`,

@@ -4,7 +4,6 @@
 // usage meters and table helpers.
 
 import type { Job } from '@quorate/core/api/jobs';
-import type { Forward } from '@quorate/core/compute/vm';
 import { isJobSettled } from '@quorate/core/jobs/phase';
 import { LoaderCircle } from 'lucide-react';
 import { type ReactNode, useEffect, useEffectEvent } from 'react';
@@ -77,10 +76,6 @@ export const VmLinks = ({ names }: { readonly names: readonly string[] }) => (
     {names.length > MAX_VM_LINKS && <span className="text-soft">and {names.length - MAX_VM_LINKS} more</span>}
   </span>
 );
-
-/** Formats a port forwarding rule in its input syntax, such as "2222:22" or "53:53/udp". */
-export const formatForward = ({ protocol, hostPort, guestPort }: Forward): string =>
-  `${hostPort}:${guestPort}${protocol === 'udp' ? '/udp' : ''}`;
 
 /** Shows a failed API call with the hint for the compute pages. Renders nothing if `failure` is null. */
 export const ComputeFailure = ({

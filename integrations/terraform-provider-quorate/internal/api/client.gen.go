@@ -69,15 +69,19 @@ type DiskRequest struct {
 
 // ForwardRequest defines model for ForwardRequest.
 type ForwardRequest struct {
-	GuestPort int64   `json:"guestPort"`
-	HostPort  int64   `json:"hostPort"`
-	Protocol  *string `json:"protocol,omitempty"`
+	ClientAddress *string `json:"clientAddress,omitempty"`
+	GuestPort     int64   `json:"guestPort"`
+	HostPort      int64   `json:"hostPort"`
+	Protocol      *string `json:"protocol,omitempty"`
 }
 
 // HealthCheckRequest defines model for HealthCheckRequest.
 type HealthCheckRequest struct {
-	HttpPath        *string `json:"httpPath,omitempty"`
-	IntervalSeconds *int64  `json:"intervalSeconds,omitempty"`
+	CloseConnections *bool   `json:"closeConnections,omitempty"`
+	HttpPath         *string `json:"httpPath,omitempty"`
+	IntervalSeconds  *int64  `json:"intervalSeconds,omitempty"`
+	Port             *int64  `json:"port,omitempty"`
+	Tls              *bool   `json:"tls,omitempty"`
 }
 
 // Image defines model for Image.
@@ -203,12 +207,16 @@ type LoadBalancer struct {
 type LoadBalancerSpec struct {
 	Address     *string `json:"address,omitempty"`
 	HealthCheck struct {
-		HttpPath        *string `json:"httpPath,omitempty"`
-		IntervalSeconds int64   `json:"intervalSeconds"`
+		CloseConnections *bool   `json:"closeConnections,omitempty"`
+		HttpPath         *string `json:"httpPath,omitempty"`
+		IntervalSeconds  int64   `json:"intervalSeconds"`
+		Port             *int64  `json:"port,omitempty"`
+		Tls              *bool   `json:"tls,omitempty"`
 	} `json:"healthCheck"`
-	Network   string `json:"network"`
-	Port      int64  `json:"port"`
-	Published nullable.Nullable[struct {
+	Network       string `json:"network"`
+	Port          int64  `json:"port"`
+	ProxyProtocol *bool  `json:"proxyProtocol,omitempty"`
+	Published     nullable.Nullable[struct {
 		AllowedSources []string `json:"allowedSources"`
 		Port           int64    `json:"port"`
 	}] `json:"published"`
@@ -218,13 +226,14 @@ type LoadBalancerSpec struct {
 
 // LoadBalancerSpecRequest defines model for LoadBalancerSpecRequest.
 type LoadBalancerSpecRequest struct {
-	Address     *string                                 `json:"address,omitempty"`
-	HealthCheck *HealthCheckRequest                     `json:"healthCheck,omitempty"`
-	Network     *string                                 `json:"network,omitempty"`
-	Port        int64                                   `json:"port"`
-	Published   nullable.Nullable[PublishedPortRequest] `json:"published,omitempty"`
-	Selector    string                                  `json:"selector"`
-	TargetPort  *int64                                  `json:"targetPort,omitempty"`
+	Address       *string                                 `json:"address,omitempty"`
+	HealthCheck   *HealthCheckRequest                     `json:"healthCheck,omitempty"`
+	Network       *string                                 `json:"network,omitempty"`
+	Port          int64                                   `json:"port"`
+	ProxyProtocol *bool                                   `json:"proxyProtocol,omitempty"`
+	Published     nullable.Nullable[PublishedPortRequest] `json:"published,omitempty"`
+	Selector      string                                  `json:"selector"`
+	TargetPort    *int64                                  `json:"targetPort,omitempty"`
 }
 
 // LoadBalancerStatus defines model for LoadBalancerStatus.
@@ -342,9 +351,10 @@ type NetworkStatus struct {
 		Address  nullable.Nullable[string] `json:"address"`
 		DnsName  *string                   `json:"dnsName,omitempty"`
 		Forwards []struct {
-			GuestPort int64  `json:"guestPort"`
-			HostPort  int64  `json:"hostPort"`
-			Protocol  string `json:"protocol"`
+			ClientAddress *string `json:"clientAddress,omitempty"`
+			GuestPort     int64   `json:"guestPort"`
+			HostPort      int64   `json:"hostPort"`
+			Protocol      string  `json:"protocol"`
 		} `json:"forwards"`
 		Ipv6Address *string `json:"ipv6Address,omitempty"`
 		Mac         string  `json:"mac"`
@@ -530,10 +540,10 @@ type SecurityRule struct {
 
 // SecurityRuleRequest defines model for SecurityRuleRequest.
 type SecurityRuleRequest struct {
-	Description *string   `json:"description,omitempty"`
-	Peer        RulePeer  `json:"peer"`
-	Ports       *[]string `json:"ports,omitempty"`
-	Protocol    string    `json:"protocol"`
+	Description *string  `json:"description,omitempty"`
+	Peer        RulePeer `json:"peer"`
+	Ports       *[]any   `json:"ports,omitempty"`
+	Protocol    string   `json:"protocol"`
 }
 
 // Vm defines model for Vm.
@@ -574,9 +584,10 @@ type VmNic struct {
 	AntiSpoofing     *bool                     `json:"antiSpoofing,omitempty"`
 	DnsName          *string                   `json:"dnsName,omitempty"`
 	Forwards         []struct {
-		GuestPort int64  `json:"guestPort"`
-		HostPort  int64  `json:"hostPort"`
-		Protocol  string `json:"protocol"`
+		ClientAddress *string `json:"clientAddress,omitempty"`
+		GuestPort     int64   `json:"guestPort"`
+		HostPort      int64   `json:"hostPort"`
+		Protocol      string  `json:"protocol"`
 	} `json:"forwards"`
 	GuestAddresses []string `json:"guestAddresses"`
 	Ipv6Address    *string  `json:"ipv6Address,omitempty"`
@@ -624,9 +635,10 @@ type VmSpec struct {
 		AllowedAddresses *[]string `json:"allowedAddresses,omitempty"`
 		AntiSpoofing     *bool     `json:"antiSpoofing,omitempty"`
 		Forwards         *[]struct {
-			GuestPort int64  `json:"guestPort"`
-			HostPort  int64  `json:"hostPort"`
-			Protocol  string `json:"protocol"`
+			ClientAddress *string `json:"clientAddress,omitempty"`
+			GuestPort     int64   `json:"guestPort"`
+			HostPort      int64   `json:"hostPort"`
+			Protocol      string  `json:"protocol"`
 		} `json:"forwards,omitempty"`
 		Mac            *string                  `json:"mac,omitempty"`
 		Model          *string                  `json:"model,omitempty"`

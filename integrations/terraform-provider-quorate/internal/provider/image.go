@@ -135,7 +135,10 @@ func readImage(ctx context.Context, op *operation, prior imageModel) (imageModel
 	current.Metadata = prior.refreshed(image.Metadata)
 	current.File = fromNullable(status.File)
 	current.VM = resourceNames.toReference(prior.VM, image.Spec.Vm)
-	current.SHA256 = fromNullable(status.Sha256)
+	// Quorate reports the checksum in lowercase, which is not drift.
+	if reported := fromNullable(status.Sha256); !strings.EqualFold(deref(reported), deref(prior.SHA256)) {
+		current.SHA256 = reported
+	}
 	current.Public = &status.IsPublic
 	current.Arch = defaults.Arch
 	current.Firmware = defaults.Firmware

@@ -29,6 +29,20 @@ func TestCheckDisks(t *testing.T) {
 	}
 }
 
+func TestMACAddressesKeepTheirSpelling(t *testing.T) {
+	const canonical = "00:50:56:ab:cd:ef"
+	for _, spelling := range []string{"00:50:56:AB:CD:EF", "00-50-56-AB-CD-EF", "0050.56ab.cdef", "005056ABCDEF"} {
+		configured := []nicModel{{Network: new("lan"), MAC: &spelling}}
+		read := toNICModels(configured, []api.VmNic{{Network: "lan", Mac: "52:54:00:00:00:01"}, {Network: "lan", Mac: canonical}})
+		if *read[0].MAC != "52:54:00:00:00:01" || *read[1].MAC != spelling {
+			t.Errorf("%s: got %s and %s", spelling, *read[0].MAC, *read[1].MAC)
+		}
+		if retainNICs([]nicModel{{Network: new("lan"), MAC: new(canonical)}}, configured)[0].MAC == nil {
+			t.Errorf("%s counts as another NIC", spelling)
+		}
+	}
+}
+
 func TestImageReferencesKeepTheirSpelling(t *testing.T) {
 	for _, test := range []struct{ prior, reported, want string }{
 		{"ubuntu-24.04", "ubuntu-24.04@shop", "ubuntu-24.04"},

@@ -82,8 +82,9 @@ func toRuleRequests(rules []ruleModel, isRestricted bool) (nullable.Nullable[[]a
 	}
 	requests := make([]api.SecurityRuleRequest, len(rules))
 	for index, rule := range rules {
-		requests[index] = api.SecurityRuleRequest{Protocol: *rule.Protocol, Ports: &rule.Ports, Description: rule.Description}
-		if err := convertJSON(rule.Peer, &requests[index].Peer); err != nil {
+		requests[index] = api.SecurityRuleRequest{Protocol: *rule.Protocol, Description: rule.Description}
+		request := &requests[index]
+		if err := errors.Join(convertJSON(rule.Ports, &request.Ports), convertJSON(rule.Peer, &request.Peer)); err != nil {
 			return nil, err
 		}
 	}

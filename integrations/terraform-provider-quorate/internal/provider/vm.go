@@ -52,8 +52,7 @@ func createVM(ctx context.Context, op *operation, planned vmModel) error {
 		WaitForGuestAgent:  planned.WaitForGuestAgent,
 		Node:               planned.Node,
 		Placement:          placementChange(nil, planned.Placement),
-		// The VM gets only the port forwards and SSH keys that the configuration lists.
-		ForwardSsh: new(false),
+		// The VM gets only the SSH keys that the configuration lists.
 		CloudInit: &api.CloudInitRequest{
 			UseSavedKeys:  new(false),
 			User:          cloudInit.User,

@@ -2,6 +2,7 @@ package provider
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
 
@@ -25,16 +26,17 @@ type nicModel struct {
 }
 
 type forwardModel struct {
-	Protocol  *string `tfsdk:"protocol"`
-	HostPort  *int64  `tfsdk:"host_port"`
-	GuestPort *int64  `tfsdk:"guest_port"`
+	Protocol      *string `tfsdk:"protocol"`
+	HostPort      *int64  `tfsdk:"host_port"`
+	GuestPort     *int64  `tfsdk:"guest_port"`
+	ClientAddress *string `tfsdk:"client_address"`
 }
 
 func nicsAttribute() schema.Attribute {
 	return required.objects("NICs. A NIC that stays in its network keeps its addresses.", attributes{
 		"network":           required.string("Network, such as `default`."),
 		"address":           automatic.string("IPv4 address. It is null if an external DHCP server assigns the address."),
-		"mac":               automatic.string("MAC address in lowercase."),
+		"mac":               automatic.string("MAC address, with colons, hyphens, dots or no separators."),
 		"model":             automatic.string("Device model, such as `virtio` or `e1000e`."),
 		"vlan":              automatic.int("VLAN tag on a bridge, or 0 for none."),
 		"rate_limit_mbps":   optional.int("Limit for each direction on a bridge, in Mbit/s."),
@@ -42,14 +44,30 @@ func nicsAttribute() schema.Attribute {
 		"anti_spoofing":     automatic.bool("Whether forged packets are dropped. This is always true in an overlay network."),
 		"allowed_addresses": stringsOrEmpty("Additional IPv4 addresses, ranges and CIDR blocks that the guest may use."),
 		"forwards": objectsOrEmpty("Ports that are forwarded from the node.", attributes{
-			"protocol":   withDefault("tcp", optional.enum("Protocol.", "tcp", "udp")),
-			"host_port":  required.int("Port on the node."),
-			"guest_port": required.int("Port in the guest."),
+			"protocol":       withDefault("tcp", optional.enum("Protocol.", "tcp", "udp")),
+			"host_port":      required.int("Port on the node."),
+			"guest_port":     required.int("Port in the guest."),
+			"client_address": optional.enum("How the guest learns the address of the client.", "preserve", "proxy-protocol"),
 		}),
 		"ipv6_address":    readOnly.string("IPv6 address in an overlay network."),
 		"dns_name":        readOnly.string("DNS name in an overlay network."),
 		"guest_addresses": readOnly.strings("Addresses that the guest agent reported at the last refresh."),
 	})
+}
+
+// macDigits returns the same text for all spellings of a MAC address.
+func macDigits(mac *string) string {
+	return strings.NewReplacer(":", "", "-", "", ".", "").Replace(strings.ToLower(deref(mac)))
+}
+
+// keepMACSpelling returns a reported MAC address as the configuration spells it, so that it is not reported as drift.
+func keepMACSpelling(prior []nicModel, reported *string) *string {
+	for _, nic := range prior {
+		if macDigits(nic.MAC) == macDigits(reported) {
+			return nic.MAC
+		}
+	}
+	return reported
 }
 
 // retainNICs returns the prior NIC for each planned NIC, or an empty NIC if the addresses will be new. Like Quorate, it
@@ -61,13 +79,13 @@ func retainNICs(prior, planned []nicModel) []nicModel {
 	}
 	claimed := map[string]bool{}
 	for _, nic := range planned {
-		claimed[deref(nic.MAC)] = true
+		claimed[macDigits(nic.MAC)] = true
 	}
 	retained := make([]nicModel, len(planned))
 	for index, nic := range planned {
 		for _, candidate := range prior {
-			mac := deref(candidate.MAC)
-			isMatch := deref(nic.MAC) == mac || (nic.MAC == nil && !claimed[mac])
+			mac := macDigits(candidate.MAC)
+			isMatch := macDigits(nic.MAC) == mac || (nic.MAC == nil && !claimed[mac])
 			if isMatch && resourceNames.isSame(candidate.Network, nic.Network) {
 				claimed[mac] = true
 				retained[index] = candidate
@@ -85,6 +103,7 @@ func toNICRequests(nics []nicModel) *[]api.NicRequest {
 		for _, forward := range nic.Forwards {
 			forwards = append(forwards, api.ForwardRequest{
 				Protocol: forward.Protocol, HostPort: *forward.HostPort, GuestPort: *forward.GuestPort,
+				ClientAddress: forward.ClientAddress,
 			})
 		}
 		if deref(nic.VLAN) == 0 {
@@ -121,13 +140,13 @@ func toNICModels(prior []nicModel, nics []api.VmNic) []nicModel {
 	for index, nic := range nics {
 		forwards := []forwardModel{}
 		for _, forward := range nic.Forwards {
-			forwards = append(forwards, forwardModel{&forward.Protocol, &forward.HostPort, &forward.GuestPort})
+			forwards = append(forwards, forwardModel{&forward.Protocol, &forward.HostPort, &forward.GuestPort, forward.ClientAddress})
 		}
 		isOverlay := nic.DnsName != nil
 		models[index] = nicModel{
 			Network:        resourceNames.toReference(models[index].Network, &nic.Network),
 			Address:        fromNullable(nic.Address),
-			MAC:            &nic.Mac,
+			MAC:            keepMACSpelling(prior, &nic.Mac),
 			Model:          &nic.Model,
 			VLAN:           new(deref(nic.Vlan)),
 			RateLimitMbps:  nic.RateLimitMbps,

@@ -19,9 +19,10 @@ const DomainSchema = z
   .string()
   .max(253)
   .regex(
-    /^(\*\.)?([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)+[a-z]([a-z0-9-]{0,61}[a-z0-9])$/,
-    'must be a fully qualified domain name in lowercase, such as quorate.example.net',
-  );
+    /^(\*\.)?([a-zA-Z0-9]([a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?\.)+[a-zA-Z]([a-zA-Z0-9-]{0,61}[a-zA-Z0-9])$/,
+    'must be a fully qualified domain name, such as quorate.example.net',
+  )
+  .toLowerCase();
 
 /** certbot derives a directory name from the URL, so no path segment may start with a dot. */
 const DirectoryUrlSchema = z

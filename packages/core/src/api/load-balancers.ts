@@ -45,6 +45,15 @@ export const loadBalancerKind = defineKind({
 });
 export type LoadBalancer = ResourceOf<typeof loadBalancerKind>;
 
+/** Describes a health check, for example as "HTTPS GET /primary on port 8008 every 2 s". */
+export const describeHealthCheck = (check: LoadBalancer['spec']['healthCheck']): string => {
+  const { httpPath, port, tls, intervalSeconds, closeConnections } = check;
+  const [transport, scheme] = tls ? ['TLS', 'HTTPS'] : ['TCP', 'HTTP'];
+  const request = httpPath === undefined ? transport : `${scheme} GET ${httpPath}`;
+  const effect = closeConnections ? ', closes connections on failure' : '';
+  return `${request}${port === undefined ? '' : ` on port ${port}`} every ${intervalSeconds} s${effect}`;
+};
+
 /** Counts the backends that are up, and all that are not isolated. */
 export const countBackends = (backends: LoadBalancer['status']['backends']): { up: number; total: number } => ({
   up: backends.filter(({ health }) => health === 'up').length,

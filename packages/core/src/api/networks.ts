@@ -1,8 +1,9 @@
 /** API schemas for VM networks, shared by the daemon, the CLI and the dashboard. */
 import { z } from 'zod';
+import { ForwardSchema } from '../compute/forward';
 import { NetworkModeSchema, ProbeSchema } from '../compute/network-report';
 import { NetworkRulesSchema } from '../compute/network-rules';
-import { ForwardSchema, MtuSchema, NetworkConfigSchema, VlanSchema } from '../compute/vm';
+import { MtuSchema, NetworkConfigSchema, VlanSchema } from '../compute/vm';
 import { defineKind, type ResourceOf } from './resources';
 
 const TypeSchema = NetworkConfigSchema.shape.type;

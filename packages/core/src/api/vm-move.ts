@@ -1,7 +1,8 @@
 /** API schemas for renaming a VM and for moving a VM to another project. The VM keeps its ID in both cases. */
 import { z } from 'zod';
+import { ForwardSchema } from '../compute/forward';
 import { ProjectUsageSchema } from '../compute/project';
-import { ComputeNameSchema, ForwardSchema, FullNameSchema, MAX_NICS } from '../compute/vm';
+import { ComputeNameSchema, FullNameSchema, MAX_NICS } from '../compute/vm';
 import { ProjectNameSchema } from '../resources/names';
 import { vmKind } from './vms';
 

@@ -1,12 +1,13 @@
 /** The spec of a VM in requests, responses and manifests. Nodes use another form, `VmSpec` in `compute/vm.ts`. */
+
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { AllowedAddressesSchema } from '../compute/allowed-addresses';
+import { ForwardSchema } from '../compute/forward';
 import { MAX_SPREAD_VMS, PlacementRulesInputSchema, PlacementRulesSchema } from '../compute/placement-rules';
 import {
   ComputeNameSchema,
   DiskLimitsSchema,
-  ForwardSchema,
   FullNameSchema,
   MAX_DISKS,
   MAX_NICS,
@@ -16,6 +17,7 @@ import {
 } from '../compute/vm';
 import { VM_SETTING_FIELDS } from '../compute/vm-settings';
 import { sizeSchema } from '../resources/size';
+import { UnicastMacSchema } from '../text/mac-address';
 import { CloudInitSchema, SetCloudInitInputSchema } from './cloud-init';
 import { DiskBytesSchema, DiskRequestSchema, VmDiskInputSchema } from './vm-disks';
 
@@ -36,12 +38,10 @@ export const NicRequestSchema = z.strictObject({
     .max(32)
     .default([])
     .describe('Ports to forward from the node to the VM. Only for overlay networks.'),
-  mac: z
-    .string()
-    .regex(
-      /^(?!00:00:00:00:00:00|52:55|02:51:00)[0-9a-f][02468ace](:[0-9a-f]{2}){5}$/,
-      'must be a unicast MAC address in lowercase, such as 52:54:00:12:34:56',
-    )
+  mac: UnicastMacSchema.refine(
+    (mac) => !/^(00:00:00:00:00:00|52:55|02:51:00)/.test(mac),
+    'must not be a reserved MAC address',
+  )
     .optional()
     .describe('MAC address. In an edit, it also identifies an existing NIC. Default: a random address.'),
   model: NicModelSchema.optional().describe('Device model. Default: `virtio`, or `e1000e` for emulated devices.'),
@@ -81,7 +81,7 @@ const NicSchema = NicRequestSchema.extend({
   forwards: NicRequestSchema.shape.forwards
     .unwrap()
     .optional()
-    .describe('Ports to forward from the node to the VM. If omitted, only a forward to port 22 is kept.'),
+    .describe('Ports to forward from the node to the VM. Default: none, except for that of `forwardSsh`.'),
 });
 export type NicSpec = z.output<typeof NicSchema>;
 
@@ -123,7 +123,9 @@ export const VmRequestSpecSchema = z
     forwardSsh: z
       .boolean()
       .optional()
-      .describe('Forward a free node port to port 22 if the VM has SSH keys and no other forwards. Default: true.'),
+      .describe(
+        'Forward a free node port to port 22 when the VM is created. `quorate ssh` does not need it. Default: false.',
+      ),
     cloudInit: CloudInitSpecSchema.optional().describe('cloud-init settings. An omitted setting keeps its value.'),
     node: MemberNameSchema.optional().describe(
       'The node on which the VM is created. Default: the node with the smallest share of its memory allocated. An existing VM is not migrated.',

@@ -6,11 +6,11 @@
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { DowntimeSchema } from '../compute/downtime';
+import { ForwardSchema } from '../compute/forward';
 import { MigrationReportSchema } from '../compute/migration-report';
 import {
   CloudInitSummarySchema,
   ComputeNameSchema,
-  ForwardSchema,
   FullNameSchema,
   MAX_NICS,
   NicModelSchema,

@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 import { explainConnection } from './explain-connection';
 import { DEFAULT_NETWORK } from './network';
 import { compileFilter } from './network-rules';
+import { parseSecurityRule } from './security-rules';
 
 const NODE = '192.0.2.1';
 
@@ -21,4 +22,22 @@ it.each([
     filter: compileFilter([{ service: 'cluster', hosts: [NODE], ports: [2_379] }], [{ network, allow, deny: [] }]),
   };
   expect(explainConnection({ from: 'web', to, protocol: 'tcp', port: 30_080 }, cluster).isAllowed).toBe(isAllowed);
+});
+
+it.each([
+  { clientAddress: undefined, from: '203.0.113.9', isAllowed: true },
+  { clientAddress: 'preserve', from: '203.0.113.9', isAllowed: false },
+  { clientAddress: 'preserve', from: '127.0.0.1', isAllowed: true },
+] as const)('applies a rule for proxies only if a port forward replaces the address: %j', (example) => {
+  const forwards = [{ protocol: 'tcp' as const, hostPort: 2_222, guestPort: 22, clientAddress: example.clientAddress }];
+  const nics = [{ network: DEFAULT_NETWORK, mac: '52:54:00:00:00:01', address: '10.92.0.10', forwards }];
+  const spec = { selector: '', inbound: [parseSecurityRule('tcp:22 from proxy', 'inbound')], outbound: null };
+  const cluster = {
+    vms: [{ name: 'web', project: 'default', labels: {}, warning: null, nics }],
+    groups: [{ id: 'ssh', name: 'ssh', project: 'default', spec }],
+    balancers: [],
+    filter: compileFilter([], []),
+  };
+  const query = { from: example.from, to: 'web', protocol: 'tcp', port: 22 } as const;
+  expect(explainConnection(query, cluster).isAllowed).toBe(example.isAllowed);
 });

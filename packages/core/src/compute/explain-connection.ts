@@ -17,7 +17,7 @@ import { getNatAddresses } from './network';
 import { checkDestination, type GuestFilter } from './network-rules';
 import type { ResolvedBalancer } from './network-state';
 import { getIpv6Cidr } from './overlay';
-import { PROXY_CIDR } from './overlay-addresses';
+import { listUnpreservableRanges, PROXY_CIDR } from './overlay-addresses';
 import {
   findVmGroups,
   type GroupDefinition,
@@ -244,11 +244,15 @@ const explainFromOutside = (query: Query): ExplainStep[] => {
   for (const target of targets) {
     const isBridged = target.nic.network.type === 'bridge';
     if (isBridged && from === PROXY_SOURCE) continue;
-    const inbound = checkGroups(query, 'inbound', { ...target, peer: isBridged ? from : PROXY_ADDRESS });
-    if (isBridged || from === PROXY_SOURCE) return [inbound];
     // A port forward leads only to the NIC's own address.
-    if (hasFloatingAddress(target, to)) continue;
-    const forward = target.nic.forwards.find((entry) => entry.guestPort === port && entry.protocol === protocol);
+    const forwards = hasFloatingAddress(target, to) ? [] : target.nic.forwards;
+    const forward = forwards.find((entry) => entry.guestPort === port && entry.protocol === protocol);
+    const isPreserved =
+      forward?.clientAddress === 'preserve' &&
+      from !== PROXY_SOURCE &&
+      !listUnpreservableRanges(target.nic.network.cidr ?? PROXY_CIDR).some((range) => cidrContains(range, from));
+    const inbound = checkGroups(query, 'inbound', { ...target, peer: isBridged || isPreserved ? from : PROXY_ADDRESS });
+    if (isBridged || from === PROXY_SOURCE) return [inbound];
     if (forward !== undefined)
       return [toStep('route', true, `Port ${forward.hostPort} of the VM's node is forwarded to this port.`), inbound];
   }

@@ -7,6 +7,11 @@ import { FullNameSchema, type VmNic, type VmSpec } from './vm';
 
 const PortSchema = z.number().int().min(1).max(65_535);
 
+const SourceRangeSchema = z.preprocess(
+  (value: string) => (z.ipv4().safeParse(value).success ? `${value}/32` : value),
+  z.cidrv4('must be an IPv4 address or range, such as 192.0.2.0/24'),
+);
+
 export const LoadBalancerSpecSchema = z.strictObject({
   network: FullNameSchema.default('default').describe('Overlay network of the load balancer and its backends.'),
   address: z.ipv4().optional().describe('Address inside the network. By default, a free address is assigned.'),
@@ -16,17 +21,21 @@ export const LoadBalancerSpecSchema = z.strictObject({
     .describe('Label selector for the backend VMs, such as `app=web`.'),
   targetPort: PortSchema.optional().describe('TCP port of the backends. Default: `port`.'),
   healthCheck: BackendCheckSchema.prefault({}),
+  proxyProtocol: z
+    .boolean()
+    .optional()
+    .describe("Send the client's address in a PROXY protocol v2 header, which the backends must expect."),
   published: z
     .strictObject({
       port: PortSchema.describe('TCP port on every node and on the virtual IP.'),
       allowedSources: z
-        .array(z.cidrv4('must be an IPv4 range, such as 192.0.2.0/24'))
+        .array(SourceRangeSchema)
         .max(64)
-        .default([])
+        .prefault([])
         .describe('Ranges of the clients that may connect. An empty list allows all clients.'),
     })
     .nullable()
-    .default(null)
+    .prefault(null)
     .describe('Makes the load balancer reachable from outside the network.'),
 });
 export type LoadBalancerSpec = z.output<typeof LoadBalancerSpecSchema>;
@@ -119,6 +128,7 @@ export const resolveBalancer = (balancer: BalancerResource, input: ResolveInput)
     ownerIndex: owner === null ? null : (input.getNodeIndex(owner) ?? null),
     backends: listBackends(balancer, input.vms).map(({ node: _, ...backend }) => backend),
     healthCheck: spec.healthCheck,
+    ...(spec.proxyProtocol && { proxyProtocol: true }),
     published: spec.published && { ...spec.published, virtualIps },
   };
 };

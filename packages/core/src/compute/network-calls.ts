@@ -1,11 +1,12 @@
 /** The calls that a replica makes to a node's agent about networks. */
 import { z } from 'zod';
+import { ForwardSchema } from './forward';
 import { agentRequest, nodeCall } from './link';
 import { BalancerReportSchema } from './load-balancer';
 import { EnforcementProblemSchema, NetworkReportSchema } from './network-report';
 import { ProtectionSchema } from './network-rules';
 import { NetworkIdSchema, StateUpdateSchema, StateVersionSchema } from './network-state';
-import { ForwardSchema, VmIdSchema } from './vm';
+import { VmIdSchema } from './vm';
 
 /**
  * One replica's input for a node's packet filter. `members` lists all replicas, and the node discards the reports of

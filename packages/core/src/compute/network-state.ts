@@ -8,8 +8,9 @@
 
 import { z } from 'zod';
 import { ProjectNameSchema } from '../resources/names';
+import { ForwardSchema } from './forward';
 import { NetworkRulesSchema } from './network-rules';
-import { ForwardSchema, FullNameSchema, MtuSchema, type NetworkConfig, SearchDomainSchema, VmIdSchema } from './vm';
+import { FullNameSchema, MtuSchema, type NetworkConfig, SearchDomainSchema, VmIdSchema } from './vm';
 
 /** 1500 bytes, minus 80 for WireGuard over IPv6 and 50 for VXLAN. */
 export const OVERLAY_MTU = 1_370;
@@ -95,6 +96,14 @@ export const BackendCheckSchema = z.strictObject({
     .optional()
     .describe('Path that must return HTTP status 2xx or 3xx. By default, the check only opens a TCP connection.'),
   intervalSeconds: z.number().int().min(1).max(300).default(2).describe('Time between two checks of a backend.'),
+  port: PortSchema.optional().describe('TCP port to check. Default: the port that receives the connections.'),
+  tls: z.boolean().optional().describe("Use TLS for the check. The backend's certificate is not verified."),
+  closeConnections: z
+    .boolean()
+    .optional()
+    .describe(
+      'Close the connections of a backend that fails the check. By default, a backend that responds keeps them.',
+    ),
 });
 
 const BackendSchema = z.object({ vm: FullNameSchema, address: z.ipv4(), port: PortSchema });
@@ -110,6 +119,7 @@ const ResolvedBalancerSchema = z.object({
   backends: z.array(BackendSchema),
   /** Default: a TCP check. */
   healthCheck: BackendCheckSchema.optional(),
+  proxyProtocol: z.boolean().optional(),
   /** The port on every node. An empty `allowedSources` admits all clients. */
   published: z
     .object({ port: PortSchema, allowedSources: z.array(CidrSchema), virtualIps: z.array(z.ipv4()).optional() })

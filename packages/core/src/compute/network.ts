@@ -7,8 +7,9 @@ import { AppError } from '../errors/app-error';
 import { DEFAULT_PROJECT } from '../resources/metadata';
 import { describeForProject, toFullName } from '../resources/names';
 import { listFloatingAddresses } from './allowed-addresses';
+import type { Forward } from './forward';
 import { assignSlots, type NicOptionsRequest, planNicOptions } from './nic-options';
-import { type Forward, getSlot, type NetworkConfig, type VmNic, type VmSpec } from './vm';
+import { getSlot, type NetworkConfig, type VmNic, type VmSpec } from './vm';
 
 /**
  * A network with its address range. `range` limits the addresses that VMs get, and is null if the whole subnet is used.

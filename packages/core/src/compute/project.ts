@@ -29,14 +29,21 @@ const rangeList = (max: number, example: string) => {
     const [first = 0, last = first] = range.split('-').map(Number);
     return /^\d+(-\d+)?$/.test(range) && first >= 1 && first <= last && last <= max;
   };
-  return z
-    .string()
+  const message = `must be numbers or ranges from 1 to ${max}, separated by commas, such as "${example}"`;
+  const text = z
+    .string(message)
     .max(1_024)
-    .refine(
-      (text) => text === '' || text.split(',').every(isRange),
-      `must be numbers or ranges from 1 to ${max}, separated by commas, such as "${example}"`,
+    .overwrite((list) =>
+      list
+        .split(',')
+        .map((range) => range.trim())
+        .join(),
     )
-    .default('');
+    .refine((list) => list === '' || list.split(',').every(isRange), message);
+  // YAML reads a list that has only one entry as a number.
+  return z
+    .preprocess((value: string | number) => (typeof value === 'number' ? String(value) : value), text)
+    .prefault('');
 };
 
 const sizeLimit = (description: string) =>

@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { AppError } from '../errors/app-error';
 import { LabelSelectorSchema } from '../resources/label-selector';
+import { inAnyCase } from '../text/any-case';
 import { isNetworkCidr, toHostCidr } from './ip-ranges';
 import { FullNameSchema } from './vm';
 
@@ -16,10 +17,17 @@ export const toPortRange = (text: string): { first: number; last: number } => {
   return { first, last };
 };
 
-const PortRangeSchema = z.string().refine((text) => {
-  const { first, last } = toPortRange(text);
-  return /^[1-9]\d{0,4}(-[1-9]\d{0,4})?$/.test(text) && first <= last && last <= 65_535;
-}, 'a port must be a number from 1 to 65535, or a range such as 8000-8099');
+const PORT_MESSAGE = 'a port must be a number from 1 to 65535, or a range such as 8000-8099';
+/** YAML and JSON write a single port as a number, which is stored as text like a range. */
+const PortRangeSchema = z
+  .union([z.string(), z.number()], PORT_MESSAGE)
+  .transform(String)
+  .pipe(
+    z.string().refine((text) => {
+      const { first, last } = toPortRange(text);
+      return /^[1-9]\d{0,4}(-[1-9]\d{0,4})?$/.test(text) && first <= last && last <= 65_535;
+    }, PORT_MESSAGE),
+  );
 
 const CIDR_MESSAGE = 'a CIDR block must be a network address with a prefix length, such as 10.0.0.0/24 or fd00::/64';
 const PeerSchema = z.discriminatedUnion('type', [
@@ -39,14 +47,16 @@ export type RulePeer = z.infer<typeof PeerSchema>;
 
 const RuleSchema = z
   .strictObject({
-    protocol: z.enum(['tcp', 'udp', 'icmp', 'vrrp', 'any'], {
-      error: 'the protocol must be tcp, udp, icmp, vrrp or any',
-    }),
+    protocol: inAnyCase(
+      z.enum(['tcp', 'udp', 'icmp', 'vrrp', 'any'], {
+        error: 'the protocol must be tcp, udp, icmp, vrrp or any',
+      }),
+    ),
     ports: z
       .array(PortRangeSchema)
       .max(MAX_PORT_RANGES)
-      .default([])
-      .describe('Destination ports, such as "443" or "8000-8099". Default: all ports.'),
+      .prefault([])
+      .describe('Destination ports, such as 443 or "8000-8099". Default: all ports.'),
     peer: PeerSchema.describe('The source of inbound traffic, or the destination of outbound traffic.'),
     description: z.string().max(256).optional(),
   })
@@ -73,13 +83,13 @@ export const SecurityGroupSpecSchema = z.strictObject({
     .array(RULE_SCHEMAS.inbound)
     .max(MAX_RULES)
     .nullable()
-    .default([])
+    .prefault([])
     .describe('Allowed inbound traffic, or null if the group does not restrict it. Default: nothing is allowed.'),
   outbound: z
     .array(RULE_SCHEMAS.outbound)
     .max(MAX_RULES)
     .nullable()
-    .default(null)
+    .prefault(null)
     .describe('Allowed outbound traffic, or null if the group does not restrict it. Default: null.'),
 });
 export type SecurityGroupSpec = z.infer<typeof SecurityGroupSpecSchema>;
@@ -122,6 +132,10 @@ export const parseSecurityRule = (text: string, direction: Direction): SecurityR
   const [, protocol, ports, preposition, peerText = ''] = /^(\w+)(?::(\S*))?\s+(\w+)\s+(.+)$/.exec(text.trim()) ?? [];
   if (preposition !== expected) reject(`the format is "PROTOCOL[:PORTS] ${expected} PEER"`);
   const peer = toPeer(peerText) ?? reject(`"${peerText}" is not a valid peer`);
-  const result = RULE_SCHEMAS[direction].safeParse({ protocol, ports: ports?.split(','), peer });
+  const result = RULE_SCHEMAS[direction].safeParse({
+    protocol,
+    ports: ports?.split(','),
+    peer,
+  });
   return result.success ? result.data : reject(result.error.issues[0]?.message ?? '');
 };

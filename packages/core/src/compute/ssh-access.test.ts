@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import type { Forward } from './forward';
 import { getSshAccess, listCandidatePorts } from './ssh-access';
-import type { Forward, VmNic } from './vm';
+import type { VmNic } from './vm';
 
 const nic = (type: 'bridge' | 'overlay', forwards: Forward[] = []): VmNic => ({
   network: { name: 'lan', project: 'default', type, bridge: null, cidr: null, gateway: null },

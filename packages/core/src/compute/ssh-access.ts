@@ -1,4 +1,5 @@
 /** Chooses the node port that is forwarded to a guest's SSH server, and describes how to log in to a VM. */
+import type { Forward } from './forward';
 import type { VmNic } from './vm';
 
 export const SSH_PORT = 22;
@@ -8,6 +9,8 @@ const UNPRIVILEGED_PORTS = [1_024, 65_535] as const;
 
 /** How to reach a VM's SSH server. `command` is a complete command line for OpenSSH. */
 export type SshAccess = { user: string | null; host: string; port: number; command: string };
+
+export const isSshForward = ({ protocol, guestPort }: Forward): boolean => protocol === 'tcp' && guestPort === SSH_PORT;
 
 /**
  * Yields each port that may be forwarded automatically. The order starts at a random port, so that a new VM rarely gets
@@ -51,7 +54,7 @@ export const getSshAccess = (
     return { user, host, port, command: `ssh ${port === SSH_PORT ? '' : `-p ${port} `}${destination}` };
   };
   const forwards = nics.flatMap((nic) => nic.forwards);
-  const forward = forwards.find(({ protocol, guestPort }) => protocol === 'tcp' && guestPort === SSH_PORT);
+  const forward = forwards.find(isSshForward);
   if (forward !== undefined) return toAccess(nodeHost, forward.hostPort);
   const bridged = nics.find(({ network, address }) => network.type === 'bridge' && address !== null)?.address;
   return bridged && user !== null ? toAccess(bridged, SSH_PORT) : null;

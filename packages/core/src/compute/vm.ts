@@ -5,6 +5,7 @@
 import { z } from 'zod';
 import { getLocalName, isFullNameIn, PROJECT_PATTERN, ProjectNameSchema } from '../resources/names';
 import { AllowedAddressesSchema } from './allowed-addresses';
+import { ForwardSchema } from './forward';
 import { GuestAgentReportSchema } from './guest-addresses';
 import { NetworkBackendSchema } from './network-backend';
 import { PlacementRulesSchema } from './placement-rules';
@@ -86,15 +87,6 @@ export const SlottedDiskSchema = VmDiskSchema.required({ slot: true });
 /** An ISO image in a CD drive. `volume` is the copy of the image in the VM's pool. */
 export const VmIsoSchema = z.object({ image: BoundedTextSchema, volume: VolumeSchema });
 export type VmIso = z.infer<typeof VmIsoSchema>;
-
-const PortSchema = z.number().int().min(1).max(65_535);
-/** A port forward from a node to a guest in an overlay network. */
-export const ForwardSchema = z.object({
-  protocol: z.enum(['tcp', 'udp']).default('tcp'),
-  hostPort: PortSchema,
-  guestPort: PortSchema,
-});
-export type Forward = z.infer<typeof ForwardSchema>;
 
 /** The MTU of a network in bytes. IPv4 hosts must accept 576 bytes (RFC 791), and a TAP device allows at most 65521. */
 export const MtuSchema = z.number().int().min(576).max(65_521);

@@ -2,14 +2,14 @@
 import { z } from 'zod';
 
 const UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB'];
-const SIZE = /^(\d{1,15}(?:\.\d{1,3})?) ?(?:B|([KMGT])(?:iB?)?)$/;
+const SIZE = /^(\d{1,15}(?:\.\d{1,3})?) ?(?:B|([KMGTkmgt])(?:i[Bb]?)?)$/;
 const MESSAGE = 'must be a size with a binary unit, such as 512MiB or 20GiB';
 
 /** Converts a valid size to bytes. Null and undefined are returned unchanged. */
 export const toBytes = <T extends string | null | undefined>(size: T): number | Exclude<T, string> => {
   if (typeof size !== 'string') return size as Exclude<T, string>;
   const [, amount, unit = 'B'] = SIZE.exec(size) ?? [];
-  return Math.ceil(Number(amount) * 1024 ** 'BKMGT'.indexOf(unit));
+  return Math.ceil(Number(amount) * 1024 ** 'BKMGT'.indexOf(unit.toUpperCase()));
 };
 
 /** Formats bytes with the largest unit that is exact. Null and undefined are returned unchanged. */

@@ -29,7 +29,7 @@ export const createRulesets = (host: Host, signal: AbortSignal) => {
     namespaces.delete(namespace);
   };
   signal.addEventListener('abort', () => [...namespaces.keys()].forEach(forget), { once: true });
-  /** A proxy namespace is not watched, because its rules only hide HAProxy's own sockets. */
+  /** A proxy namespace is not watched, because its rules only concern HAProxy's own sockets. */
   const watch = (namespace: Namespace, rules: NamespaceRules): boolean => {
     if (rules.monitor !== null || namespace.startsWith('proxy-') || signal.aborted) return false;
     const monitor = new AbortController();

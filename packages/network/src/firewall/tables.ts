@@ -16,8 +16,8 @@ export const FILTER_TABLE = 'quorate_filter';
 /** Anti-spoofing runs before connection tracking, so that forged packets cannot change the state of a connection. */
 const ANTI_SPOOFING_HOOK = filterHook('prerouting', -300);
 const ACCEPT_REPLIES = 'ct state established,related accept';
-/** Only UDP port forwards translate destination addresses. */
-const ACCEPT_UDP_FORWARDS = 'meta l4proto udp ct status dnat accept';
+/** Only port forwards translate destination addresses. */
+const ACCEPT_NAT_FORWARDS = 'ct status dnat accept';
 /** The MAC addresses of the gateway and the proxies. */
 const NODE_MACS = '02:51:00:00:00:00-02:51:00:ff:ff:ff';
 
@@ -127,7 +127,7 @@ export const renderNetworkTables = (
     forward: [
       // If br_netfilter is loaded, bridged traffic passes this hook too. The bridge table filters that traffic.
       `iifname "${bridge}" oifname "${bridge}" accept`,
-      ACCEPT_UDP_FORWARDS,
+      ACCEPT_NAT_FORWARDS,
       // Only proxy addresses are routed to these ports.
       `iifname "${bridge}" oifname { "${vxlan}", "${proxyPort}" } accept`,
       // A router VM can forge the first packet of a connection from outside, whose replies would count as established.
@@ -149,7 +149,7 @@ export const renderTransitTables = (connectionLimit: number | null): Table[] => 
   const router = renderRouter({
     input: [`iifname "${tunnel}" udp dport ${VXLAN_PORT} accept`, `iifname "${tunnel}" meta l4proto icmp accept`],
     forward: [
-      ACCEPT_UDP_FORWARDS,
+      ACCEPT_NAT_FORWARDS,
       `iifname "${networkPrefix}*" oifname "${uplink}" accept`,
       `iifname "${uplink}" ${ACCEPT_REPLIES}`,
     ],

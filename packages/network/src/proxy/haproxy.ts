@@ -22,6 +22,8 @@ const EMPTY_HEALTH_STATE = '1\n';
 const CHECK_FAILURES: Readonly<Record<string, string>> = {
   L4CON: 'Connection failed',
   L4TOUT: 'Connection timed out',
+  L6TOUT: 'TLS handshake timed out',
+  L6RSP: 'TLS handshake failed',
   L7TOUT: 'No HTTP response',
   L7RSP: 'Invalid HTTP response',
   L7STS: 'HTTP status',
@@ -39,10 +41,11 @@ export const openHaproxy = (host: Host, vni: number) => {
         return text(socket);
       })
       .catch(() => null);
+  const listProcesses = () => host.listPrograms(namespace).filter((program) => program.startsWith('haproxy-'));
   /** Returns the PIDs of the current process and of those that still have connections, and forgets the others. */
   const collectProcesses = async (): Promise<number[]> => {
     const pids: number[] = [];
-    for (const name of host.listPrograms(namespace).filter((program) => program.startsWith('haproxy-'))) {
+    for (const name of listProcesses()) {
       const pid = await host.find(name);
       if (pid === null) await host.stop(name);
       else pids.push(pid);
@@ -85,6 +88,8 @@ export const openHaproxy = (host: Host, vni: number) => {
         await rm(dir, { recursive: true, force: true });
       } else if (config !== (await readConfig())) await start(config, pids);
     },
+    /** Returns true if a process from before a reload may still have connections. */
+    hasOldProcesses: (): boolean => listProcesses().length > 1,
     /** Returns the health of the servers, by "BACKEND/SERVER". */
     readHealth: async (): Promise<Map<string, ServerHealth>> => parseStatistics((await send('show stat')) ?? ''),
   };

@@ -1,19 +1,27 @@
 /** Lists and checks the host ports that port forwards and load balancers use. */
 import { once } from 'node:events';
 import { createServer } from 'node:net';
-import type { LocalPort } from '@quorate/core/compute/network-state';
-import type { Forward } from '@quorate/core/compute/vm';
+import type { Forward } from '@quorate/core/compute/forward';
+import type { LocalPort, Overlay } from '@quorate/core/compute/network-state';
 
 /** A port forward with the network and the address of its guest. */
-export type LocalForward = Forward & { readonly vni: number; readonly address: string };
+export type LocalForward = Forward & Pick<Overlay, 'vni' | 'cidr'> & { readonly address: string };
 
-/** Returns the forwards of one network's ports for one protocol, sorted by host port. */
-export const listForwards = (ports: readonly LocalPort[], vni: number, protocol: Forward['protocol']): LocalForward[] =>
+/** Returns true if the kernel's NAT carries a forward. HAProxy carries all others. */
+export const usesNat = ({ protocol, clientAddress }: Forward): boolean =>
+  protocol === 'udp' || clientAddress === 'preserve';
+
+/** Returns the forwards of one network's ports that HAProxy or NAT carries, sorted by host port. */
+export const listForwards = (
+  ports: readonly LocalPort[],
+  { vni, cidr }: Overlay,
+  carrier: 'haproxy' | 'nat',
+): LocalForward[] =>
   ports
     .flatMap(({ address, forwards }) =>
-      address === null ? [] : forwards.map((forward) => ({ ...forward, vni, address })),
+      address === null ? [] : forwards.map((forward) => ({ ...forward, vni, cidr, address })),
     )
-    .filter((forward) => forward.protocol === protocol)
+    .filter((forward) => usesNat(forward) === (carrier === 'nat'))
     .sort((a, b) => a.hostPort - b.hostPort);
 
 /** Returns the message for an error of `listen` or `bind`. */

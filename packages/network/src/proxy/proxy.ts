@@ -2,8 +2,9 @@
 import { readFile } from 'node:fs/promises';
 import { type BalancerReport, isPortInRanges } from '@quorate/core/compute/load-balancer';
 import type { ResolvedBalancer } from '@quorate/core/compute/network-state';
-import { getProxyAddress } from '@quorate/core/compute/overlay-addresses';
+import { getProxyAddresses } from '@quorate/core/compute/overlay-addresses';
 import { toAppError } from '@quorate/core/errors/app-error';
+import { deleteConnections } from '../firewall/filters';
 import type { Host } from '../host';
 import { DEVICES } from '../layout';
 import type { Failure, NodeSettings } from '../protocol';
@@ -17,6 +18,7 @@ import {
 } from './config';
 import { openHaproxy } from './haproxy';
 import { type LocalForward, probeTcpPort } from './host-ports';
+import { toAlias } from './source-addresses';
 
 type ProxyInput = Pick<NodeSettings, 'forwardAddress' | 'publishablePorts'> & {
   readonly nodeIndex: number;
@@ -38,6 +40,8 @@ export const createProxy = (host: Host, vni: number) => {
   let last: { readonly input: NetworkInput; readonly failures: readonly Failure[] } | null = null;
   /** The addresses that were assigned, or null if they are unknown. */
   let assigned: string | null = null;
+  /** The aliases of the failed backends whose connections have been closed. */
+  let closed: readonly string[] = [];
   return {
     /**
      * A port that cannot be opened does not affect other ports.
@@ -63,10 +67,31 @@ export const createProxy = (host: Host, vni: number) => {
       last = { input, failures };
       return failures;
     },
+    /** Applies `closeConnections` to the processes from before a reload, which no longer check their backends. */
+    closeFailedConnections: async (): Promise<void> => {
+      const failed = await listFailedAliases(host, vni, last?.input.balancers ?? []);
+      const added = failed.filter((alias) => !closed.includes(alias));
+      closed = failed;
+      for (const alias of added) await deleteConnections(host, `proxy-${vni}`, ['--orig-src', alias]);
+    },
     /** Returns the errors of the load balancers, and the backend health of those that the node owns. */
     report: async (): Promise<BalancerReport[]> =>
       last === null ? [] : reportNetwork(host, last.input, last.failures),
   };
+};
+
+const listFailedAliases = async (host: Host, vni: number, balancers: readonly ResolvedBalancer[]) => {
+  const closing = balancers.filter(({ healthCheck }) => healthCheck?.closeConnections);
+  const haproxy = openHaproxy(host, vni);
+  if (closing.length === 0 || !haproxy.hasOldProcesses()) return [];
+  const servers = await haproxy.readHealth();
+  return closing.flatMap((balancer) =>
+    balancer.backends
+      .filter(
+        (backend) => servers.get(`${getBackendName(balancer)}/${getServerName(balancer, backend)}`)?.health === 'down',
+      )
+      .map(({ address }) => toAlias(address, balancer.address)),
+  );
 };
 
 /** Returns a general failure, and one for each affected forward, so that the request that added the forward fails. */
@@ -107,7 +132,7 @@ const configureHaproxy = async (host: Host, input: NetworkInput): Promise<Failur
   }
   const hasOneUser = /^\s*\d+\s+\d+\s+1\s*$/.test(await readFile('/proc/self/uid_map', 'utf8'));
   const config = renderConfig({
-    sourceAddress: getProxyAddress(vni, nodeIndex),
+    clientAddresses: getProxyAddresses(vni, nodeIndex).clients,
     nodeCount,
     userId: hasOneUser ? null : UNPRIVILEGED_ID,
     forwardAddress,
@@ -158,7 +183,7 @@ const reportNetwork = async (host: Host, { vni, balancers, nodeIndex }: NetworkI
   return served.map((balancer): BalancerReport => {
     const failure = failures.find(({ hostPort }) => hostPort === undefined || hostPort === balancer.published?.port);
     const backends = (balancer.ownerIndex === nodeIndex ? balancer.backends : []).flatMap((backend) => {
-      const health = servers.get(`${getBackendName(balancer)}/${getServerName(backend)}`);
+      const health = servers.get(`${getBackendName(balancer)}/${getServerName(balancer, backend)}`);
       return health === undefined ? [] : [{ address: backend.address, port: backend.port, ...health }];
     });
     return { id: balancer.id, error: failure?.message.slice(0, MAX_ERROR_LENGTH) ?? null, backends };

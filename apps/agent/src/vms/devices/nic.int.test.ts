@@ -5,7 +5,8 @@ import { copyFileSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'no
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { Forward, NetworkConfig, VmNic, VmSpec } from '@quorate/core/compute/vm';
+import type { Forward } from '@quorate/core/compute/forward';
+import type { NetworkConfig, VmNic, VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { FILES } from '@quorate/qemu/arguments';
 import type { Launcher } from '@quorate/qemu/launcher';

@@ -3,9 +3,10 @@
  * "Changing the NICs of a running VM" in ../../networks/DESIGN.md.
  */
 import { isDeepStrictEqual } from 'node:util';
+import type { Forward } from '@quorate/core/compute/forward';
 import { findBackendMismatch, hasOverlayNic } from '@quorate/core/compute/network-backend';
 import { getNicModel } from '@quorate/core/compute/nic-options';
-import { type Forward, getNicAddresses, type VmSpec } from '@quorate/core/compute/vm';
+import { getNicAddresses, type VmSpec } from '@quorate/core/compute/vm';
 import { buildNicDevice, nicDeviceId } from '@quorate/qemu/hardware/devices';
 import { removeDevice } from '@quorate/qemu/hot-plug';
 import type { Qmp } from '@quorate/qemu/qmp';

@@ -30,7 +30,11 @@ const toDraft = ({ metadata, spec }: Partial<LoadBalancer>, defaultNetwork: stri
     healthCheck: {
       httpPath: spec?.healthCheck.httpPath ?? '',
       intervalSeconds: String(spec?.healthCheck.intervalSeconds ?? 2),
+      port: String(spec?.healthCheck.port ?? ''),
+      tls: spec?.healthCheck.tls ?? false,
+      closeConnections: spec?.healthCheck.closeConnections ?? false,
     },
+    proxyProtocol: spec?.proxyProtocol ?? false,
     published: {
       port: String(spec?.published?.port ?? ''),
       allowedSources: spec?.published?.allowedSources.join(', ') ?? '',
@@ -50,7 +54,11 @@ const toInput = ({ name, labels, description, isPublished, spec }: Draft) => ({
     healthCheck: {
       httpPath: toOptional(spec.healthCheck.httpPath),
       intervalSeconds: toNumber(spec.healthCheck.intervalSeconds),
+      port: spec.healthCheck.port.trim() === '' ? undefined : toNumber(spec.healthCheck.port),
+      tls: spec.healthCheck.tls || undefined,
+      closeConnections: spec.healthCheck.closeConnections || undefined,
     },
+    proxyProtocol: spec.proxyProtocol || undefined,
     published: isPublished
       ? { port: toNumber(spec.published.port), allowedSources: toList(spec.published.allowedSources) }
       : null,
@@ -68,7 +76,12 @@ export const LoadBalancerDialog = ({ balancer, onClose }: LoadBalancerDialogProp
     defaultValues: toDraft(balancer ?? {}, qualify('default')),
     toInput,
     check: ({ labels }) => ({ labels: validateLabelText(labels) }),
-    messages: { 'spec.port': PORT_MESSAGE, 'spec.targetPort': PORT_MESSAGE, 'spec.published.port': PORT_MESSAGE },
+    messages: {
+      'spec.port': PORT_MESSAGE,
+      'spec.targetPort': PORT_MESSAGE,
+      'spec.published.port': PORT_MESSAGE,
+      'spec.healthCheck.port': PORT_MESSAGE,
+    },
   });
   const networkOptions = (useNetworks().data?.items ?? [])
     .filter(({ spec }) => spec.type === 'overlay')
@@ -102,21 +115,10 @@ export const LoadBalancerDialog = ({ balancer, onClose }: LoadBalancerDialogProp
       <SelectorPreview selector={values.spec.selector.trim() || null} />
       <PortFields />
       <AdvancedOptions>
-        <FormText
-          control={control}
-          name="spec.healthCheck.httpPath"
-          label="HTTP health check path"
-          placeholder="/healthz"
-          hint="Leave empty to check only that the backend accepts TCP connections."
-          mono
-        />
-        <FormText
-          control={control}
-          name="spec.healthCheck.intervalSeconds"
-          label="Health check interval (seconds)"
-          inputMode="numeric"
-          required
-        />
+        <HealthCheckFields />
+        <FormCheckbox control={control} name="spec.proxyProtocol">
+          Send the client's address in a PROXY protocol header, which the backends must expect
+        </FormCheckbox>
         <FormText control={control} name="spec.address" label="IP address" placeholder="Automatic" mono />
         <MetadataFields />
       </AdvancedOptions>
@@ -153,6 +155,42 @@ const PortFields = () => {
           />
         </div>
       )}
+    </>
+  );
+};
+
+const HealthCheckFields = () => {
+  const { control } = useFormContext<Draft>();
+  return (
+    <>
+      <FormText
+        control={control}
+        name="spec.healthCheck.httpPath"
+        label="HTTP health check path"
+        placeholder="/healthz"
+        hint="Leave empty to check only that the backend accepts TCP connections."
+        mono
+      />
+      <FormText
+        control={control}
+        name="spec.healthCheck.intervalSeconds"
+        label="Health check interval (seconds)"
+        inputMode="numeric"
+        required
+      />
+      <FormText
+        control={control}
+        name="spec.healthCheck.port"
+        label="Health check port"
+        inputMode="numeric"
+        placeholder="Same as the backend port"
+      />
+      <FormCheckbox control={control} name="spec.healthCheck.tls">
+        Use TLS for the health check
+      </FormCheckbox>
+      <FormCheckbox control={control} name="spec.healthCheck.closeConnections">
+        Close the connections of a backend that fails the health check
+      </FormCheckbox>
     </>
   );
 };

@@ -2,7 +2,7 @@
 
 // The list of load balancers, and the drawer with the addresses and backends of one load balancer.
 
-import { countBackends, type LoadBalancer } from '@quorate/core/api/load-balancers';
+import { countBackends, describeHealthCheck, type LoadBalancer } from '@quorate/core/api/load-balancers';
 import { PROXY_SOURCE } from '@quorate/core/compute/connection-explanation';
 import { getNetworkDomain } from '@quorate/core/compute/overlay';
 import { Monitor, Split } from 'lucide-react';
@@ -185,7 +185,6 @@ const BalancerName = ({ balancer: { metadata, status } }: { readonly balancer: L
 const BalancerFacts = ({ balancer: { metadata, spec, status } }: { readonly balancer: LoadBalancer }) => {
   const { address, node, endpoints } = status;
   const { visible, moreButton } = useShowMore(endpoints, VISIBLE_ENDPOINTS, 'addresses');
-  const { httpPath, intervalSeconds } = spec.healthCheck;
   return (
     <dl className="grid grid-cols-2 gap-4 wrap-anywhere">
       <Fact name={`Addresses in network ${spec.network}`} wide>
@@ -206,9 +205,8 @@ const BalancerFacts = ({ balancer: { metadata, spec, status } }: { readonly bala
       <Fact name="Backend selector">
         <SelectorLink selector={spec.selector} />
       </Fact>
-      <Fact name="Health check">
-        {httpPath ? `HTTP ${httpPath}` : 'TCP connection'} every {intervalSeconds} s
-      </Fact>
+      <Fact name="Health check">{describeHealthCheck(spec.healthCheck)}</Fact>
+      {spec.proxyProtocol && <Fact name="PROXY protocol">Version 2</Fact>}
     </dl>
   );
 };

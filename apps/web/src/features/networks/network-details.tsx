@@ -1,9 +1,10 @@
 'use client';
 
 import type { Network, NetworkTopology } from '@quorate/core/api/networks';
+import { formatForward } from '@quorate/core/compute/forward';
 import { NO_RULES } from '@quorate/core/compute/network-rules';
 import { useQuery } from '@tanstack/react-query';
-import { formatForward, VmLink } from '../../components/compute-components';
+import { VmLink } from '../../components/compute-components';
 import { ReadFailure } from '../../components/failure-notice';
 import { HostLink } from '../../components/host-link';
 import { useTRPC } from '../../lib/api-context';
@@ -114,7 +115,10 @@ const ADDRESS_COLUMNS: readonly Column<Network['status']['vms'][number]>[] = [
     sortValue: ({ ipv6Address }) => ipv6Address,
   },
   { header: 'MAC', cell: ({ mac }) => renderAddress(mac), sortValue: ({ mac }) => mac },
-  { header: 'Port forwarding', cell: ({ forwards }) => renderAddress(forwards.map(formatForward).join(', ')) },
+  {
+    header: 'Port forwarding',
+    cell: ({ forwards }) => renderAddress(forwards.map((forward) => formatForward(forward)).join(', ')),
+  },
 ];
 
 const AddressPanel = ({ name, vms }: { readonly name: string; readonly vms: Network['status']['vms'] }) => {

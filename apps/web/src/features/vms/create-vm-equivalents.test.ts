@@ -23,6 +23,7 @@ const input = toCreateVmInput(
       { ...NEW_NIC, network: 'office', mac: '52:54:00:12:34:56', vlan: '20', securityGroups: true },
       { ...NEW_NIC, network: 'default.shop', forwards: '53:53/udp' },
     ],
+    forwardSsh: true,
     start: false,
   },
   image,
@@ -48,10 +49,10 @@ describe('the equivalents of the Create VM form', () => {
   it('offers a command that reads the secrets from files, and a second command for the forwards of another NIC', () => {
     expect(toCreateCommand(input, 'shop').replaceAll(' \\\n  ', ' ').split('\n')).toEqual([
       'quorate vm create vm-1.shop --project shop --image debian --cpus 1 --memory 1GiB --data-disk ,nas,image=data ' +
-        '--network office,mac=52:54:00:12:34:56,vlan=20,security-groups=on --network default.shop --forward none ' +
+        '--network office,mac=52:54:00:12:34:56,vlan=20,security-groups=on --network default.shop --forward-ssh ' +
         '--label backup=true --label tier=1 --no-start --user quorate --network-config network-config.yaml ' +
         '--user-data user-data.yaml --password-stdin < password.txt &&',
-      'quorate vm nic set vm-1.shop 1 --project shop --forward udp:53:53',
+      'quorate vm nic set vm-1.shop 1 --project shop --forward 53:53/udp',
     ]);
   });
 });

@@ -3,7 +3,7 @@ import { API_VERSION } from '@quorate/core/api/resources';
 import type { DiskSpec, NicSpec } from '@quorate/core/api/vm-spec';
 import type { CreateVmInput } from '@quorate/core/api/vms';
 import { splitKeyLines } from '@quorate/core/compute/authorized-keys';
-import type { Forward } from '@quorate/core/compute/vm';
+import { formatForward } from '@quorate/core/compute/forward';
 import { formatVmSetting, VM_SETTING_ENTRIES } from '@quorate/core/compute/vm-settings';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { getLocalName, toFullName } from '@quorate/core/resources/names';
@@ -41,8 +41,7 @@ export const toCreateCommand = (input: CreateVmInput, project: string | null): s
   const { nics = [], cloudInit, placement } = spec;
   const name = shellQuote(toFullName(metadata.name, project ?? DEFAULT_PROJECT));
   const inProject = option('project', project ?? undefined);
-  const forwards = nics.map((nic) => nic.forwards?.map(formatForward) ?? []);
-  const noForwards = spec.forwardSsh === false ? 'none' : undefined;
+  const forwards = nics.map((nic) => nic.forwards?.map((forward) => formatForward(forward)) ?? []);
   const create = wrap([
     `quorate vm create ${name}`,
     ...inProject,
@@ -55,7 +54,8 @@ export const toCreateCommand = (input: CreateVmInput, project: string | null): s
     ...option('pool', spec.pool),
     ...option('data-disk', spec.disks?.slice(1).map(formatDisk)),
     ...option('network', nics.length === 0 ? 'none' : nics.map(formatNic)),
-    ...option('forward', forwards[0]?.length ? forwards[0] : noForwards),
+    ...option('forward', forwards[0]),
+    ...(spec.forwardSsh ? ['--forward-ssh'] : []),
     ...option(
       'label',
       Object.entries(metadata.labels ?? {}).map(([key, value]) => `${key}=${value}`),
@@ -103,7 +103,6 @@ export const toManifest = (input: CreateVmInput, project: string | null): string
       pool: undefined,
       disks: [{ image, size: diskSize, pool }, ...disks.slice(1)],
     }),
-    // An empty list would remove the automatic SSH port forward when the manifest is applied again.
     nics: nics?.map((nic) => ({ ...nic, forwards: nic.forwards?.length ? nic.forwards : undefined })),
     cloudInit: cloudInit && {
       ...cloudInit,
@@ -160,9 +159,6 @@ const formatNic = ({
   ]
     .filter(Boolean)
     .join(',');
-
-const formatForward = ({ protocol, hostPort, guestPort }: Forward): string =>
-  `${protocol === 'udp' ? 'udp:' : ''}${hostPort}:${guestPort}`;
 
 /** Joins the parts of a command, and continues on a new line before a part that would not fit. */
 const wrap = (parts: readonly string[]): string => {

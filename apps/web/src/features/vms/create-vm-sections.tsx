@@ -7,7 +7,7 @@ import { Plus, X } from 'lucide-react';
 import type { ReactNode } from 'react';
 import { useFieldArray, useFormContext } from 'react-hook-form';
 import { DocumentLink } from '../../components/document-link';
-import { FormSelect, FormText, FormTextArea } from '../../components/form/fields';
+import { FormCheckbox, FormSelect, FormText, FormTextArea } from '../../components/form/fields';
 import { useAllowedPools, useSavedSshKeys } from '../../lib/compute-queries';
 import { Button } from '../../ui/button';
 import { IconButton } from '../../ui/icon-button';
@@ -143,6 +143,9 @@ export const AccessSection = () => {
         />
       </div>
       <FormTextArea control={control} name="sshKeys" label="SSH keys" rows={2} hint={keysHint} />
+      <FormCheckbox control={control} name="forwardSsh">
+        Publish SSH on a free port of the node (not needed for quorate ssh)
+      </FormCheckbox>
     </Section>
   );
 };

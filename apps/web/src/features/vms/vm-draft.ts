@@ -6,8 +6,8 @@
 import type { NicRequest } from '@quorate/core/api/vm-spec';
 import type { CreateVmInput, Vm } from '@quorate/core/api/vms';
 import { AllowedAddressesSchema } from '@quorate/core/compute/allowed-addresses';
+import { type Forward, formatForward, parseForward } from '@quorate/core/compute/forward';
 import type { PlacementRulesInput } from '@quorate/core/compute/placement-rules';
-import type { Forward } from '@quorate/core/compute/vm';
 import { FALLBACK_USER, getDefaultSize } from '@quorate/core/compute/vm-defaults';
 import {
   formatVmSetting,
@@ -20,7 +20,6 @@ import {
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { toFullName } from '@quorate/core/resources/names';
 import { toSize } from '@quorate/core/resources/size';
-import { formatForward } from '../../components/compute-components';
 import { toList, toNumber, toOptional } from '../../components/form/form-rules';
 import { toLabels } from '../../components/form/label-draft';
 import { formatBytes, formatPlural } from '../../lib/format';
@@ -85,6 +84,7 @@ export type VmDraft = SettingDrafts &
     readonly user: string;
     readonly password: string;
     readonly sshKeys: string;
+    readonly forwardSsh: boolean;
     /** The node name, or an empty string to let the cluster choose. */
     readonly node: string;
     readonly pool: string;
@@ -145,6 +145,7 @@ export const createInitialDraft = (
   name: findUnusedName('vm', existingNames),
   password: generatePassword(),
   sshKeys: '',
+  forwardSsh: false,
   ...EMPTY_CLOUD_INIT_FILES,
   node: '',
   pool: '',
@@ -181,13 +182,8 @@ export const parseForwards = (text: string): Forward[] | null => {
   const forwards = text
     .split(/[\s,]+/)
     .filter((rule) => rule !== '')
-    .map((rule): Forward => {
-      const [, host, guest, protocol] = /^(\d{1,5}):(\d{1,5})(?:\/(tcp|udp))?$/.exec(rule) ?? [];
-      return { protocol: protocol === 'udp' ? 'udp' : 'tcp', hostPort: Number(host), guestPort: Number(guest) };
-    });
-  return forwards.every(({ hostPort, guestPort }) => [hostPort, guestPort].every((port) => port >= 1 && port <= 65_535))
-    ? forwards
-    : null;
+    .map(parseForward);
+  return forwards.every((forward) => forward !== null) ? forwards : null;
 };
 
 /** Returns an error message if any NIC has invalid port forwarding rules or allowed addresses, otherwise null. */
@@ -218,7 +214,7 @@ export const toNicDrafts = ({ status: { nics } }: Vm): NicDraft[] =>
       allowedAddresses,
     }) => ({
       network,
-      forwards: forwards.map(formatForward).join(', '),
+      forwards: forwards.map((forward) => formatForward(forward)).join(', '),
       address: '',
       mac: '',
       model,
@@ -298,8 +294,7 @@ export const toCreateVmInput = (draft: VmDraft, image: ImageChoice | undefined):
     ...(draft.diskGib === '' ? {} : { diskSize: toSize(gibToBytes(draft.diskGib)) }),
     ...(draft.disks.length > 0 && { disks: [{}, ...draft.disks.map(toDiskRequest)] }),
     nics,
-    // As with `--forward` in the CLI, the user's rules replace the automatic forward to the SSH port.
-    ...(nics.some(({ forwards }) => forwards.length > 0) && { forwardSsh: false }),
+    ...(draft.forwardSsh && supportsCloudInit(image) && { forwardSsh: true }),
     ...toPlacementRequest(draft.placement),
     ...(spread.length > 0 && { spread }),
     ...(ha !== null && { ha }),

@@ -238,7 +238,7 @@ const ForwardsField = ({ index }: { readonly index: number }) => {
         label="Port forwarding"
         mono
         autoComplete="off"
-        hint="2222:22 forwards port 2222 on the node to port 22 on the VM."
+        hint="2222:22 forwards port 2222 on the node to port 22 on the VM. Add +preserve or +proxy-protocol to pass on the client's address."
         externalError={
           parseForwards(watch(name) ?? '') === null
             ? 'Enter NODE_PORT:VM_PORT pairs separated by commas, such as 2222:22, 5353:53/udp.'

@@ -1,9 +1,10 @@
 'use client';
 
 import { type UpdateVmInput, UpdateVmInputSchema, type Vm } from '@quorate/core/api/vms';
+import { formatForward } from '@quorate/core/compute/forward';
 import { Pencil, Save } from 'lucide-react';
 import { useState } from 'react';
-import { formatForward, LINK_CLASSES } from '../../components/compute-components';
+import { LINK_CLASSES } from '../../components/compute-components';
 import { FormDialog } from '../../components/form/form-dialog';
 import { useApiForm } from '../../components/form/use-api-form';
 import { connectionCheckPath, loadBalancerPath } from '../../components/network-display';
@@ -23,7 +24,7 @@ import { NicFields } from './vm-fields';
 /** Shows a VM's DNS names, load balancers, port forwards and SSH commands on its Summary tab. */
 export const VmNetworkPanel = ({ vm }: { readonly vm: Vm }) => {
   const dnsNames = [...new Set(vm.status.nics.flatMap(({ dnsName }) => dnsName ?? []))];
-  const forwards = vm.status.nics.flatMap((nic) => nic.forwards.map(formatForward));
+  const forwards = vm.status.nics.flatMap((nic) => nic.forwards.map((forward) => formatForward(forward)));
   const actions = (
     <>
       <PageLink href={connectionCheckPath({ to: vm.metadata.fullName })} className={`text-xs ${LINK_CLASSES}`}>

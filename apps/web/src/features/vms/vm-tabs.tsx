@@ -88,9 +88,10 @@ const listNicColumns = (node: string): readonly Column<Nic>[] => [
     cell: ({ forwards }) => (
       <>
         {forwards.length === 0 && <span className="text-faint">none</span>}
-        {forwards.map(({ protocol, hostPort, guestPort }) => (
+        {forwards.map(({ protocol, hostPort, guestPort, clientAddress }) => (
           <span key={protocol + hostPort} className="block whitespace-nowrap">
-            {node}:{hostPort} → port {guestPort} ({protocol.toUpperCase()})
+            {node}:{hostPort} → port {guestPort} ({protocol.toUpperCase()}
+            {clientAddress && `, ${clientAddress}`})
           </span>
         ))}
       </>

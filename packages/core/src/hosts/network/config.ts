@@ -2,9 +2,11 @@
  * The network configuration that Quorate manages on one host. An interface that the configuration does not list belongs
  * to the administrator, and Quorate never changes it.
  */
+
 import { z } from 'zod';
 import { isIpv6, isNetworkCidr } from '../../compute/ip-ranges';
 import { canonicalAddress } from '../../text/address';
+import { UnicastMacSchema } from '../../text/mac-address';
 
 export const DEFAULT_MTU = 1500;
 export const BOND_MODES = ['active-backup', '802.3ad', 'balance-xor', 'balance-tlb', 'balance-alb'] as const;
@@ -65,11 +67,7 @@ const commonFields = {
     .describe('NTP servers. They replace those from DHCP.'),
 };
 const PortsSchema = z.array(InterfaceNameSchema).max(16);
-const macAddress = z
-  .string()
-  .regex(/^[0-9a-f][02468ace](:[0-9a-f]{2}){5}$/, 'must be a unicast MAC address in lowercase')
-  .optional()
-  .describe('The default is the MAC address of the first port.');
+const macAddress = UnicastMacSchema.optional().describe('The default is the MAC address of the first port.');
 
 export const HostInterfaceSchema = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('ethernet'), ...commonFields }),

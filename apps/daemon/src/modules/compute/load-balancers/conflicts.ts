@@ -2,6 +2,8 @@
  * Keeps the names, addresses and node ports of load balancers and VMs distinct. Both sides run these checks after they
  * have read the allocation guard, and write the result with that guard.
  */
+
+import type { Forward } from '@quorate/core/compute/forward';
 import type { LoadBalancerSpec } from '@quorate/core/compute/load-balancer';
 import {
   type AddressIndex,
@@ -11,7 +13,7 @@ import {
   type NetworkPlan,
   requireAvailable,
 } from '@quorate/core/compute/network';
-import type { Forward, VmSpec } from '@quorate/core/compute/vm';
+import type { VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { describeForProject } from '@quorate/core/resources/names';
 import type { Hold } from '../definitions/hold';

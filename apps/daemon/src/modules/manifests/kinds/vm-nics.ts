@@ -4,7 +4,7 @@ import type { NicSpec } from '@quorate/core/api/vm-spec';
 import { listFloatingAddresses } from '@quorate/core/compute/allowed-addresses';
 import { DEFAULT_NETWORK, requireAvailable } from '@quorate/core/compute/network';
 import { planNicOptions } from '@quorate/core/compute/nic-options';
-import { SSH_PORT } from '@quorate/core/compute/ssh-access';
+import { isSshForward } from '@quorate/core/compute/ssh-access';
 import { fieldError, type PlanContext, type Target } from '../kind-handler';
 import { atField, toFullNetworkName } from './references';
 
@@ -42,6 +42,12 @@ export const requireUsableAddress = (
   atField([...path, 'address'], () => requireAvailable(network, address, () => undefined));
 };
 
+/** With `forwardSsh`, a NIC keeps the port that Quorate chose, unless the manifest lists a forward to port 22. */
+const resolveForwards = ({ forwards = [] }: NicSpec, current: NicSpec | undefined, forwardSsh = false) =>
+  forwardSsh && !forwards.some(isSshForward)
+    ? [...forwards, ...(current?.forwards?.filter(isSshForward) ?? [])]
+    : forwards;
+
 /** Returns the NICs that the VM will have. Like `vms.update`, it pairs NICs by MAC address and then by network. */
 export const resolveNics = ({ project, spec, current }: Target<'VM'>, context: PlanContext): NicSpec[] => {
   if (spec.nics === undefined && current?.spec.nics !== undefined) return current.spec.nics;
@@ -59,10 +65,10 @@ export const resolveNics = ({ project, spec, current }: Target<'VM'>, context: P
     const isBridge = network?.type === 'bridge';
     const existing = request.mac ? currentNics.find(({ mac }) => mac === request.mac) : takeUnmatched(networkName);
     const kept = existing?.network === networkName ? existing : undefined;
-    const sshForwards = kept?.forwards?.filter(({ guestPort }) => guestPort === SSH_PORT && spec.forwardSsh !== false);
-    const { forwards = sshForwards, address = kept?.address } = request;
+    const { address = kept?.address } = request;
+    const forwards = resolveForwards(request, kept, spec.forwardSsh);
     if (address !== kept?.address) requireUsableAddress({ network: networkName, address }, path, context);
-    if (isBridge && forwards?.length) throw fieldError([...path, 'forwards'], 'is valid only in an overlay network');
+    if (isBridge && forwards.length > 0) throw fieldError([...path, 'forwards'], 'is valid only in an overlay network');
     const options = network && atField(path, () => planNicOptions({ ...request, network }, undefined));
     for (const floating of network ? listFloatingAddresses({ ...options, network }) : [])
       atField([...path, 'allowedAddresses'], () => network && requireAvailable(network, floating, () => undefined));
@@ -70,7 +76,7 @@ export const resolveNics = ({ project, spec, current }: Target<'VM'>, context: P
       network: networkName,
       address,
       mac: request.mac ?? existing?.mac,
-      forwards: forwards?.length ? forwards : undefined,
+      forwards: forwards.length > 0 ? forwards : undefined,
       model: request.model ?? existing?.model,
       vlan: options?.vlan,
       rateLimitMbps: options?.rateLimitMbps,

@@ -6,6 +6,7 @@
 import type { VmActivityItem, VmFieldChange } from '@quorate/core/api/vm-activity';
 import { VmResponseSpecSchema } from '@quorate/core/api/vm-spec';
 import type { AuditEntry } from '@quorate/core/audit/entry';
+import { formatForward } from '@quorate/core/compute/forward';
 import { listPlacementRules, mergePlacementRules, NO_PLACEMENT_RULES } from '@quorate/core/compute/placement-rules';
 import { formatVmSetting, getVmSettings, VM_SETTING_ENTRIES } from '@quorate/core/compute/vm-settings';
 import { toBytes } from '@quorate/core/resources/size';
@@ -96,7 +97,7 @@ const describeNic = (nic: AuditedVm['spec']['nics'][number]): string =>
     nic.securityGroups && 'security groups',
     nic.antiSpoofing && 'anti-spoofing',
     ...(nic.allowedAddresses ?? []).map((entry) => `allowed address ${entry}`),
-    ...(nic.forwards ?? []).map(({ hostPort, guestPort, protocol }) => `port ${hostPort}:${guestPort}/${protocol}`),
+    ...(nic.forwards ?? []).map((forward) => `port ${formatForward(forward, { showsTcp: true })}`),
   ]);
 
 /** Returns the formatted values by field. A value that is not set is empty or undefined. */

@@ -73,7 +73,6 @@ export const planNewSeed = async (deps: VmsDeps, request: NewSeedRequest, contex
   return {
     summary: isCloudImage || isRequested ? summary : undefined,
     user: settings.user ?? undefined,
-    hasKeys: settings.sshKeys.length > 0,
     payload: { seedSettings: settings },
     digests: cloudInit && digestSecrets({ ...NO_SECRETS, ...cloudInit }, id, deps.clusterKey()),
     warnings,

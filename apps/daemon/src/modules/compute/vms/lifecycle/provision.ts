@@ -146,10 +146,7 @@ export const planCreate = async (
   const access = {
     loginUser: seedPlan.user,
     cloudInit: seedPlan.summary,
-    nics:
-      seedPlan.hasKeys && request.forwardSsh !== false
-        ? await withSshForward(deps, { node, nics, limits }, signal)
-        : nics,
+    nics: request.forwardSsh ? await withSshForward(deps, { node, nics, limits }, signal) : nics,
   };
   const spec = { ...fields, ...settings, ...access, cpus, memoryBytes, disks, iso: null, seed, ha, placement };
   const vm = newStoredVm(spec, node, start);

@@ -1,10 +1,11 @@
-/** Forwards UDP ports with the kernel's NAT, because HAProxy does not carry UDP. See DESIGN.md. */
+/** Forwards ports with the kernel's NAT: UDP ports, and TCP ports that preserve the client's address. See DESIGN.md. */
 import { createSocket, type Socket } from 'node:dgram';
 import { once } from 'node:events';
 import { writeFile } from 'node:fs/promises';
+import { createServer, type Server } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { isDeepStrictEqual } from 'node:util';
-import { getProxyAddress } from '@quorate/core/compute/overlay-addresses';
+import { getProxyAddresses, listUnpreservableRanges } from '@quorate/core/compute/overlay-addresses';
 import { shareNextRun } from '@quorate/kit/mutex';
 import { deleteConnections } from '../firewall/filters';
 import type { Rulesets } from '../firewall/rulesets';
@@ -14,18 +15,20 @@ import { DEVICES, getUplinkAddress, HOST_ADDRESS, type Namespace, TRANSIT_ADDRES
 import type { Failure } from '../protocol';
 import { describeListenError, type LocalForward } from './host-ports';
 
-type UdpDeps = {
+type NatDeps = {
   readonly host: Host;
   readonly rulesets: Rulesets;
-  /** Returns the UDP forwards of all networks, and the address on which they listen. */
+  /** Returns the NAT forwards of all networks, and the address on which they listen. */
   readonly listAll: () => { readonly forwards: readonly LocalForward[]; readonly forwardAddress: string };
   /** Called if the tables on the host or in the transit namespace may have been changed. */
   readonly onDrift: () => void;
 };
 type NetworkPass = { readonly forwards: readonly LocalForward[]; readonly isRepair: boolean };
-export type UdpForwards = ReturnType<typeof createUdpForwards>;
+export type NatForwards = ReturnType<typeof createNatForwards>;
 
-const TABLE = 'quorate_udp';
+const TABLE = 'quorate_forwards';
+/** Stands for a client between the host and the network. With `persistent`, the kernel selects an address by a hash. */
+const CLIENT_RANGE = '169.254.112.0-169.254.127.255';
 
 const natChain = (hook: 'output' | 'postrouting' | 'prerouting', rules: readonly string[]): Chain => ({
   name: hook,
@@ -33,53 +36,73 @@ const natChain = (hook: 'output' | 'postrouting' | 'prerouting', rules: readonly
   rules,
 });
 
-/** Each namespace translates a datagram to the next one: from the host to transit, to the network, and to the guest. */
+/** Each namespace translates a packet to the next one: from the host to transit, to the network, and to the guest. */
 const renderChains = (namespace: Namespace, forwards: readonly LocalForward[], forwardAddress: string): Chain[] => {
   const [first] = forwards;
   if (first === undefined) return [];
+  const matchPort = ({ protocol, hostPort }: LocalForward): string => `${protocol} dport ${hostPort}`;
   const translate = (match: string, getTarget: (forward: LocalForward) => string): string[] =>
-    forwards.map((forward) => `${match} udp dport ${forward.hostPort} dnat to ${getTarget(forward)}`);
-  const setSource = (device: string, address: string): Chain =>
-    natChain('postrouting', [`oifname "${device}" meta l4proto udp ct status dnat snat to ${address}`]);
+    forwards.map((forward) => `${match} ${matchPort(forward)} dnat to ${getTarget(forward)}`);
   if (namespace === 'host') {
     const match = forwardAddress === '0.0.0.0' ? 'fib daddr type local' : `ip daddr ${forwardAddress}`;
     const rules = translate(match, () => TRANSIT_ADDRESS);
     // NAT precedes the kernel's check that packets for a loopback address come from this host.
     const fromOutside = [`ip daddr { 127.0.0.0/8, ${HOST_ADDRESS} } return`, ...rules];
-    return [natChain('prerouting', fromOutside), natChain('output', rules), setSource(DEVICES.host, HOST_ADDRESS)];
+    const toTransit = `oifname "${DEVICES.host}" ct status dnat`;
+    const preserved = forwards
+      .filter(({ clientAddress }) => clientAddress === 'preserve')
+      .map((forward) => {
+        const sources = listUnpreservableRanges(forward.cidr).map((range) => `ip saddr != ${range}`);
+        return `${toTransit} ${matchPort(forward)} ${sources.join(' ')} return`;
+      });
+    const setSource = natChain('postrouting', [...preserved, `${toTransit} snat to ${CLIENT_RANGE} persistent`]);
+    return [natChain('prerouting', fromOutside), natChain('output', rules), setSource];
   }
-  const fromHost = `iifname "${DEVICES.uplink}" ip saddr ${HOST_ADDRESS}`;
-  if (namespace === 'transit')
-    return [
-      natChain(
-        'prerouting',
-        translate(fromHost, ({ vni }) => getUplinkAddress(vni)),
-      ),
-    ];
-  const toGuest = translate(fromHost, ({ address, guestPort }) => `${address}:${guestPort}`);
+  const fromUplink = `iifname "${DEVICES.uplink}" ip daddr`;
+  if (namespace === 'transit') {
+    const toNetwork = translate(`${fromUplink} ${TRANSIT_ADDRESS}`, ({ vni }) => getUplinkAddress(vni));
+    return [natChain('prerouting', toNetwork)];
+  }
+  const fromTransit = `${fromUplink} ${getUplinkAddress(first.vni)}`;
+  const toGuest = translate(fromTransit, ({ address, guestPort }) => `${address}:${guestPort}`);
   // No node has the index 0, so replies go to the gateway. Security groups still recognize a proxy address.
-  return [natChain('prerouting', toGuest), setSource(DEVICES.bridge, getProxyAddress(first.vni, 0))];
+  const { clients } = getProxyAddresses(first.vni, 0);
+  const setSource = `ct status dnat ip saddr ${CLIENT_RANGE} snat to ${clients.first}-${clients.last} persistent`;
+  return [natChain('prerouting', toGuest), natChain('postrouting', [setSource])];
 };
 
-/** Creates the UDP forwards of a node. Only the networks that have such forwards wait for each other. */
-export const createUdpForwards = ({ host, rulesets, listAll, onDrift }: UdpDeps) => {
-  /** Sockets that receive nothing, by "ADDRESS:PORT". They keep other programs from using a forwarded port. */
-  const reservations = new Map<string, Socket>();
+/** Opens a socket that receives nothing, but keeps other programs from using a forwarded port. */
+const reservePort = async ({ protocol, hostPort }: LocalForward, address: string): Promise<Socket | Server> => {
+  const socket =
+    protocol === 'udp'
+      ? createSocket('udp4').bind(hostPort, address)
+      : createServer((connection) => connection.destroy()).listen(hostPort, address);
+  try {
+    await once(socket.unref(), 'listening');
+    return socket;
+  } catch (error) {
+    socket.close();
+    throw error;
+  }
+};
+const formatEndpoint = ({ protocol, hostPort }: LocalForward, address: string): string =>
+  `${address}:${hostPort}/${protocol}`;
+
+/** Creates the NAT forwards of a node. Only the networks that have such forwards wait for each other. */
+export const createNatForwards = ({ host, rulesets, listAll, onDrift }: NatDeps) => {
+  const reservations = new Map<string, Socket | Server>();
   let needsRepair = false;
 
   const reservePorts = async (forwards: readonly LocalForward[], address: string): Promise<Failure[]> => {
-    const desired = new Map(forwards.map(({ hostPort }) => [`${address}:${hostPort}`, hostPort]));
+    const desired = new Map(forwards.map((forward) => [formatEndpoint(forward, address), forward]));
     for (const [key, socket] of reservations) if (!desired.has(key) && reservations.delete(key)) socket.close();
     const failures: Failure[] = [];
-    for (const [key, hostPort] of desired) {
+    for (const [key, forward] of desired) {
       if (reservations.has(key)) continue;
-      const socket = createSocket('udp4').unref();
       try {
-        await once(socket.bind(hostPort, address), 'listening');
-        reservations.set(key, socket);
+        reservations.set(key, await reservePort(forward, address));
       } catch (error) {
-        socket.close();
-        failures.push({ message: describeListenError(`${key}/udp`, error), taps: [], hostPort });
+        failures.push({ message: describeListenError(key, error), taps: [], hostPort: forward.hostPort });
       }
     }
     return failures;
@@ -96,7 +119,7 @@ export const createUdpForwards = ({ host, rulesets, listAll, onDrift }: UdpDeps)
     const hasTransit = host.listNamespaces().includes('transit');
     const { forwards: requested, forwardAddress } = listAll();
     const failures = await reservePorts(hasTransit ? requested : [], forwardAddress);
-    const forwards = requested.filter(({ hostPort }) => reservations.has(`${forwardAddress}:${hostPort}`));
+    const forwards = requested.filter((forward) => reservations.has(formatEndpoint(forward, forwardAddress)));
     // Clients on the host itself can have a loopback address.
     if (forwards.length > 0) await writeFile(`/proc/sys/net/ipv4/conf/${DEVICES.host}/route_localnet`, '1');
     if (hasTransit) await load({ namespace: 'transit', onDrift }, { forwards, isRepair });
@@ -121,10 +144,11 @@ export const createUdpForwards = ({ host, rulesets, listAll, onDrift }: UdpDeps)
           pass.forwards.some(({ hostPort }) => hostPort === failure.hostPort),
         );
         const forwards = pass.forwards.filter(({ hostPort }) => !failures.some((entry) => entry.hostPort === hostPort));
-        // A client that keeps sending would keep its old translation.
-        for (const { hostPort } of [...subtract(forwards, applied), ...subtract(applied, forwards)])
+        // A UDP client that keeps sending would keep its old translation. TCP connections stay open.
+        const changed = [...subtract(forwards, applied), ...subtract(applied, forwards)];
+        for (const { hostPort } of changed.filter(({ protocol }) => protocol === 'udp'))
           for (const step of [namespace, 'transit', 'host'] as const)
-            for (const filter of listConnectionFilters(step, listAll().forwardAddress))
+            for (const filter of listConnectionFilters(step, vni, listAll().forwardAddress))
               await deleteConnections(host, step, ['--proto', 'udp', '--dport', String(hostPort), ...filter]);
         applied = forwards;
         return failures;
@@ -134,8 +158,8 @@ export const createUdpForwards = ({ host, rulesets, listAll, onDrift }: UdpDeps)
 };
 
 /** The filters exclude outbound connections that have the same destination port as a forward. */
-const listConnectionFilters = (namespace: Namespace, forwardAddress: string): string[][] => {
-  if (namespace !== 'host') return [['--orig-src', HOST_ADDRESS]];
+const listConnectionFilters = (namespace: Namespace, vni: number, forwardAddress: string): string[][] => {
+  if (namespace !== 'host') return [['--orig-dst', namespace === 'transit' ? TRANSIT_ADDRESS : getUplinkAddress(vni)]];
   if (forwardAddress !== '0.0.0.0') return [['--orig-dst', forwardAddress]];
   const addresses = Object.values(networkInterfaces()).flatMap((entries = []) => entries);
   return addresses.filter(({ family }) => family === 'IPv4').map(({ address }) => ['--orig-dst', address]);
