@@ -52,6 +52,7 @@ const modules = [
   'button',
   'evdev',
   'pvpanic-mmio',
+  'qemu_fw_cfg',
   'vfat',
   'nls_cp437',
   'nls_ascii',

@@ -6,6 +6,7 @@ import { type SeedChange, type SeedVm, seedCalls } from '@quorate/core/compute/s
 import type { Volume } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { getBlockDriver, locateVolume } from '@quorate/qemu/block-drivers/volumes';
+import { findIgnitionConfig } from '@quorate/qemu/ignition';
 import { readSeed, writeSeed } from '@quorate/qemu/seed';
 import { adaptSeedState, changeSeedState, newSeedState } from '@quorate/qemu/seed-state';
 import type { AgentContext } from './context';
@@ -14,7 +15,7 @@ import type { Pools } from './pools/service';
 /** `img` is the path of qemu-img, or null if this host has none. */
 type SeedDeps = { readonly img: string | null; readonly pools: Pick<Pools, 'create' | 'getPath' | 'replace'> };
 
-/** Registers the calls that write and update seeds, and returns `update` for the VM service. */
+/** Registers the calls that write and update seeds, and returns the functions for the VM service. */
 export const startSeedService = async (context: Pick<AgentContext, 'dir' | 'handle'>, { img, pools }: SeedDeps) => {
   const scratch = join(context.dir, 'seeds');
   // An agent that was killed may have left files with secrets behind.
@@ -26,6 +27,16 @@ export const startSeedService = async (context: Pick<AgentContext, 'dir' | 'hand
     return { img, path, format, scratch };
   };
 
+  const read = async (volume: Volume, signal: AbortSignal) => {
+    const { path, format } = locateVolume(volume, pools.getPath);
+    await getBlockDriver(volume).validate({ ...volume, path });
+    const requiresQemu = !getPoolCapabilities(volume.pool).storesFiles;
+    return readSeed({ ...toSeedImage(path, { format }), requiresQemu }, signal);
+  };
+
+  const readIgnitionConfig = async (seed: Volume, signal: AbortSignal): Promise<Buffer | null> =>
+    findIgnitionConfig((await read(seed, signal))?.userDataBase64 ?? null);
+
   /**
    * Rewrites the VM's seed if there is a change, or if the seed was copied from another VM or describes other NICs. A
    * running QEMU keeps the old file.
@@ -35,10 +46,7 @@ export const startSeedService = async (context: Pick<AgentContext, 'dir' | 'hand
   const update = async (vm: SeedVm, signal: AbortSignal, change?: SeedChange): Promise<void> => {
     const { seed: volume } = vm;
     if (volume === null) return;
-    const { path, format } = locateVolume(volume, pools.getPath);
-    await getBlockDriver(volume).validate({ ...volume, path });
-    const requiresQemu = !getPoolCapabilities(volume.pool).storesFiles;
-    const current = await readSeed({ ...toSeedImage(path, { format }), requiresQemu }, signal);
+    const current = await read(volume, signal);
     if (current === null && change !== undefined)
       throw new AppError('IMAGE_INVALID', {
         message: `the cloud-init seed of VM ${vm.name} cannot be changed, because Quorate did not write it`,
@@ -59,5 +67,5 @@ export const startSeedService = async (context: Pick<AgentContext, 'dir' | 'hand
     await update(vm, signal);
     return {};
   });
-  return { update };
+  return { update, readIgnitionConfig };
 };

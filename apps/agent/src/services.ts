@@ -86,6 +86,7 @@ export const startServices = async (
     fencing: pools.fencing,
     poolWatch: pools.watch,
     updateSeed: seeds.update,
+    readIgnitionConfig: seeds.readIgnitionConfig,
     recordMetrics: recorder.record,
     powerOnWaitMs: config.power_on_wait,
     networks,

@@ -71,7 +71,9 @@ describe.skipIf(installedQemu === null)('cloud-init settings', () => {
   it('warns about a VM without a login, and rejects user data without a header', async () => {
     const { err } = await succeed('vm create locked --image cloud --memory 16M --no-start');
     expect(err).toContain('Warning: VM locked has no SSH key and no password');
-    const rejected = await quorate(`vm create bad --image cloud --user-data ${await file('bad', `a: ${SECRET}`)}`);
+    const rejected = await quorate(
+      `vm create bad --image cloud --user-data ${await file('bad', `password: ${SECRET}`)}`,
+    );
     expect(rejected.err).toContain('The user data has no header');
   });
 
@@ -107,9 +109,35 @@ describe.skipIf(installedQemu === null)('cloud-init settings', () => {
     await succeed('vm start bare');
   });
 
+  it('passes an Ignition configuration to a VM and to its clone, and explains a Butane file', async () => {
+    const create = 'vm create flatcar --image cloud --memory 16M --user-data';
+    const butane = await quorate(`${create} ${await file('config.bu', 'variant: flatcar\nversion: 1.0.0\n')}`);
+    expect(butane.err).toContain('butane --strict');
+    const config = { ignition: { version: '3.3.0' }, passwd: { users: [{ name: 'core', passwordHash: SECRET }] } };
+    const { err } = await succeed(`${create} ${await file('config.ign', gzipSync(JSON.stringify(config)))}`);
+    expect(err).toContain('Warning: Ignition does not use the SSH keys');
+    await succeed('vm clone flatcar flatcar2');
+    await succeed('vm start flatcar2');
+    for (const vm of ['flatcar', 'flatcar2']) {
+      const { spec, status } = JSON.parse((await succeed(`vm show ${vm} --json`)).out);
+      expect(spec.cloudInit).toEqual({ user: 'core' });
+      expect(await readFile(`/proc/${status.pid}/cmdline`, 'utf8')).toContain('opt/org.flatcar-linux/config');
+    }
+  });
+
+  it('validates documents for a VM that does not exist', async () => {
+    const token = await createToken('admin');
+    const check = async (body: object) => (await request(token, '/vms/planned/cloud-init/check', body)).json();
+    expect(await check({ userData: 'version: v1alpha1\n' })).toEqual({ warnings: [] });
+    const userData = gzipSync(`#cloud-config\npassword: ${SECRET}`).toString('base64');
+    expect(await check({ userDataBase64: userData })).toEqual({ warnings: [] });
+    expect(await check({ userData })).toMatchObject({ code: 'INVALID_INPUT' });
+    expect(await check({ userData, allowInvalid: true })).toMatchObject({ warnings: [{ code: 'USER_DATA_INVALID' }] });
+  });
+
   it('returns warnings over REST, and lets only operators save keys', async () => {
     const cloudInit = {
-      userData: `#cloud-config\nvendor_data: {enabled: false}\na: ${SECRET}\n#${'x'.repeat(100_000)}`,
+      userData: `#cloud-config\nvendor_data: {enabled: false}\nfinal_message: ${SECRET}\n#${'x'.repeat(100_000)}`,
     };
     const body = {
       metadata: { name: 'rest' },

@@ -5,6 +5,7 @@ import { copyFileSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import path from 'node:path';
+import { gzipSync } from 'node:zlib';
 import { RESOURCE_KINDS } from '@quorate/core/api/resource-kinds';
 import type { ResourceKind } from '@quorate/core/api/resources';
 import { afterAll, describe, expect, it } from 'vitest';
@@ -180,6 +181,14 @@ describe.runIf(hasOpenTofu() && hasQemu() && canRunOverlay())('OpenTofu', { time
     expect(await vms().vmStatus('vm')).toMatchObject({ pid, isRestartNeeded: true, cloudInit: { hasUserData: true } });
     await apply({ allow_restart: true, force_stop: true, shutdown_timeout: '1s' });
     expect(await vms().vmStatus('vm')).toMatchObject({ state: 'running', isRestartNeeded: false });
+  });
+
+  it('accepts compressed and Talos user data, and rejects a mistake in the plan', async () => {
+    const base64 = gzipSync('#cloud-config\nhostname: secret-3\n').toString('base64');
+    await apply({ cloud_init: { user_data_base64: base64 } });
+    await apply({ cloud_init: { user_data: 'version: v1alpha1\n' } });
+    configureVmOnce({ cloud_init: { user_data: base64 } });
+    expect(await tofu().fail('plan')).toContain('is encoded in Base64');
   });
 
   it('keeps a removed disk, and the addresses of a NIC whose position changes', async () => {

@@ -54,6 +54,18 @@ test.describe('cloud-init in the dashboard', { tag: '@extended' }, () => {
     await expect.poll(() => inputs.at(-1)).toEqual({ name: 'web1', useSavedKeys: true });
   });
 
+  test('sends a binary file as user data', async ({ page }) => {
+    await resetAndGoTo(page, '/vms');
+    await selectAction(page, 'web1', 'Reset keys or password…');
+    await page.getByText('Advanced options').click();
+    const buffer = Buffer.from([0x1f, 0x8b, 0, 0xff]);
+    await page.getByLabel('User data file').setInputFiles({ name: 'a.gz', mimeType: 'application/gzip', buffer });
+    await expect(page.getByLabel('Cloud-init user data', { exact: true })).toBeDisabled();
+    await expectAccessibleAndResponsive(page, 'vm-cloud-init-file');
+    await press(page, 'Save');
+    await expect.poll(() => inputs.at(-1)).toEqual({ name: 'web1', userDataBase64: buffer.toString('base64') });
+  });
+
   test('sends user data unchanged, and shows the warnings of the response until they are dismissed', async ({
     page,
   }) => {

@@ -110,6 +110,7 @@ const filesByNeed = {
   debianKernel: /debian-kernel\.drill/,
   guestfs: /file-restore\.drill/,
   importTools: /independent-readers\.int/,
+  guestParsers: /cloud-init\/differential\.drill/,
   openTofu: /opentofu\.e2e/,
   seaweedFs: /object-lock\.e2e/,
   chromium: /installation\/host-updates/,

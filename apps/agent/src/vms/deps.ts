@@ -64,6 +64,8 @@ export type VmDeps = {
   readonly poolWatch?: PoolWatch;
   /** Updates the VM's cloud-init seed to match its NICs, and applies a change of its settings. */
   readonly updateSeed: (spec: VmSpec, signal: AbortSignal, change?: SeedChange) => Promise<void>;
+  /** Returns the seed's user data if it is for Ignition. If this is missing, no VM gets such a configuration. */
+  readonly readIgnitionConfig?: (seed: Volume, signal: AbortSignal) => Promise<Buffer | null>;
   /** If `hotPlug` is missing, every change of a NIC requires a restart. */
   readonly networks: Omit<NetworkService, 'hotPlug' | 'getCapabilities'> & Partial<Pick<NetworkService, 'hotPlug'>>;
   /** If this is missing, HA VMs cannot be started. */

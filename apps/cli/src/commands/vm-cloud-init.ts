@@ -33,7 +33,7 @@ const withSharedOptions = (command: Command): Command =>
     )
     .option(
       '--user-data <file>',
-      'file with cloud-init user data in any format, such as cloud-config, a script or gzip',
+      'file with user data in any format, such as cloud-config, a script, gzip, Ignition or Talos',
     )
     .option('--network-config <file>', 'file with a cloud-init network configuration of version 1 or 2')
     .option('--allow-invalid', 'accept user data, a network configuration or a user name that fails validation');

@@ -20,6 +20,8 @@ const WITHOUT_ACTION: Readonly<Record<string, string>> = {
   'loadBalancers.setMetadata': LABELS_IN_EDIT_DIALOG,
   'securityGroups.setMetadata': LABELS_IN_EDIT_DIALOG,
   'vmBackups.purge': PURGE,
+  'vms.checkCloudInit':
+    'For the plans of OpenTofu. The forms show the same errors and warnings when they are submitted.',
   'vms.tunnel': 'Forwards a TCP connection for a local program, such as ssh. A browser cannot listen on a port.',
   'workers.claim': WORKER_PROTOCOL,
   'workers.complete': WORKER_PROTOCOL,

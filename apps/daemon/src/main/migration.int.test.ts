@@ -205,7 +205,7 @@ beforeAll(async () => {
   await waitForReadyNodes(2);
   const pool = { path: getPoolDir('shared'), nodes: ['r0', 'h1'], shared: true };
   await replica.call('mutation', 'pools.create', toCreateInput('shared', pool));
-  await createVm('web', { node: 'r0', cloudInit: { user: 'ada' } });
+  await createVm('web', { node: 'r0', cloudInit: { userData: '{"ignition": {"version": "3.3.0"}}' } });
   await waitForBoot(1);
 }, 100_000);
 afterEach(() => failpointActions.clear());
@@ -227,6 +227,7 @@ describe.skipIf(installedQemu === null)('VM migration', { timeout: 90_000 }, () 
       state: 'running',
       lastMigration: { from: 'r0', to: 'h1', pauseMs: expect.any(Number), relayReason: null },
     });
+    expect(readFileSync(`/proc/${(await getStatus()).pid}/cmdline`, 'utf8')).toContain('opt/com.coreos/config');
     await typeAndExpect('DC', 'disk 1\r\ncount 3');
     expect([listVmFiles(), await getLastMigrationDetail()]).toEqual([
       ['kept by h1', 'volume on h1', 'volume on h1'],

@@ -1157,6 +1157,21 @@ type VmsSetCloudInitParams struct {
 	QuorateProject *string `json:"Quorate-Project,omitempty"`
 }
 
+// VmsCheckCloudInitJSONBody defines body for VmsCheckCloudInit for application/json ContentType.
+type VmsCheckCloudInitJSONBody struct {
+	AllowInvalid   *bool   `json:"allowInvalid,omitempty"`
+	NetworkConfig  *string `json:"networkConfig,omitempty"`
+	User           *string `json:"user,omitempty"`
+	UserData       *string `json:"userData,omitempty"`
+	UserDataBase64 *string `json:"userDataBase64,omitempty"`
+}
+
+// VmsCheckCloudInitParams defines parameters for VmsCheckCloudInit.
+type VmsCheckCloudInitParams struct {
+	IdempotencyKey *string `json:"Idempotency-Key,omitempty"`
+	QuorateProject *string `json:"Quorate-Project,omitempty"`
+}
+
 // VmsAddDiskJSONBody defines body for VmsAddDisk for application/json ContentType.
 type VmsAddDiskJSONBody struct {
 	Bus       *string     `json:"bus,omitempty"`
@@ -1306,6 +1321,9 @@ type VmsUpdateJSONRequestBody VmsUpdateJSONBody
 
 // VmsSetCloudInitJSONRequestBody defines body for VmsSetCloudInit for application/json ContentType.
 type VmsSetCloudInitJSONRequestBody VmsSetCloudInitJSONBody
+
+// VmsCheckCloudInitJSONRequestBody defines body for VmsCheckCloudInit for application/json ContentType.
+type VmsCheckCloudInitJSONRequestBody VmsCheckCloudInitJSONBody
 
 // VmsAddDiskJSONRequestBody defines body for VmsAddDisk for application/json ContentType.
 type VmsAddDiskJSONRequestBody VmsAddDiskJSONBody
@@ -1791,6 +1809,14 @@ type ClientInterface interface {
 	// VmsSetCloudInit performs a PATCH /v1/vms/{name}/cloud-init (the `VmsSetCloudInit` operationId) request.
 	// Takes a body of the `application/json` content type.
 	VmsSetCloudInit(ctx context.Context, name string, params *VmsSetCloudInitParams, body VmsSetCloudInitJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
+
+	// VmsCheckCloudInitWithBody performs a POST /v1/vms/{name}/cloud-init/check (the `VmsCheckCloudInit` operationId) request,
+	// with any type of body and a specified content type.
+	VmsCheckCloudInitWithBody(ctx context.Context, name string, params *VmsCheckCloudInitParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
+
+	// VmsCheckCloudInit performs a POST /v1/vms/{name}/cloud-init/check (the `VmsCheckCloudInit` operationId) request.
+	// Takes a body of the `application/json` content type.
+	VmsCheckCloudInit(ctx context.Context, name string, params *VmsCheckCloudInitParams, body VmsCheckCloudInitJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
 	// VmsAddDiskWithBody performs a POST /v1/vms/{name}/disks (the `VmsAddDisk` operationId) request,
 	// with any type of body and a specified content type.
@@ -2383,6 +2409,34 @@ func (c *Client) VmsSetCloudInitWithBody(ctx context.Context, name string, param
 // Takes a body of the `application/json` content type.
 func (c *Client) VmsSetCloudInit(ctx context.Context, name string, params *VmsSetCloudInitParams, body VmsSetCloudInitJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error) {
 	req, err := NewVmsSetCloudInitRequest(c.Server, name, params, body)
+	if err != nil {
+		return nil, err
+	}
+	req = req.WithContext(ctx)
+	if err := c.applyEditors(ctx, req, reqEditors); err != nil {
+		return nil, err
+	}
+	return c.Client.Do(req)
+}
+
+// VmsCheckCloudInitWithBody performs a POST /v1/vms/{name}/cloud-init/check (the `VmsCheckCloudInit` operationId) request,
+// with any type of body and a specified content type.
+func (c *Client) VmsCheckCloudInitWithBody(ctx context.Context, name string, params *VmsCheckCloudInitParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error) {
+	req, err := NewVmsCheckCloudInitRequestWithBody(c.Server, name, params, contentType, body)
+	if err != nil {
+		return nil, err
+	}
+	req = req.WithContext(ctx)
+	if err := c.applyEditors(ctx, req, reqEditors); err != nil {
+		return nil, err
+	}
+	return c.Client.Do(req)
+}
+
+// VmsCheckCloudInit performs a POST /v1/vms/{name}/cloud-init/check (the `VmsCheckCloudInit` operationId) request.
+// Takes a body of the `application/json` content type.
+func (c *Client) VmsCheckCloudInit(ctx context.Context, name string, params *VmsCheckCloudInitParams, body VmsCheckCloudInitJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error) {
+	req, err := NewVmsCheckCloudInitRequest(c.Server, name, params, body)
 	if err != nil {
 		return nil, err
 	}
@@ -4366,6 +4420,79 @@ func NewVmsSetCloudInitRequestWithBody(server string, name string, params *VmsSe
 	return req, nil
 }
 
+// NewVmsCheckCloudInitRequest calls the generic VmsCheckCloudInit builder with application/json body
+func NewVmsCheckCloudInitRequest(server string, name string, params *VmsCheckCloudInitParams, body VmsCheckCloudInitJSONRequestBody) (*http.Request, error) {
+	var bodyReader io.Reader
+	buf, err := runtime.JSONMarshal(body)
+	if err != nil {
+		return nil, err
+	}
+	bodyReader = bytes.NewReader(buf)
+	return NewVmsCheckCloudInitRequestWithBody(server, name, params, "application/json", bodyReader)
+}
+
+// NewVmsCheckCloudInitRequestWithBody constructs an http.Request for the VmsCheckCloudInit method, with any body, and a specified content type
+func NewVmsCheckCloudInitRequestWithBody(server string, name string, params *VmsCheckCloudInitParams, contentType string, body io.Reader) (*http.Request, error) {
+	var err error
+
+	var pathParam0 string
+
+	pathParam0, err = runtime.StyleParamWithOptions("simple", false, "name", name, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationPath, Type: "string", Format: ""})
+	if err != nil {
+		return nil, err
+	}
+
+	serverURL, err := url.Parse(server)
+	if err != nil {
+		return nil, err
+	}
+
+	operationPath := "/v1/vms/" + pathParam0 + "/cloud-init/check"
+	if operationPath[0] == '/' {
+		operationPath = "." + operationPath
+	}
+
+	queryURL, err := serverURL.Parse(operationPath)
+	if err != nil {
+		return nil, err
+	}
+
+	req, err := http.NewRequest(http.MethodPost, queryURL.String(), body)
+	if err != nil {
+		return nil, err
+	}
+
+	req.Header.Add("Content-Type", contentType)
+
+	if params != nil {
+
+		if params.IdempotencyKey != nil {
+			var headerParam0 string
+
+			headerParam0, err = runtime.StyleParamWithOptions("simple", false, "Idempotency-Key", *params.IdempotencyKey, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationHeader, Type: "string", Format: ""})
+			if err != nil {
+				return nil, err
+			}
+
+			req.Header.Set("Idempotency-Key", headerParam0)
+		}
+
+		if params.QuorateProject != nil {
+			var headerParam1 string
+
+			headerParam1, err = runtime.StyleParamWithOptions("simple", false, "Quorate-Project", *params.QuorateProject, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationHeader, Type: "string", Format: ""})
+			if err != nil {
+				return nil, err
+			}
+
+			req.Header.Set("Quorate-Project", headerParam1)
+		}
+
+	}
+
+	return req, nil
+}
+
 // NewVmsAddDiskRequest calls the generic VmsAddDisk builder with application/json body
 func NewVmsAddDiskRequest(server string, name string, params *VmsAddDiskParams, body VmsAddDiskJSONRequestBody) (*http.Request, error) {
 	var bodyReader io.Reader
@@ -5341,6 +5468,16 @@ type ClientWithResponsesInterface interface {
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	VmsSetCloudInitWithResponse(ctx context.Context, name string, params *VmsSetCloudInitParams, body VmsSetCloudInitJSONRequestBody, reqEditors ...RequestEditorFn) (*VmsSetCloudInitResponse, error)
 
+	// VmsCheckCloudInitWithBodyWithResponse performs a POST /v1/vms/{name}/cloud-init/check (the `VmsCheckCloudInit` operationId) request,
+	// with any type of body and a specified content type.
+	//
+	// Returns a wrapper object for the known response body format(s).
+	VmsCheckCloudInitWithBodyWithResponse(ctx context.Context, name string, params *VmsCheckCloudInitParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*VmsCheckCloudInitResponse, error)
+
+	// VmsCheckCloudInitWithResponse performs a POST /v1/vms/{name}/cloud-init/check (the `VmsCheckCloudInit` operationId) request.
+	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
+	VmsCheckCloudInitWithResponse(ctx context.Context, name string, params *VmsCheckCloudInitParams, body VmsCheckCloudInitJSONRequestBody, reqEditors ...RequestEditorFn) (*VmsCheckCloudInitResponse, error)
+
 	// VmsAddDiskWithBodyWithResponse performs a POST /v1/vms/{name}/disks (the `VmsAddDisk` operationId) request,
 	// with any type of body and a specified content type.
 	//
@@ -6154,6 +6291,33 @@ func (r VmsSetCloudInitResponse) StatusCode() int {
 	return 0
 }
 
+type VmsCheckCloudInitResponse struct {
+	Body         []byte
+	HTTPResponse *http.Response
+	// JSON200 the response for an HTTP 200 `application/json` response
+	JSON200 *struct {
+		Warnings *[]Warning `json:"warnings,omitempty"`
+	}
+	// ApplicationproblemJSONDefault the response for an HTTP default `application/problem+json` response
+	ApplicationproblemJSONDefault *Problem
+}
+
+// Status returns HTTPResponse.Status
+func (r VmsCheckCloudInitResponse) Status() string {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.Status
+	}
+	return http.StatusText(0)
+}
+
+// StatusCode returns HTTPResponse.StatusCode
+func (r VmsCheckCloudInitResponse) StatusCode() int {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.StatusCode
+	}
+	return 0
+}
+
 type VmsAddDiskResponse struct {
 	Body         []byte
 	HTTPResponse *http.Response
@@ -6835,6 +6999,28 @@ func (c *ClientWithResponses) VmsSetCloudInitWithResponse(ctx context.Context, n
 		return nil, err
 	}
 	return ParseVmsSetCloudInitResponse(rsp)
+}
+
+// VmsCheckCloudInitWithBodyWithResponse performs a POST /v1/vms/{name}/cloud-init/check (the `VmsCheckCloudInit` operationId) request,
+// with any type of body and a specified content type.
+//
+// Returns a wrapper object for the known response body format(s).
+func (c *ClientWithResponses) VmsCheckCloudInitWithBodyWithResponse(ctx context.Context, name string, params *VmsCheckCloudInitParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*VmsCheckCloudInitResponse, error) {
+	rsp, err := c.VmsCheckCloudInitWithBody(ctx, name, params, contentType, body, reqEditors...)
+	if err != nil {
+		return nil, err
+	}
+	return ParseVmsCheckCloudInitResponse(rsp)
+}
+
+// VmsCheckCloudInitWithResponse performs a POST /v1/vms/{name}/cloud-init/check (the `VmsCheckCloudInit` operationId) request.
+// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
+func (c *ClientWithResponses) VmsCheckCloudInitWithResponse(ctx context.Context, name string, params *VmsCheckCloudInitParams, body VmsCheckCloudInitJSONRequestBody, reqEditors ...RequestEditorFn) (*VmsCheckCloudInitResponse, error) {
+	rsp, err := c.VmsCheckCloudInit(ctx, name, params, body, reqEditors...)
+	if err != nil {
+		return nil, err
+	}
+	return ParseVmsCheckCloudInitResponse(rsp)
 }
 
 // VmsAddDiskWithBodyWithResponse performs a POST /v1/vms/{name}/disks (the `VmsAddDisk` operationId) request,
@@ -7938,6 +8124,41 @@ func ParseVmsSetCloudInitResponse(rsp *http.Response) (*VmsSetCloudInitResponse,
 			return nil, err
 		}
 		response.JSON202 = &dest
+
+	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && true:
+		var dest Problem
+		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
+			return nil, err
+		}
+		response.ApplicationproblemJSONDefault = &dest
+
+	}
+
+	return response, nil
+}
+
+// ParseVmsCheckCloudInitResponse parses an HTTP response from a VmsCheckCloudInitWithResponse call
+func ParseVmsCheckCloudInitResponse(rsp *http.Response) (*VmsCheckCloudInitResponse, error) {
+	bodyBytes, err := io.ReadAll(rsp.Body)
+	defer func() { _ = rsp.Body.Close() }()
+	if err != nil {
+		return nil, err
+	}
+
+	response := &VmsCheckCloudInitResponse{
+		Body:         bodyBytes,
+		HTTPResponse: rsp,
+	}
+
+	switch {
+	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && rsp.StatusCode == 200:
+		var dest struct {
+			Warnings *[]Warning `json:"warnings,omitempty"`
+		}
+		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
+			return nil, err
+		}
+		response.JSON200 = &dest
 
 	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && true:
 		var dest Problem

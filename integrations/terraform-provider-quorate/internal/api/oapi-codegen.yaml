@@ -35,6 +35,7 @@ output-options:
     - securityGroups.update
     - vms.addDisk
     - vms.attachDisk
+    - vms.checkCloudInit
     - vms.create
     - vms.delete
     - vms.detachDisk

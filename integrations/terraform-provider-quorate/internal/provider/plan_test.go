@@ -1,6 +1,7 @@
 package provider
 
 import (
+	"encoding/json"
 	"fmt"
 	"reflect"
 	"strings"
@@ -90,5 +91,23 @@ func TestOmittedHAIsLeftToTheCluster(t *testing.T) {
 	ha := vmAttributes()["ha"].(schema.BoolAttribute)
 	if ha.Default != nil || !ha.Computed || !ha.Optional {
 		t.Error("the provider overrides the HA setting that the default pool implies")
+	}
+}
+
+func TestUserDataChangesBetweenTextAndBase64(t *testing.T) {
+	text := cloudInitModel{UserData: new("a")}
+	binary := cloudInitModel{UserDataBase64: new("Yg==")}
+	lenient := cloudInitModel{UserDataBase64: new("Yg=="), AllowInvalid: new(true)}
+	for want, models := range map[string][2]cloudInitModel{
+		`{"userDataBase64":"Yg=="}`:                     {text, binary},
+		`{"allowInvalid":true,"userDataBase64":"Yg=="}`: {{}, lenient},
+		`{"userData":"a"}`:                              {binary, text},
+		`{"userData":null}`:                             {binary, {}},
+		`{}`:                                            {binary, lenient},
+	} {
+		got, _ := json.Marshal(cloudInitChange(vmModel{CloudInit: &models[0]}, vmModel{CloudInit: &models[1]}))
+		if string(got) != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
 	}
 }

@@ -54,12 +54,14 @@ func createVM(ctx context.Context, op *operation, planned vmModel) error {
 		Placement:          placementChange(nil, planned.Placement),
 		// The VM gets only the SSH keys that the configuration lists.
 		CloudInit: &api.CloudInitRequest{
-			UseSavedKeys:  new(false),
-			User:          cloudInit.User,
-			Password:      cloudInit.Password,
-			SshKeys:       omitNil(cloudInit.SSHKeys),
-			UserData:      nullableIfChanged(nil, cloudInit.UserData),
-			NetworkConfig: nullableIfChanged(nil, cloudInit.NetworkConfig),
+			UseSavedKeys:   new(false),
+			User:           cloudInit.User,
+			Password:       cloudInit.Password,
+			SshKeys:        omitNil(cloudInit.SSHKeys),
+			UserData:       nullableIfChanged(nil, cloudInit.UserData),
+			UserDataBase64: cloudInit.UserDataBase64,
+			NetworkConfig:  nullableIfChanged(nil, cloudInit.NetworkConfig),
+			AllowInvalid:   cloudInit.AllowInvalid,
 		},
 	}
 	body := api.VmsCreateJSONRequestBody{Metadata: planned.toRequest(op.name), Spec: &spec}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/terraform-plugin-framework/path"
 
+	"terraform-provider-quorate/internal/api"
 	"terraform-provider-quorate/internal/transport"
 )
 
@@ -22,6 +23,9 @@ func retainVM(prior, planned vmModel) vmModel {
 // checkVM skips values that are still unknown. OpenTofu plans each resource again before it applies the change.
 func checkVM(ctx context.Context, op *operation, change *change[vmModel]) error {
 	prior, planned := change.prior, change.planned
+	if err := checkCloudInit(ctx, op, change); err != nil {
+		return err
+	}
 	if prior == nil {
 		return checkDisks(nil, planned.Disks)
 	}
@@ -43,6 +47,37 @@ func checkVM(ctx context.Context, op *operation, change *change[vmModel]) error 
 	op.warn("The VM's data will be deleted", "Replacing VM %s deletes all of its disks and snapshots. "+
 		"To keep them until the new VM exists, give the new VM another name and set create_before_destroy.", op.name)
 	return checkCatalogImage(ctx, op, deref(planned.Disks[systemSlot].Image))
+}
+
+// checkCloudInit lets Quorate validate new documents, so that a mistake fails the plan instead of the apply. OpenTofu
+// plans a replacement again as a new resource, so its documents are validated before the old VM is deleted.
+func checkCloudInit(ctx context.Context, op *operation, change *change[vmModel]) error {
+	planned := deref(deref(change.planned).CloudInit)
+	if planned.UserData != nil && planned.UserDataBase64 != nil {
+		return errors.New(`specify either "user_data" or "user_data_base64", but not both`)
+	}
+	prior := deref(deref(change.prior).CloudInit)
+	body := api.VmsCheckCloudInitJSONRequestBody{
+		User:           ifChanged(prior.User, planned.User),
+		UserData:       ifChanged(prior.UserData, planned.UserData),
+		UserDataBase64: ifChanged(prior.UserDataBase64, planned.UserDataBase64),
+		NetworkConfig:  ifChanged(prior.NetworkConfig, planned.NetworkConfig),
+	}
+	isNameUnknown := change.isUnknown(ctx, path.Root("name")) || change.isUnknown(ctx, path.Root("project"))
+	if isZero(body) || isNameUnknown || change.isUnknown(ctx, path.Root("cloud_init").AtName("allow_invalid")) {
+		return nil
+	}
+	body.AllowInvalid = planned.AllowInvalid
+	response, err := op.VmsCheckCloudInitWithResponse(ctx, op.name, nil, body)
+	// A read-only token can still plan, and the same apply may create the project.
+	if transport.HasCode(err, "FORBIDDEN") || transport.HasCode(err, "NOT_FOUND") {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	op.reportWarnings(response.JSON200.Warnings)
+	return nil
 }
 
 // checkCatalogImage rejects a misspelled catalog image. Any other image may be created by the same apply.

@@ -49,11 +49,13 @@ type Hardware struct {
 }
 
 type cloudInitModel struct {
-	User          *string  `tfsdk:"user"`
-	Password      *string  `tfsdk:"password"`
-	SSHKeys       []string `tfsdk:"ssh_keys"`
-	UserData      *string  `tfsdk:"user_data"`
-	NetworkConfig *string  `tfsdk:"network_config"`
+	User           *string  `tfsdk:"user"`
+	Password       *string  `tfsdk:"password"`
+	SSHKeys        []string `tfsdk:"ssh_keys"`
+	UserData       *string  `tfsdk:"user_data"`
+	UserDataBase64 *string  `tfsdk:"user_data_base64"`
+	NetworkConfig  *string  `tfsdk:"network_config"`
+	AllowInvalid   *bool    `tfsdk:"allow_invalid"`
 }
 
 type placementModel struct {
@@ -82,11 +84,13 @@ func vmAttributes() attributes {
 		"iso":              optional.string("ISO image in the CD drive."),
 		"second_iso":       optional.string("ISO image in the second CD drive."),
 		"cloud_init": optional.object("Settings for cloud-init. They cannot be imported or checked for drift.", attributes{
-			"user":           optional.string("Name of the guest user."),
-			"password":       optional.secret("Password of the guest user."),
-			"ssh_keys":       stringsOrEmpty("SSH public keys. The keys that are saved in your account are not added."),
-			"user_data":      optional.secret("User data in any text format of cloud-init."),
-			"network_config": optional.secret("Network configuration that replaces the generated configuration."),
+			"user":             optional.string("Name of the guest user."),
+			"password":         optional.secret("Password of the guest user."),
+			"ssh_keys":         stringsOrEmpty("SSH public keys. The keys that are saved in your account are not added."),
+			"user_data":        optional.secret("User data as text, for cloud-init, Ignition, Talos or another program."),
+			"user_data_base64": optional.secret("User data in Base64, such as the result of `base64gzip`. Use it instead of `user_data`."),
+			"allow_invalid":    optional.bool("Whether to accept user data, a network configuration or a user name that fails validation."),
+			"network_config":   optional.secret("Network configuration that replaces the generated configuration."),
 		}),
 		"power_state":          withDefault(running, optional.enum("Power state. A paused VM counts as running.", running, stopped)),
 		"ha":                   automatic.bool("Whether the VM restarts on another node if its node fails. A new VM has HA if it gets a shared default pool."),

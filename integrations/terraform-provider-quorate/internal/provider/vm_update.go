@@ -118,13 +118,24 @@ func (u vmUpdate) edit(ctx context.Context) error {
 
 func cloudInitChange(priorVM, plannedVM vmModel) api.VmsSetCloudInitJSONRequestBody {
 	prior, planned := deref(priorVM.CloudInit), deref(plannedVM.CloudInit)
-	return api.VmsSetCloudInitJSONRequestBody{
+	body := api.VmsSetCloudInitJSONRequestBody{
 		User:          ifChanged(prior.User, planned.User),
 		Password:      ifChanged(prior.Password, planned.Password),
 		SshKeys:       ifChanged(new(orEmpty(prior.SSHKeys)), new(orEmpty(planned.SSHKeys))),
 		UserData:      nullableIfChanged(prior.UserData, planned.UserData),
 		NetworkConfig: nullableIfChanged(prior.NetworkConfig, planned.NetworkConfig),
 	}
+	// The API has one setting for both attributes, and only userData can remove it.
+	if planned.UserDataBase64 != nil {
+		body.UserData = nil
+		body.UserDataBase64 = ifChanged(prior.UserDataBase64, planned.UserDataBase64)
+	} else if prior.UserDataBase64 != nil {
+		body.UserData = toNullable(planned.UserData)
+	}
+	if !isZero(body) {
+		body.AllowInvalid = planned.AllowInvalid
+	}
+	return body
 }
 
 func (u vmUpdate) updateCloudInit(ctx context.Context) error {

@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { findKeyProblem } from '../compute/authorized-keys';
 import { ComputeNameSchema, FullNameSchema } from '../compute/vm';
+import { WarningsSchema } from './warnings';
 
 /** The limits keep all settings of a VM within one job payload. */
 export const MAX_USER_DATA_BYTES = 128 * 1024;
@@ -42,7 +43,7 @@ export const CloudInitSchema = z.strictObject({
     .describe("Add the caller's saved SSH keys. Default: true if `sshKeys` is empty."),
   userData: UserDataSchema.optional().meta({
     secret: true,
-    description: 'User data in any text format of cloud-init. The guest receives the text unchanged.',
+    description: 'User data for cloud-init, Ignition, Talos or another program. The guest receives the text unchanged.',
   }),
   userDataBase64: z
     .base64()
@@ -78,6 +79,16 @@ export const SetCloudInitInputSchema = CloudInitSchema.extend({
     .meta({ secret: true, description: 'New network configuration, or null to let Quorate generate it.' }),
 });
 export type SetCloudInitInput = z.output<typeof SetCloudInitInputSchema>;
+
+export const CheckCloudInitInputSchema = CloudInitSchema.pick({
+  user: true,
+  userData: true,
+  userDataBase64: true,
+  networkConfig: true,
+  allowInvalid: true,
+}).extend({ name: FullNameSchema });
+export type CheckCloudInitInput = z.output<typeof CheckCloudInitInputSchema>;
+export const CheckCloudInitOutputSchema = z.object({ warnings: WarningsSchema });
 
 /** A saved SSH public key. `fingerprint` has the format of `ssh-keygen -l`, such as "SHA256:…". */
 export const SshKeySchema = z.object({

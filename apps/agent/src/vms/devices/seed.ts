@@ -1,7 +1,10 @@
-/** The disk with a VM's cloud-init seed. See "Cloud-init seeds" in ../DESIGN.md. */
+/** The disk with a VM's cloud-init seed, and its Ignition configuration. See "Cloud-init seeds" in ../DESIGN.md. */
+import { join } from 'node:path';
 import type { VmSpec } from '@quorate/core/compute/vm';
+import { rm, writeFile } from '@quorate/kit/isolated-fs';
 import { resolveBacking } from '@quorate/qemu/disk-chain';
 import { buildSeedArguments } from '@quorate/qemu/hardware/devices';
+import { buildIgnitionArguments, IGNITION_FILE } from '@quorate/qemu/ignition';
 import type { VmContext } from '../deps';
 import type { Device } from './device';
 
@@ -9,13 +12,24 @@ const validateSeed = async ({ getPath }: VmContext, { seed }: VmSpec): Promise<v
   if (seed !== null) await resolveBacking({ volume: seed, image: null }, getPath);
 };
 
+const removeIgnitionFile = ({ dir }: { readonly dir: string }) => rm(join(dir, IGNITION_FILE), { force: true });
+
 export const SEED_DEVICE: Device = {
   requireSupport: validateSeed,
-  prepare: async ({ context, spec, isIncoming, signal }) => {
+  prepare: async ({ context, spec, dir, isIncoming, signal }) => {
     await validateSeed(context, spec);
     // A guest that is migrated here keeps the seed that it booted with.
     if (!isIncoming) await context.updateSeed(spec, signal);
     if (spec.seed === null) return {};
-    return { args: buildSeedArguments(spec.seed, context.getPath), readOnlyVolumes: [spec.seed] };
+    const args = buildSeedArguments(spec.seed, context.getPath);
+    const ignition = await context.readIgnitionConfig?.(spec.seed, signal);
+    if (ignition) {
+      await writeFile(join(dir, IGNITION_FILE), ignition, { mode: 0o600 });
+      args.push(...buildIgnitionArguments());
+    }
+    return { args, readOnlyVolumes: [spec.seed] };
   },
+  // QEMU has read the file by now, and the file may contain secrets.
+  attach: removeIgnitionFile,
+  release: removeIgnitionFile,
 };

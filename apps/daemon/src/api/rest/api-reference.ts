@@ -268,6 +268,7 @@ const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
   'imageCatalogs.set': '{"url":"https://mirror.example.net/debian-cloud/"}',
   'imageCatalogs.fetch': '{"image":"debian/13"}',
   'files.upload': `{"sizeBytes":4711,"sha256":"${HEX_ID.repeat(4)}"}`,
+  'vms.checkCloudInit': '{"userData":"#cloud-config"}',
   'vms.setCloudInit': '{"useSavedKeys":true}',
   'site.restore': '{"lostNodes":["node-1"],"confirm":"restore-site"}',
   'sshKeys.create': `{"name":"laptop","publicKey":"ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI${'A'.repeat(43)}"}`,

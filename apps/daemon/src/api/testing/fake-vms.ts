@@ -266,6 +266,7 @@ export const fakeVms = (hasSampleData = false, networks = fakeNetworks(hasSample
     start: change(() => RUNNING),
     stop: change(() => STOPPED),
     reboot: change(() => ({ ...RUNNING, status: { ...RUNNING.status, isRestartNeeded: false, running: undefined } })),
+    checkCloudInit: async () => ({ warnings: [] }),
     setCloudInit: change(({ status }) => ({ status: { isRestartNeeded: status.pid !== null } })),
     reset: change(() => RUNNING),
     pause: change(() => ({ status: { state: 'paused' } })),

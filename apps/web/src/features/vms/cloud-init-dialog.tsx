@@ -1,16 +1,17 @@
 'use client';
 
 /** The dialog that changes a VM's cloud-init settings, and the fields that it shares with the Create VM page. */
-import { SetCloudInitInputSchema } from '@quorate/core/api/cloud-init';
+import { MAX_USER_DATA_BYTES, SetCloudInitInputSchema } from '@quorate/core/api/cloud-init';
 import type { Vm } from '@quorate/core/api/vms';
 import { KeyRound } from 'lucide-react';
 import { useFormContext } from 'react-hook-form';
 import { AdvancedOptions } from '../../components/form/advanced-options';
-import { FormCheckbox, FormText, FormTextArea } from '../../components/form/fields';
+import { FieldError, FormCheckbox, FormText, FormTextArea } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';
 import { useApiForm } from '../../components/form/use-api-form';
 import { useApi } from '../../lib/api-context';
 import { useComputeMutation, useSavedSshKeys } from '../../lib/compute-queries';
+import { FileField } from '../../ui/file-field';
 import { type CloudInitFilesDraft, EMPTY_CLOUD_INIT_FILES, toCloudInitFiles, toSshKeys } from './cloud-init-draft';
 
 const INITIAL_DRAFT = {
@@ -28,7 +29,7 @@ const toChanges = (draft: typeof INITIAL_DRAFT) => ({
   ...(draft.password !== '' && { password: draft.password }),
   ...(draft.sshKeys.trim() !== '' && { sshKeys: toSshKeys(draft.sshKeys) }),
   ...(draft.useSavedKeys && { useSavedKeys: true }),
-  ...(draft.removesUserData && { userData: null }),
+  ...(draft.removesUserData && draft.userDataBase64 === '' && { userData: null }),
   ...(draft.removesNetworkConfig && { networkConfig: null }),
   ...toCloudInitFiles(draft),
 });
@@ -94,8 +95,15 @@ export const CloudInitDialog = ({ vm, onClose }: { readonly vm: Vm; readonly onC
 
 /** The fields for user data and network configuration. The surrounding form must have `CloudInitFilesDraft`. */
 export const CloudInitFileFields = () => {
-  const { control, watch } = useFormContext<CloudInitFilesDraft>();
-  const hasFiles = watch(['userData', 'networkConfig']).some((text) => text !== '');
+  const { control, formState, setValue, watch } = useFormContext<CloudInitFilesDraft>();
+  const hasFiles = watch(['userData', 'userDataBase64', 'networkConfig']).some((text) => text !== '');
+  const hasChosenFile = watch('userDataBase64') !== '';
+  const chooseFile = async (file: File | null): Promise<void> => {
+    // A few bytes above the limit are enough for the validation to reject a large file.
+    const bytes = new Uint8Array((await file?.slice(0, MAX_USER_DATA_BYTES + 3).arrayBuffer()) ?? new ArrayBuffer(0));
+    const base64 = btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(''));
+    setValue('userDataBase64', base64, { shouldDirty: true, shouldValidate: true });
+  };
   return (
     <>
       <FormTextArea
@@ -105,8 +113,16 @@ export const CloudInitFileFields = () => {
         rows={3}
         spellCheck={false}
         placeholder="#cloud-config"
-        hint="The guest receives this text unchanged. Quorate keeps the text secret and cannot show it again."
+        disabled={hasChosenFile}
+        hint="Ignition and Talos configurations also work. The guest receives this text unchanged. Quorate keeps the text secret and cannot show it again."
       />
+      <FileField
+        label="User data file"
+        accept=""
+        hint="Choose a file instead of entering text, for example if the data is compressed."
+        onFile={(file) => void chooseFile(file)}
+      />
+      <FieldError message={formState.errors.userDataBase64?.message} />
       <FormTextArea
         control={control}
         name="networkConfig"

@@ -17,6 +17,13 @@ const SECRETS = [
   { field: 'password', label: 'password', option: '--password-stdin <', file: 'password.txt', name: 'VM_PASSWORD' },
   { field: 'userData', label: 'user data', option: '--user-data', file: 'user-data.yaml', name: 'VM_USER_DATA' },
   {
+    field: 'userDataBase64',
+    label: 'user data file',
+    option: '--user-data',
+    file: 'user-data',
+    name: 'VM_USER_DATA_BASE64',
+  },
+  {
     field: 'networkConfig',
     label: 'network configuration',
     option: '--network-config',

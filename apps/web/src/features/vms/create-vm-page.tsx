@@ -90,6 +90,7 @@ const FIELDS = {
   'cloudInit.password': 'password',
   'cloudInit.sshKeys': 'sshKeys',
   'cloudInit.userData': 'userData',
+  'cloudInit.userDataBase64': 'userDataBase64',
   'cloudInit.networkConfig': 'networkConfig',
   ...Object.fromEntries(DISK_FIELDS.map((field, index) => [`disks.${index + 1}`, field])),
 } as const;

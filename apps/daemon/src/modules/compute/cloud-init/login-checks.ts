@@ -7,15 +7,16 @@
 import { parseAuthorizedKey } from '@quorate/core/compute/authorized-keys';
 import { isSystemAccount, isSystemGroup } from '@quorate/core/compute/guest-accounts';
 import type { SeedSettings } from '@quorate/core/compute/seed-calls';
-import { asMapping, type Mapping, type Problem } from './problems';
+import { asList, asMapping, asText, type Mapping, type Problem } from './problems';
 import type { UserDataContent } from './user-data';
 
 type Login = Pick<SeedSettings, 'user' | 'passwordHash' | 'sshKeys'>;
 
 /** OpenSSH 7.6 and newer reject RSA keys of less than 1024 bits. */
 const MIN_RSA_BYTES = 128;
-const ACCOUNT_CREDENTIALS = /^(ssh[_-]authorized[_-]keys|ssh[_-]import[_-]id|(hashed[_-]|plain[_-]text[_-])?passwd)$/;
-const LOGIN_KEYS = /^(ssh_authorized_keys|ssh_import_id|password|chpasswd)$/;
+const ACCOUNT_KEYS = /^ssh[_-](authorized[_-]keys|import[_-]id)$/;
+const ACCOUNT_PASSWORD = /^(hashed[_-]|plain[_-]text[_-])?passwd$/;
+const LOGIN_KEYS = /^(ssh_authorized_keys|ssh_import_id|password)$/;
 /** Commands and files can set up a login in ways that cannot be recognized in general. */
 const LOGIN_COMMAND = /authorized_keys|passwd|usermod|useradd|ssh-import-id|TrustedUserCAKeys/;
 
@@ -50,9 +51,14 @@ export const checkOverrides = (login: Login, { configs }: UserDataContent): Prob
   const messages = new Set<string>();
   for (const config of configs) {
     const { enabled = true, disabled_handlers: disabledHandlers } = asMapping(config.vendor_data) ?? {};
-    if (!/^(true|1|on|yes)$/i.test(String(enabled)) || disabledHandlers !== undefined)
+    if (!/^(true|1|on|yes)$/i.test(asText(enabled)) || disabledHandlers !== undefined)
       messages.add(
         'The user data disables vendor data, so the guest may ignore the user, password and SSH keys from Quorate, and their resets. Remove "vendor_data".',
+      );
+    const modules = asList(config.cloud_init_modules).map((entry) => asText(asList(entry)[0] ?? entry));
+    if (config.cloud_init_modules !== undefined && !modules.some((name) => /users[-_]groups/.test(name)))
+      messages.add(
+        'The user data replaces "cloud_init_modules" with a list without "users_groups", so the guest may create no account.',
       );
     const overridden = findOverriddenFields(login, config);
     if (overridden.length > 0)
@@ -68,8 +74,26 @@ export const checkOverrides = (login: Login, { configs }: UserDataContent): Prob
   return [...messages].map((message) => ({ code: 'USER_DATA_CONFLICT', message }));
 };
 
+/** Returns a warning if the user data is for a program that does not read the keys and the password from Quorate. */
+export const checkConsumer = ({ passwordHash, sshKeys }: Login, { consumer }: UserDataContent): Problem[] => {
+  if (sshKeys.length === 0 && passwordHash === null) return [];
+  const advice = {
+    'cloud-init': null,
+    unknown: null,
+    Ignition: 'Quorate does not change the configuration, so list your keys in its "passwd.users".',
+    Talos: 'Talos has no accounts and is managed with talosctl.',
+  }[consumer];
+  const message = `${consumer} does not use the SSH keys and the password from Quorate. ${advice}`;
+  return advice === null ? [] : [{ code: 'CREDENTIALS_IGNORED', message }];
+};
+
 /** Returns a warning if neither the settings nor the user data give any account a key or a password. */
 export const checkHasLogin = (vm: string, login: Login, userData: UserDataContent | null): Problem[] => {
+  if (userData?.consumer === 'Talos') return [];
+  if (userData?.consumer === 'Ignition') {
+    const message = `The Ignition configuration of VM ${vm} has no SSH key and no password, so you cannot log in. Add a key to "passwd.users".`;
+    return userData.isOpaque ? [] : [{ code: 'NO_LOGIN', message }];
+  }
   if (login.sshKeys.length > 0 || login.passwordHash !== null || userData?.configs.some(hasCredentials)) return [];
   const consequence = userData?.isOpaque ? 'unless its user data sets up a login' : 'unless its image has an account';
   const message = `VM ${vm} has no SSH key and no password, so you cannot log in ${consequence}. To add a key, run "quorate vm cloud-init set ${vm} --ssh-key FILE".`;
@@ -94,15 +118,20 @@ const getAccounts = ({ users }: Mapping): Mapping[] =>
   (Array.isArray(users) ? users : []).map(asMapping).filter((entry) => entry !== null);
 
 const hasCredentials = (config: Mapping): boolean => {
-  const hasKey = (mapping: Mapping, pattern: RegExp) => Object.keys(mapping).some((key) => pattern.test(key));
+  const hasKey = (mapping: Mapping, pattern: RegExp) =>
+    Object.entries(mapping).some(([key, value]) => pattern.test(key) && (asText(value) || asList(value).length > 0));
+  // cloud-init locks the password of an account unless the account says otherwise.
+  const hasPassword = (account: Mapping) =>
+    (account.lock_passwd ?? account['lock-passwd']) === false && hasKey(account, ACCOUNT_PASSWORD);
   // Top-level credentials belong to the default user, who does not exist if `users` omits that user.
   const { users, user, chpasswd } = config;
   const hasDefaultUser = !Array.isArray(users) || users.includes('default') || user !== undefined;
   const accounts = [...getAccounts(config), asMapping(user) ?? {}];
   const commands = [config.bootcmd, config.runcmd, config.write_files].flat(2);
   return (
-    ((hasDefaultUser || chpasswd !== undefined) && hasKey(config, LOGIN_KEYS)) ||
-    accounts.some((account) => hasKey(account, ACCOUNT_CREDENTIALS)) ||
-    commands.some((command) => LOGIN_COMMAND.test(String(asMapping(command)?.path ?? command)))
+    (hasDefaultUser && hasKey(config, LOGIN_KEYS)) ||
+    hasKey(asMapping(chpasswd) ?? {}, /^(list|users)$/) ||
+    accounts.some((account) => hasKey(account, ACCOUNT_KEYS) || hasPassword(account)) ||
+    commands.some((command) => LOGIN_COMMAND.test(asText(asMapping(command)?.path ?? command)))
   );
 };

@@ -3,12 +3,11 @@ import { type CloudInit, MAX_USER_DATA_BYTES } from '@quorate/core/api/cloud-ini
 import type { Warning } from '@quorate/core/api/warnings';
 import { splitKeyLines } from '@quorate/core/compute/authorized-keys';
 import type { SeedSettings } from '@quorate/core/compute/seed-calls';
-import type { VmNic } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Parser } from '../../../platform/parsing/parser';
 import type { ParsingSession } from '../../../platform/parsing/service';
-import { checkAccount, checkHasLogin, checkOverrides } from './login-checks';
-import { checkNetworkConfig } from './network-config';
+import { checkAccount, checkConsumer, checkHasLogin, checkOverrides } from './login-checks';
+import { type CheckedNic, checkNetworkConfig } from './network-config';
 import type { Problem } from './problems';
 import { inspectUserData } from './user-data';
 
@@ -43,7 +42,8 @@ export const toSeedSettings = async (request: SettingsRequest, savedKeys: readon
 
 type CheckOptions = {
   readonly name: string;
-  readonly nics: readonly Pick<VmNic, 'mac' | 'address' | 'network'>[];
+  /** Null if the NICs are not known yet. */
+  readonly nics: readonly CheckedNic[] | null;
   /** True if these settings are the only way to get a login. */
   readonly needsLogin: boolean;
   readonly allowInvalid?: boolean | undefined;
@@ -53,8 +53,8 @@ type CheckOptions = {
  * Checks the settings for a VM, and returns the warnings. Documents are parsed in a parser process.
  *
  * @param getSession - Is called only if there is a document.
- * @throws AppError `INVALID_INPUT` if cloud-init would ignore or reject a setting, unless `allowInvalid` is set, and the
- *   errors of the session.
+ * @throws AppError `INVALID_INPUT` if a setting is certainly invalid, unless `allowInvalid` is set, and the errors
+ *   of the session.
  */
 export const checkSeedSettings = async (
   settings: SeedSettings,
@@ -73,25 +73,25 @@ export const seedParser: Parser<{ readonly settings: SeedSettings; readonly opti
   parse: ({ settings, options }) => findSeedWarnings(settings, options),
 };
 
+/** Limits the problems of one document. Warnings never displace a fatal problem. */
+const limit = (problems: readonly Problem[]): Problem[] =>
+  [...problems.filter(({ isFatal }) => isFatal), ...problems.filter(({ isFatal }) => !isFatal)].slice(0, 10);
+
 const findSeedWarnings = (settings: SeedSettings, options: CheckOptions): Warning[] => {
   const { userDataBase64, networkConfig } = settings;
   const userData = userDataBase64 === null ? null : inspectUserData(Buffer.from(userDataBase64, 'base64'));
   const problems: Problem[] = [
     ...checkAccount(settings),
-    ...(userData === null ? [] : [...userData.problems.slice(0, 5), ...checkOverrides(settings, userData)]),
-    ...(networkConfig === null ? [] : checkNetworkConfig(networkConfig, options.nics)),
+    ...(userData === null ? [] : [...limit(userData.problems), ...checkOverrides(settings, userData)]),
+    ...(userData === null ? [] : checkConsumer(settings, userData)),
+    ...(networkConfig === null ? [] : limit(checkNetworkConfig(networkConfig, options.nics))),
     ...(options.needsLogin ? checkHasLogin(options.name, settings, userData) : []),
   ];
-  if (userData?.configs.some((config) => 'network' in config))
-    problems.push({
-      code: 'USER_DATA_NETWORK_IGNORED',
-      message: 'cloud-init ignores the key "network" in user data. Pass its content as the network configuration.',
-    });
   const fatal = options.allowInvalid ? undefined : problems.find(({ isFatal }) => isFatal);
   if (fatal === undefined) return problems.map(({ code, message }) => ({ code, message }));
   throw new AppError('INVALID_INPUT', {
     message: fatal.message,
-    hint: 'Correct the input. To use the input unchanged, pass --allow-invalid (allowInvalid in the API).',
+    hint: 'Correct the input. To use the input unchanged, pass --allow-invalid (allowInvalid in the API and in manifests, allow_invalid in OpenTofu).',
     data: { reason: fatal.code },
   });
 };

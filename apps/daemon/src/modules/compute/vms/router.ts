@@ -1,6 +1,11 @@
 // The tRPC and REST routes for VMs.
 
-import { CLOUD_INIT_BODY_MAX_BYTES, SetCloudInitInputSchema } from '@quorate/core/api/cloud-init';
+import {
+  CheckCloudInitInputSchema,
+  CheckCloudInitOutputSchema,
+  CLOUD_INIT_BODY_MAX_BYTES,
+  SetCloudInitInputSchema,
+} from '@quorate/core/api/cloud-init';
 import {
   ExplainVmOutputSchema,
   PlanRebalanceInputSchema,
@@ -219,6 +224,23 @@ export const vmsRouter = t.router({
   )
     .input(SetCloudInitInputSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.vms.setCloudInit(input, toMutationContext(ctx, signal))),
+  // A mutation, because the input of a query would put secrets into a URL.
+  checkCloudInit: operatorProcedure
+    .meta({
+      project: BY_NAME,
+      record: 'never',
+      rest: {
+        method: 'POST',
+        path: `${VM_PATH}/cloud-init/check`,
+        status: 200,
+        tag: 'vms',
+        summary: 'Validate user data and a network configuration for a VM, which does not have to exist',
+        bodyLimitBytes: CLOUD_INIT_BODY_MAX_BYTES,
+      },
+    })
+    .input(CheckCloudInitInputSchema)
+    .output(CheckCloudInitOutputSchema)
+    .mutation(({ ctx, input, signal = ctx.closing }) => ctx.services.vms.checkCloudInit(input, { ...ctx, signal })),
   start: changeProcedure('POST', `${VM_PATH}/start`, 'Start a VM, optionally from an ISO image')
     .input(StartVmInputSchema.strict())
     .mutation(({ ctx, input, signal }) => ctx.services.vms.start(input, toMutationContext(ctx, signal))),

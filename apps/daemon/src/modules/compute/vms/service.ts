@@ -24,7 +24,7 @@ import { defineVmJobKind, type TaskPayload, TaskPayloadSchema } from '../vm-job'
 import { startFailoverLoop } from './ha/failover';
 import { checkTakeover } from './ha/takeover';
 import { createClaims } from './leases/claims';
-import { createCloudInitHandler, createCloudInitOperation } from './lifecycle/cloud-init';
+import { createCloudInitCheck, createCloudInitHandler, createCloudInitOperation } from './lifecycle/cloud-init';
 import { createGuestShutdown } from './lifecycle/cluster-shutdown';
 import { startConverging } from './lifecycle/converge';
 import { createDeleteHandler, createDeleteOperation } from './lifecycle/delete';
@@ -153,6 +153,7 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
       ...createRenameOperations(deps, hooks),
       ...createUnmanagedOperations(deps, hooks),
       setCloudInit: createCloudInitOperation(deps),
+      checkCloudInit: createCloudInitCheck(deps),
       ...createDiskOperations(deps, hooks),
       ...createSnapshotOperations(deps),
       ...createDeleteOperation(deps),

@@ -10,6 +10,7 @@ import { isAllowed } from '@quorate/core/compute/project-limits';
 import { getSnapshotSlots } from '@quorate/core/compute/vm-disks';
 import { AppError } from '@quorate/core/errors/app-error';
 import { toBytes } from '@quorate/core/resources/size';
+import { NO_NIC_MATCHED } from '../../compute/cloud-init/network-config';
 import { checkSeedSettings, toSeedSettings } from '../../compute/cloud-init/settings';
 import { createPoolsStore } from '../../compute/definitions/pool';
 import { createVmsStore } from '../../compute/definitions/vm';
@@ -67,9 +68,14 @@ export const validateVm = async (target: Target<'VM'>, context: PlanContext): Pr
   // Only the MAC addresses can cause an error. No configuration can match a MAC address that is generated later.
   const nics = (spec.nics ?? []).map(({ mac = '' }) => ({ mac, address: null, network: DEFAULT_NETWORK }));
   const options = { name, nics, needsLogin: false, allowInvalid: spec.cloudInit.allowInvalid };
-  await checkSeedSettings(seed, options, () => context.parsing).catch((error: unknown) =>
+  const warnings = await checkSeedSettings(seed, options, () => context.parsing).catch((error: unknown) =>
     Promise.reject(toFieldError(['spec', 'cloudInit'], error)),
   );
+  // A warning would appear only after the replacement has deleted a VM that works.
+  const unreachable = warnings.find(({ code }) => code === NO_NIC_MATCHED);
+  const isReplacement = target.current === undefined && context.existing('VM').has(name);
+  if (unreachable !== undefined && isReplacement && !options.allowInvalid)
+    throw fieldError(['spec', 'cloudInit'], unreachable.message, 'The VM would be replaced, and would get new MACs.');
   atField(['spec', 'cloudInit'], () => requireSupportedByImage(disks[0]?.image, seed));
 };
 

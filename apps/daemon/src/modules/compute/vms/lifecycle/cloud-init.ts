@@ -1,6 +1,6 @@
 /** Plans and writes the cloud-init seed of a new VM, and changes the cloud-init settings of an existing VM. */
 import { randomBytes } from 'node:crypto';
-import type { SetCloudInitInput } from '@quorate/core/api/cloud-init';
+import type { CheckCloudInitInput, SetCloudInitInput } from '@quorate/core/api/cloud-init';
 import { TINY_IMAGE } from '@quorate/core/api/images';
 import type { VmRequestSpec } from '@quorate/core/api/vm-spec';
 import type { VmTask } from '@quorate/core/api/vms';
@@ -10,6 +10,7 @@ import { SeedChangeSchema, type SeedSettings, seedCalls } from '@quorate/core/co
 import { getVolumePrefix, type VmNic, type VmSpec } from '@quorate/core/compute/vm';
 import { FALLBACK_USER } from '@quorate/core/compute/vm-defaults';
 import { AppError } from '@quorate/core/errors/app-error';
+import { findIgnitionConfig, IGNITION_USER } from '@quorate/qemu/ignition';
 import { digestSecrets, SeedDigestsSchema } from '../../cloud-init/digests';
 import { checkSeedSettings, toSeedSettings } from '../../cloud-init/settings';
 import type { VmRecord } from '../../definitions/vm';
@@ -59,7 +60,9 @@ export const planNewSeed = async (deps: VmsDeps, request: NewSeedRequest, contex
   const requested = await toSeedSettings(cloudInit ?? {}, savedKeys);
   // Without credentials, naming a user would only lock that user's password or override the user data.
   const defaultUser = hasCredentials(requested) ? (image?.defaults?.user ?? FALLBACK_USER) : null;
-  const settings = { ...requested, user: requested.user ?? defaultUser };
+  // Ignition creates no account for Quorate, but `quorate ssh` needs the name of one.
+  const ignitionUser = findIgnitionConfig(requested.userDataBase64) && (image?.defaults?.user ?? IGNITION_USER);
+  const settings = { ...requested, user: requested.user ?? ignitionUser ?? defaultUser };
   requireSupportedByImage(image?.name, settings);
 
   const options = { ...cloudInit, name, nics, needsLogin: hasCloudInit };
@@ -84,7 +87,7 @@ const hasCredentials = ({ passwordHash, sshKeys }: SeedSettings): boolean =>
 
 const noCloudImageWarning = (name: string): Warning => ({
   code: 'CLOUD_INIT_UNUSED',
-  message: `VM ${name} does not use a cloud image. Its user, password, SSH keys and user data take effect only if the guest or its installer runs cloud-init.`,
+  message: `VM ${name} does not use a cloud image. Its user, password, SSH keys and user data take effect only if the guest or its installer reads them, for example with cloud-init or Ignition.`,
 });
 
 /** Throws `INVALID_INPUT` if the image is known to ignore the user data or the network configuration. */
@@ -124,6 +127,15 @@ export const createCloudInitOperation =
       context,
     );
 
+/** Creates the API method that validates settings without a VM. The method throws `INVALID_INPUT`. */
+export const createCloudInitCheck =
+  ({ parsing }: VmsDeps) =>
+  async ({ name, ...input }: CheckCloudInitInput, { actor, signal }: Pick<RequestContext, 'actor' | 'signal'>) => {
+    const options = { name, nics: null, needsLogin: false, allowInvalid: input.allowInvalid };
+    const settings = await toSeedSettings(input, []);
+    return { warnings: await checkSeedSettings(settings, options, () => parsing.open(actor, signal)) };
+  };
+
 const planChange = async (
   deps: VmsDeps,
   { record, input }: { readonly record: VmRecord; readonly input: SetCloudInitInput },
@@ -162,7 +174,10 @@ const planChange = async (
   if (typeof change.userDataBase64 === 'string')
     warnings.push({
       code: 'USER_DATA_ALREADY_RUN',
-      message: 'If the guest has already booted, cloud-init does not repeat the steps that run once, such as "runcmd".',
+      message:
+        findIgnitionConfig(change.userDataBase64) === null
+          ? 'If the guest has already booted, cloud-init does not repeat the steps that run once, such as "runcmd".'
+          : 'If the guest has already booted, Ignition does not run again. To apply the configuration, create a new VM.',
     });
   const digests = digestSecrets(input, spec.id, deps.clusterKey());
   const payload = { change: { ...change, id: randomBytes(8).toString('hex') }, digests };
