@@ -43,6 +43,7 @@ export const extendedPrograms = {
   dhcpcd: 'dhcpcd-base',
   faketime: 'faketime',
   keepalived: 'keepalived',
+  lzop: 'lzop',
   nginx: 'nginx',
   python3: 'python3',
   'qemu-system-aarch64': 'qemu-system-arm',

@@ -26,6 +26,7 @@ import type { AgentContext } from './context';
 import { listFirmwareCapabilities } from './firmware/capabilities';
 import { startHaSuspension } from './ha-suspension';
 import { startHostWatchdog } from './host-watchdog';
+import { startImportService } from './imports/service';
 import { startNetworkService } from './networks/service';
 import { locateNetworkService, requestServiceInstallation } from './networks/service-location';
 import { registerGuestTest } from './pools/guest-test';
@@ -94,6 +95,7 @@ export const startServices = async (
   const repositories = createRepositoryService(context, { pools, proxySettings });
   const backupContext = { ...context, handle: pools.watch.guardCalls(context.handle) };
   await startBackupService(backupContext, { qemu, launcher, pools, repositories, vms });
+  await startImportService(context, { pools, firmwareService: vms.firmware });
   registerFileRestore(context, { qemu, launcher, pools, repositories });
   registerGuestTest(context, { qemu, launcher, pools });
   registerMigrationLimits(context, config);

@@ -61,6 +61,7 @@ export type QuorateClient = {
   readonly putFile: <S extends z.ZodType>(
     schema: S,
     file: { readonly path: string; readonly body: Readable; readonly sizeBytes: number },
+    timeout?: AbortSignal,
   ) => Promise<z.output<S>>;
   /** Connects to a VM console or tunnel through the replica that responded most recently. Resolves when it closes. */
   readonly attachConsole: (ticket: VmConsole, handlers: ConsoleHandlers) => Promise<void>;
@@ -139,8 +140,10 @@ export const createClient = ({
     },
     getFile: (path, offset = 0) =>
       download(fetch, { url: serving.state().url, path, offset, token: getToken(), signal }),
-    putFile: async (schema, file) =>
-      parseResponse(schema, await upload(fetch, { url: serving.state().url, ...file, token: getToken(), signal })),
+    putFile: async (schema, file, timeout = signal) => {
+      const target = { url: serving.state().url, token: getToken(), signal: AbortSignal.any([signal, timeout]) };
+      return parseResponse(schema, await upload(fetch, { ...target, ...file }));
+    },
     attachConsole: async ({ path, protocols }, handlers) =>
       attachConsole(
         await resolveRoute(resolveTlsOptions, socketPath, {

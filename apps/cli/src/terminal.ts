@@ -1,6 +1,7 @@
 // Defines the `Terminal` interface through which commands do all input and output, and implements it for the real
 // process. Tests substitute a fake terminal.
 
+import type { Readable } from 'node:stream';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Environment } from '@quorate/kit/environment';
 import { SECRET_STDOUT, type SecretOutput } from '@quorate/kit/terminal/secret-output';
@@ -30,6 +31,8 @@ export type Terminal = {
   readonly promptSecret: (question: string, signal: AbortSignal) => Promise<string>;
   /** Reads all of standard input as text. Throws `INVALID_INPUT` if it exceeds `maxChars`, by default 65,536. */
   readonly readInput: (maxChars?: number) => Promise<string>;
+  /** Returns standard input as bytes. Undefined if standard input is a terminal. */
+  readonly openInput?: (() => Readable) | undefined;
   /**
    * Switches to raw mode for a VM console, so that `onKeys` receives every key, including Ctrl-C. Undefined if raw mode
    * is not supported.
@@ -63,6 +66,7 @@ export const processTerminal = (env: Environment): Terminal => ({
   prompt: (question, signal) => promptUser(PROCESS_STREAMS, question, { signal, echo: true }),
   promptSecret: (question, signal) => promptUser(PROCESS_STREAMS, question, { signal, echo: false }),
   readInput,
+  openInput: process.stdin.isTTY ? undefined : () => process.stdin,
   raw,
   now: () => Date.now(),
 });

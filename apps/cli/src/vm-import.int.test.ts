@@ -1,19 +1,25 @@
 /** Tests `quorate vm import` against an in-process replica that is also a node and runs QEMU. */
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
+import { createHash, randomBytes } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { Readable } from 'node:stream';
+import { gzipSync } from 'node:zlib';
 import { killQemusUnder } from '@quorate/agent/testing/test-node';
 import { ListFilesOutputSchema } from '@quorate/core/api/files';
+import { VmImportStatusSchema } from '@quorate/core/api/vm-import';
 import { ListVmsOutputSchema, VmConsoleLogSchema, vmKind } from '@quorate/core/api/vms';
 import { buildOvf } from '@quorate/core/ova/testing/ovf-fixtures';
+import { buildVma } from '@quorate/core/vm-import/testing/build-vma';
+import { buildDomain } from '@quorate/core/vm-import/testing/libvirt-fixtures';
 import { createApiHelpers, POLL_OPTIONS } from '@quorate/daemon/main/testing/api-helpers';
 import { createLocalReplica, type LocalReplica } from '@quorate/daemon/main/testing/local-replica';
 import { buildOva } from '@quorate/daemon/modules/compute/vms/testing/build-ova';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { TINY_GREETING, tinyGuestImage } from '@quorate/qemu/tiny-guest';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { runCommand } from './testing/run-command';
+import { type CommandOptions, runCommand } from './testing/run-command';
 
 const MIB = 2 ** 20;
 const MAC = '00:50:56:01:02:03';
@@ -21,8 +27,30 @@ let replica: LocalReplica;
 let dir: string;
 const { query, waitForReadyNodes } = createApiHelpers(() => replica);
 
-const importVm = (file: string, ...options: string[]) =>
-  runCommand(['--socket', join(replica.dataDir, 's'), 'vm', 'import', join(dir, file), ...options], { now: Date.now });
+const quorate = (args: readonly string[], options: CommandOptions = {}) =>
+  runCommand(['--socket', join(replica.dataDir, 's'), ...args], { now: Date.now, ...options });
+const importVm = (file: string, ...options: string[]) => quorate(['vm', 'import', join(dir, file), ...options]);
+const importStream = (content: Uint8Array, ...options: string[]) =>
+  quorate(['vm', 'import', '-', ...options], { openInput: () => Readable.from([content]) });
+const getVm = (name: string) => query(vmKind.resourceSchema, 'vms.get', { name });
+const expectDisk = async (name: string, slot: number, file: string) => {
+  const volume = join(getPoolDir(), (await getVm(name)).status.disks[slot]?.volume ?? '');
+  execFileSync('qemu-img', ['compare', '-U', '-f', 'raw', '-F', 'qcow2', join(dir, file), volume]);
+};
+/** Builds a backup whose second disk is larger than the start that the preview reads, also when it is compressed. */
+const buildBackup = (config = '') =>
+  buildVma(
+    {
+      config: `name: shop\nmemory: 32\nscsihw: virtio-scsi-single\nscsi0: local:vm-1-disk-0,size=2M\nvirtio1: local:vm-1-disk-1,size=2M\n${config}`,
+      devices: [
+        { name: 'drive-scsi0', content: readFileSync(join(dir, 'boot.raw')) },
+        { name: 'drive-virtio1', content: readFileSync(join(dir, 'random.raw')) },
+      ],
+    },
+    (parts) => parts.reduce((hash, part) => hash.update(part), createHash('md5')).digest(),
+  );
+const buildDisk = (name: string, file: string, format: string) =>
+  `<disk type='file' device='disk'><driver type='${format}'/><source file='${file}'/><target dev='${name}' bus='virtio'/></disk>`;
 const getPoolDir = () => join(replica.dataDir, 'node', 'pools', 'local');
 const readState = async () => ({
   vms: (await query(ListVmsOutputSchema, 'vms.list', {})).items.map(({ metadata }) => metadata.fullName),
@@ -35,6 +63,7 @@ describe.skipIf(installedQemu === null)('quorate vm import', () => {
     dir = mkdtempSync(join(tmpdir(), 'ova-'));
     writeFileSync(join(dir, 'boot.raw'), Buffer.concat([tinyGuestImage()], 2 * MIB));
     writeFileSync(join(dir, 'data.raw'), Buffer.alloc(MIB, 'data'));
+    writeFileSync(join(dir, 'random.raw'), randomBytes(2 * MIB));
     await buildOva(join(dir, 'erp.ova'), {
       name: 'ERP Server',
       cpus: 2,
@@ -65,7 +94,9 @@ describe.skipIf(installedQemu === null)('quorate vm import', () => {
     });
     expect(await readState()).toMatchObject({ vms: [], files: [] });
 
-    expect(await importVm('erp.ova', '--network', 'DMZ=none', '--start')).toMatchObject({ status: 0 });
+    expect(await importVm('erp.ova', '--network', 'DMZ=none', '--source-is-off', '--start')).toMatchObject({
+      status: 0,
+    });
     const vm = await query(vmKind.resourceSchema, 'vms.get', { name: 'erp-server' });
     expect(vm.spec).toMatchObject({
       cpus: 2,
@@ -104,7 +135,9 @@ describe.skipIf(installedQemu === null)('quorate vm import', () => {
   }, async () => {
     const disks = [{ file: 'boot.raw', capacityBytes: MIB }];
     writeFileSync(join(dir, 'office.ovf'), buildOvf({ name: 'office', osType: 'windows9_64Guest', disks }));
-    expect(await importVm('office.ovf')).toMatchObject({ status: 0, out: expect.stringContaining('no checksum') });
+    const result = await importVm('office.ovf', '--no-boot-test');
+    expect(result).toMatchObject({ status: 0, err: expect.stringContaining('no checksum') });
+    expect(result.out).toContain('Disks: 2.0 MiB');
     const vm = await query(vmKind.resourceSchema, 'vms.get', { name: 'office' });
     expect(vm).toMatchObject({
       spec: { profile: 'windows' },
@@ -119,10 +152,103 @@ describe.skipIf(installedQemu === null)('quorate vm import', () => {
     await buildOva(join(dir, 'uefi.ova'), { name: 'uefi', firmware: 'uefi', secureBoot: true, tpm: true, disks });
     const preview = await importVm('uefi.ova', '--dry-run');
     skip(/ovmf|swtpm/i.test(preview.err), 'OVMF or swtpm is not installed');
-    expect(await importVm('uefi.ova', '--start')).toMatchObject({ status: 0 });
+    expect(await importVm('uefi.ova', '--source-is-off', '--start', '--no-boot-test')).toMatchObject({ status: 0 });
     const vm = await query(vmKind.resourceSchema, 'vms.get', { name: 'uefi' });
     expect(vm).toMatchObject({ spec: { firmware: 'uefi', secureBoot: true, tpm: true }, status: { state: 'running' } });
     expect((await readState()).volumes.filter((name) => name.startsWith('uefi-'))).toHaveLength(3);
+  });
+
+  it('gives a disk the capacity that the descriptor declares', { tags: ['extended'] }, async () => {
+    const disks = [{ file: 'boot.raw', capacityBytes: 1_024 * MIB }];
+    writeFileSync(join(dir, 'grown.ovf'), buildOvf({ name: 'grown', disks }));
+    expect((await importVm('grown.ovf', '--no-boot-test')).out).toContain('Disks: 1.0 GiB');
+    const volume = join(getPoolDir(), (await getVm('grown')).status.disks[0]?.volume ?? '');
+    expect(execFileSync('qemu-img', ['info', volume]).toString()).toContain('virtual size: 1 GiB');
+  });
+
+  it('imports a compressed backup from standard input, which cannot start until it is confirmed', async () => {
+    const imported = await importStream(gzipSync(buildBackup('hookscript: local:snippets/hook.sh')));
+    expect(imported).toMatchObject({ status: 0, out: expect.stringMatching(/Boot test passed.*confirm-import shop/s) });
+    expect(imported.err).toMatch(/Not carried over.*hookscript/s);
+    await expectDisk('shop', 0, 'boot.raw');
+    await expectDisk('shop', 1, 'random.raw');
+
+    const manifest = (await quorate(['export', 'vm', 'shop'])).out.replace(
+      'powerState: stopped',
+      'powerState: running',
+    );
+    writeFileSync(join(dir, 'shop.yaml'), manifest);
+    for (const start of [
+      ['vm', 'start', 'shop'],
+      ['apply', '-f', join(dir, 'shop.yaml'), '--yes'],
+    ]) {
+      const { status, out, err } = await quorate(start);
+      expect(out + err).toContain('until you confirm that its source is off');
+      expect(status).not.toBe(0);
+    }
+    expect((await quorate(['vm', 'show', 'shop'])).out).toMatch(/Import .*Boot test passed.*confirm-import shop/);
+    expect(await quorate(['vm', 'confirm-import', 'shop'])).toMatchObject({ status: 0 });
+    expect(await quorate(['vm', 'start', 'shop'])).toMatchObject({ status: 0 });
+  });
+
+  it('rejects a start without the confirmation before the upload', async () => {
+    const { err } = await importStream(buildBackup(), '--name', 'eager', '--start');
+    expect(err).toContain('add --source-is-off');
+  });
+
+  it.for(['cat', 'gzip', 'zstd', 'lzop'])(
+    'imports a backup through %s, and leaves nothing behind if it is truncated or corrupt',
+    { tags: ['extended'] },
+    async (program, { skip }) => {
+      skip(spawnSync(program, ['--version']).error !== undefined, `${program} is not installed`);
+      const archive = execFileSync(program, { input: buildBackup(), maxBuffer: 8 * MIB });
+      const before = await readState();
+      const rejected = { status: 65, err: expect.stringMatching(/truncated|corrupt/) };
+      expect(await importStream(archive.subarray(0, -3), '--name', 'cut')).toMatchObject(rejected);
+      // Only a compressor has a checksum of the data.
+      const flipped = archive.map((byte, index) => (index === archive.length - 9_000 ? byte ^ 1 : byte));
+      if (program !== 'cat') expect(await importStream(flipped, '--name', 'cut')).toMatchObject(rejected);
+      expect(await readState()).toEqual(before);
+      writeFileSync(join(dir, `${program}.vma`), archive);
+      expect(await importVm(`${program}.vma`, '--name', program, '--no-boot-test')).toMatchObject({ status: 0 });
+      await expectDisk(program, 1, 'random.raw');
+    },
+  );
+
+  it('uploads the files of a libvirt domain only after approval, and keeps a VM that does not boot', async () => {
+    execFileSync('qemu-img', ['convert', '-O', 'qcow2', 'random.raw', 'random.qcow2'], { cwd: dir });
+    execFileSync('qemu-img', ['create', '-qf', 'qcow2', '-b', 'random.raw', '-F', 'raw', 'top.qcow2'], { cwd: dir });
+    const devices = buildDisk('vda', join(dir, 'data.raw'), 'raw') + buildDisk('vdb', join(dir, 'top.qcow2'), 'qcow2');
+    writeFileSync(join(dir, 'domain.xml'), buildDomain({ devices }));
+    const options = ['--name', 'domain', '--memory', '32M', '--path', `vdb=${join(dir, 'random.qcow2')}`];
+    expect((await importVm('domain.xml', '--name', 'domain')).err).toContain('qemu-img convert -O qcow2');
+    const unapproved = await importVm('domain.xml', ...options);
+    expect(unapproved.err).toMatch(/vda: .*data\.raw.*requires confirmation/s);
+    expect((await readState()).vms).not.toContain('domain');
+
+    const imported = await importVm('domain.xml', ...options, '--yes');
+    expect(imported).toMatchObject({ status: 0, out: expect.stringContaining('Boot test failed') });
+    await expectDisk('domain', 0, 'data.raw');
+    await expectDisk('domain', 1, 'random.raw');
+  });
+
+  it('resumes when the same command runs again, and only then', { tags: ['extended'] }, async () => {
+    writeFileSync(join(dir, 'large.raw'), randomBytes(100 * MIB));
+    writeFileSync(join(dir, 'large.xml'), buildDomain({ devices: buildDisk('vda', 'large.raw', 'raw') }));
+    const args = ['vm', 'import', join(dir, 'large.xml'), '--name', 'large', '--no-boot-test', '--yes'];
+    const interrupt = new AbortController();
+    const first = quorate(args, { signal: interrupt.signal });
+    const readStatus = () => query(VmImportStatusSchema, 'vms.importStatus', { name: 'large' }).catch(() => null);
+    const hasData = async () => {
+      const position = (await readStatus())?.position;
+      return position?.state === 'receiving' && position.offset > 0;
+    };
+    await expect.poll(hasData, { ...POLL_OPTIONS, interval: 5 }).toBe(true);
+    interrupt.abort();
+    expect((await first).err).toContain('run the same command again');
+    expect((await quorate([...args, '--cpus', '1'])).err).toContain('already being imported');
+    expect(await quorate(args)).toMatchObject({ status: 0, err: expect.stringContaining('resuming') });
+    await expectDisk('large', 0, 'large.raw');
   });
 
   it.each(['pax', 'gnu', 'ustar'])('reads long paths in the %s format of tar', async (format) => {

@@ -32,6 +32,7 @@ import { startupCpuBenchmark } from './startup-cpu';
 import { threeReplicasBenchmark } from './three-replicas';
 import { virtualIpBenchmark } from './virtual-ip';
 import { vmBackupsBenchmark } from './vm-backups';
+import { vmImportBenchmark } from './vm-import';
 import { VM_RECOVERY_BENCHMARKS } from './vm-recovery';
 import { vmOperationsBenchmark, vmStartBenchmark } from './vms';
 import { largeDatabaseBenchmark } from './years';
@@ -69,6 +70,7 @@ export const BENCHMARKS: readonly Benchmark[] = [
   vmStartBenchmark,
   vmOperationsBenchmark,
   imagesBenchmark,
+  vmImportBenchmark,
   migrationBenchmark,
   networkCpuBenchmark,
   firewallBenchmark,

@@ -184,7 +184,7 @@ describe.runIf(canRun)('a Debian guest', { timeout: 2 * STEP_MS }, () => {
     step('boots on emulated devices with the exported CPUs, memory and disks', async () => {
       const sshKey = readFileSync(file('key.pub'), 'utf8').trim();
       const ovaFile = await exportAppliance(file('export'), { sshKey, cpus: 2, memoryMib: 512 });
-      await quorate(`vm import ${ovaFile} --name appliance --network lan --start`);
+      await quorate(`vm import ${ovaFile} --name appliance --network lan --no-boot-test --source-is-off --start`);
       const guest = connect(`debian@${await cluster.waitForLease('appliance')}`);
       expect(await guest.waitForBoot()).toMatchObject({ hostname: 'exported' });
       expect(await getVm('appliance')).toMatchObject({ spec: { memory: '512MiB' } });

@@ -93,7 +93,12 @@ test.describe('changing VMs in the dashboard', () => {
       { from: 'VM Network', to: 'default' },
       { from: 'DMZ', to: null },
     ];
-    expect(calls).toMatchObject([['import', { file: 'import-erp-server.ova', deleteFile: true, networkMap }]]);
+    expect(calls).toMatchObject([['import', { parts: [{ id: 'disk0.vmdk', sizeBytes: 4_000 }], networkMap }]]);
+    await expect(page.getByRole('button', { name: 'Start', exact: true })).toHaveAccessibleDescription(/Confirm first/);
+    await saveScreenshot(page, 'vm-import-unconfirmed');
+    await page.getByRole('button', { name: 'Confirm that the source is off' }).click();
+    await page.getByRole('dialog').getByRole('button', { name: 'Confirm', exact: true }).click();
+    await expect(page.getByText('This imported VM cannot start')).toBeHidden();
   });
 
   test('watches only the VM of the page, and shows a change that another client requested', async ({

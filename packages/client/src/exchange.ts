@@ -57,6 +57,9 @@ export type ServerEvent = {
   readonly lastEventId: string;
 };
 
+/** A query with a longer input is sent with POST, because replicas and proxies limit the length of a URL. */
+const MAX_QUERY_STRING_CHARS = 6_000;
+
 /**
  * Sends a query or mutation, and returns the procedure's output without validating it.
  *
@@ -67,16 +70,17 @@ export const sendRequest = async (
   request: ApiRequest,
   target: RequestTarget,
 ): Promise<unknown> => {
-  const isQuery = request.kind === 'query';
+  const queryString = request.kind === 'query' ? toQueryString(request.input) : null;
+  const isGet = queryString !== null && queryString.length <= MAX_QUERY_STRING_CHARS;
   const response = await fetchTrpc(ports, target, {
-    path: request.path + (isQuery ? toQueryString(request.input) : ''),
-    method: isQuery ? 'GET' : 'POST',
+    path: request.path + (isGet ? queryString : ''),
+    method: isGet ? 'GET' : 'POST',
     headers: {
-      ...(isQuery ? {} : { 'content-type': 'application/json' }),
+      ...(isGet ? {} : { 'content-type': 'application/json' }),
       ...(request.key === null ? {} : { 'idempotency-key': request.key }),
       ...(target.releasedKeys?.length ? { [RELEASE_KEYS_HEADER]: target.releasedKeys.join(',') } : {}),
     },
-    ...(isQuery
+    ...(isGet
       ? {}
       : { body: request.input instanceof JsonText ? request.input.text : JSON.stringify(request.input ?? {}) }),
   });

@@ -66,6 +66,8 @@ export type QuorateClient<Router extends AnyRouter> = {
   /** Waits until a job has finished or is quarantined, in a request that concurrent calls share. */
   readonly waitForJob: WaitForJob;
   readonly serving: ServingView;
+  /** Returns the current token, for an upload to the serving replica. */
+  readonly getToken: Credentials['get'];
 };
 
 /**
@@ -98,6 +100,7 @@ export const createQuorateClient = <Router extends AnyRouter>({
     api: createTRPCClient<Router>({ links: [failoverLink({ ...deps, enqueue })] }),
     enqueue,
     waitForJob: createResultWaiter(deps),
+    getToken: () => deps.credentials.get(),
     serving: {
       state: selector.state,
       subscribe: selector.subscribe,

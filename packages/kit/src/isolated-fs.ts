@@ -52,6 +52,7 @@ export const stat = isolate('stat');
 export const statfs = isolate('statfs');
 export const truncate = isolate('truncate');
 export const unlink = isolate('unlink');
+export const utimes = isolate('utimes');
 
 /** An error handler that returns null for a system error. It rethrows a hang, which says nothing about the file. */
 export const nullUnlessHung = (error: unknown): null => {

@@ -1,5 +1,5 @@
 /**
- * Runs the boot test of VM backup verification. It starts a temporary VM without a network, on disks that the caller
+ * Runs the boot test of a VM backup or an imported VM. It starts a temporary VM without a network, on disks that the caller
  * has prepared, and checks whether the guest boots.
  */
 
@@ -79,7 +79,7 @@ export const runBootTest = async (
     qmp = process && (await connectMonitor(dir, process, signal));
     if (qmp === null || (await qmp.run('cont', {}, { signal }).catch(() => null)) === null)
       throw new AppError('QEMU_FAILED', {
-        message: `failed to start a test VM from the backup: ${await describeExit(dir, { run: name, aliveAtBytes: 0 })}`,
+        message: `failed to start the test VM: ${await describeExit(dir, { run: name, aliveAtBytes: 0 })}`,
       });
     return await observeBoot(qmp, { spec, dir }, signal);
   } finally {

@@ -98,6 +98,9 @@ export const createDiskTool = (searchPath: string) => {
       const args = ['convert', '-p', '-t', 'writeback', ...formats, ...backing, from.path, to.path];
       return runQemuImg(args, { signal, timeoutMs: LONG_TIMEOUT_MS, onOutput });
     },
+    /** Enlarges a disk. The new space reads as zeros. */
+    grow: ({ path, format }: Disk, sizeBytes: number, signal: AbortSignal): Promise<void> =>
+      runQemuImg(['resize', '-q', '-f', format, path, String(sizeBytes)], { signal }),
     /** Discards everything after the first `sizeBytes` bytes of a disk. */
     shrink: ({ path, format }: Disk, sizeBytes: number, signal: AbortSignal): Promise<void> =>
       runQemuImg(['resize', '-q', '--shrink', '-f', format, path, String(sizeBytes)], {

@@ -1,12 +1,13 @@
 /** Creates, restores and verifies VM backups on this node. The replicas decide where backups are stored. See DESIGN.md. */
 
 import { join } from 'node:path';
-import { backupCalls } from '@quorate/core/compute/backup-calls';
+import { backupCalls, MAX_BOOT_TEST_OUTPUT_CHARS } from '@quorate/core/compute/backup-calls';
 import type { Progress } from '@quorate/core/compute/link';
 import { mkdir, rm } from '@quorate/kit/isolated-fs';
 import { createMutex } from '@quorate/kit/mutex';
 import { BOOT_TEST_DIR } from '@quorate/qemu/boot-test';
 import type { AgentContext, CallContext } from '../context';
+import { bootTestDisks } from './boot-test-disks';
 import { cloneVm } from './clone';
 import { createBackup } from './create';
 import { type BackupContext, type BackupDeps, LOCAL_POOL_LOCATION } from './deps';
@@ -53,4 +54,11 @@ export const startBackupService = async (
   handle(backupCalls.verify, (input, call) =>
     withBootTestLock(() => verifyBackup(context, input, limitProgress(call)), call.signal),
   );
+  handle(backupCalls.bootTest, async (input, { signal }) => {
+    const { outcome, message, consoleText } = await withBootTestLock(
+      () => bootTestDisks(context, input, signal),
+      signal,
+    );
+    return { outcome, message, consoleText: consoleText.slice(-MAX_BOOT_TEST_OUTPUT_CHARS) };
+  });
 };

@@ -31,10 +31,15 @@ import { type BackupServer, serveBackup } from './serve';
 
 type Input = z.output<typeof backupCalls.verify.input>;
 type Result = z.input<typeof backupCalls.verify.output>;
-/** `dir` is the working directory of QEMU, which contains the NBD socket and a file for each volume. */
-type TestVm = { readonly spec: VmSpec; readonly dir: string; readonly server: BackupServer };
+type TestVm = Pick<Input, 'maxBytes' | 'pool'> & {
+  readonly spec: VmSpec;
+  /** The working directory of QEMU. Its NBD socket has an export with the name of each disk's volume. */
+  readonly dir: string;
+  /** The content of the firmware volumes by their names. */
+  readonly firmware: ReadonlyMap<string, Buffer>;
+};
 
-const SOCKET = 'backup.sock';
+export const NBD_SOCKET = 'backup.sock';
 const STAT_BLOCK_BYTES = 512;
 const MAX_MESSAGE_CHARS = 1_000;
 
@@ -72,12 +77,8 @@ export const verifyBackup = async (context: BackupContext, input: Input, call: C
   const firmwareVars = findVolume(BACKUP_FILES.firmwareVars)?.volume;
   const tpmState = findVolume(BACKUP_FILES.tpmState)?.volume;
   const spec = buildTestSpec(input, { disks, firmwareVars, tpmState });
-  const dir = join(context.bootTestRoot, spec.id);
-  // As with regular VMs, QEMU may run as another user, and no other user must be able to reach its directory.
-  await mkdir(context.bootTestRoot, { recursive: true, mode: 0o700 });
-  await mkdir(dir, { mode: 0o711 });
   try {
-    return await readAndBoot(context, { ...input, spec, dir }, call);
+    return await withTestDirectory(context, spec.id, (dir) => readAndBoot(context, { ...input, spec, dir }, call));
   } catch (error) {
     // Other errors, such as an unreachable destination, say nothing about the backup.
     if (!isAppError(error) || !['REPOSITORY_CORRUPT', 'NOT_FOUND'].includes(error.code)) throw error;
@@ -86,6 +87,21 @@ export const verifyBackup = async (context: BackupContext, input: Input, call: C
       isRepositoryCorrupt: isDataLoss(error),
       packIds: PackIdsSchema.safeParse(error.data['packIds']).data,
     };
+  }
+};
+
+/** Provides the working directory of the test VM with this ID while `use` runs. */
+export const withTestDirectory = async <T>(
+  { bootTestRoot }: BackupContext,
+  id: string,
+  use: (dir: string) => Promise<T>,
+): Promise<T> => {
+  const dir = join(bootTestRoot, id);
+  // As with regular VMs, QEMU may run as another user, and no other user must be able to reach its directory.
+  await mkdir(bootTestRoot, { recursive: true, mode: 0o700 });
+  await mkdir(dir, { mode: 0o711 });
+  try {
+    return await use(dir);
   } finally {
     await removeRunDirectory(dir);
   }
@@ -94,7 +110,7 @@ export const verifyBackup = async (context: BackupContext, input: Input, call: C
 /** Throws the error of a failed read, because the guest's behavior after that read says nothing about its boot. */
 const readAndBoot = async (
   context: BackupContext,
-  input: Input & Omit<TestVm, 'server'>,
+  input: Input & Omit<TestVm, 'firmware'>,
   { signal, progress }: CallContext,
 ): Promise<BootTestResult> => {
   const readFailure = new AbortController();
@@ -102,7 +118,7 @@ const readAndBoot = async (
     readFailure.abort(error);
     return 'fail' as const;
   };
-  const server = await serveBackup(context, { ...input, socketPath: join(input.dir, SOCKET), onReadError }, signal);
+  const server = await serveBackup(context, { ...input, socketPath: join(input.dir, NBD_SOCKET), onReadError }, signal);
   try {
     progress({ percent: null, message: 'verifying the data' });
     const readBytes = await server.reader.readBack({
@@ -112,7 +128,7 @@ const readAndBoot = async (
     progress({ percent: null, message: 'running the boot test without a network' });
     const { outcome, message, consoleText } = await bootTestVm(
       context,
-      { ...input, server },
+      { ...input, firmware: await readFirmware(server, input) },
       AbortSignal.any([signal, readFailure.signal]),
     ).finally(() => readFailure.signal.throwIfAborted());
     const checked = `${input.verified === undefined ? 'all' : 'the new'} data passed the integrity checks`;
@@ -126,7 +142,18 @@ const readAndBoot = async (
   }
 };
 
-const requireResources = ({ qemu }: BackupContext, { memoryBytes }: Pick<VmSpec, 'memoryBytes'>): Qemu => {
+const readFirmware = async ({ reader }: BackupServer, { files, spec }: Input & Pick<TestVm, 'spec'>) => {
+  const firmware = new Map<string, Buffer>();
+  for (const file of files.filter(({ name }) => name === spec.firmwareVars?.name || name === spec.tpmState?.name)) {
+    const content = Buffer.alloc(file.sizeBytes);
+    await (await reader.openDisk(file)).read(content, 0);
+    firmware.set(file.name, content);
+  }
+  return firmware;
+};
+
+/** Returns QEMU. Throws `QEMU_MISSING`, or `NODE_UNSCHEDULABLE` if the test VM does not fit into the free memory. */
+export const requireResources = ({ qemu }: BackupContext, { memoryBytes }: Pick<VmSpec, 'memoryBytes'>): Qemu => {
   if (qemu === null)
     throw new AppError('QEMU_MISSING', {
       message: 'cannot run the boot test because QEMU is not installed on this node',
@@ -151,23 +178,19 @@ const buildTestSpec = (
   bootOrder: getDiskBootOrder(settings ?? {}),
 });
 
-/** Boots a temporary VM from overlays on top of the backup's NBD exports. */
-const bootTestVm = async (context: BackupContext, vm: Input & TestVm, signal: AbortSignal): Promise<BootTestResult> => {
+/** Boots a temporary VM from overlays on top of NBD exports, with copies of its firmware volumes. */
+export const bootTestVm = async (context: BackupContext, vm: TestVm, signal: AbortSignal): Promise<BootTestResult> => {
   const { launcher, pools, scratch } = context;
-  const { spec, dir, server, files, pool, maxBytes = Number.POSITIVE_INFINITY } = vm;
+  const { spec, dir, pool, maxBytes = Number.POSITIVE_INFINITY } = vm;
   const qemu = requireResources(context, spec);
   const getPath = ({ name }: Pick<Volume, 'name'>): string => join(dir, name);
   for (const { volume, sizeBytes } of spec.disks) {
     // The relative path stays within the length limit of a socket address.
-    const base = { name: `nbd+unix:///${volume.name}?socket=${SOCKET}`, format: 'raw' };
+    const base = { name: `nbd+unix:///${volume.name}?socket=${NBD_SOCKET}`, format: 'raw' };
     await pools.tool.create({ path: getPath(volume), format: 'qcow2', sizeBytes, base }, signal);
   }
-  for (const file of files.filter(({ name }) => name === spec.firmwareVars?.name || name === spec.tpmState?.name)) {
-    const disk = await server.reader.openDisk(file);
-    const content = Buffer.alloc(file.sizeBytes);
-    await disk.read(content, 0);
-    await writeSmallVolume({ img: qemu.img, scratch, signal }, getPath(file), content);
-  }
+  for (const [name, content] of vm.firmware)
+    await writeSmallVolume({ img: qemu.img, scratch, signal }, getPath({ name }), content);
   const { prepareRun, releaseTpm } = context.vms.firmware.forTemporaryVm(getPath);
   const boot = (limited: AbortSignal): Promise<BootTestResult> =>
     prepareRun({ spec, dir }, limited)

@@ -57,6 +57,9 @@ export const startFirmwareService = async (
   return {
     /** Implements `firmwareCalls.create`. */
     create: (arch: GuestArchitecture, volumes: FirmwareVolumes) => createVolumes(context, arch, volumes),
+    /** Creates a firmware volume with this content, unless the volume exists. */
+    createFrom: (volume: Volume, content: Buffer) =>
+      deps.createVolume(volume, (path) => writeSmallVolume(getTools(), path, content)),
     /** Implements `firmwareCalls.copy`. */
     copy: (vm: LockedVm, to: FirmwareVolumes) => copyVolumes(context, vm, to),
     /** Returns the current content of a firmware volume, without its snapshots. */

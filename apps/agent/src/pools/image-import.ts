@@ -34,7 +34,7 @@ import { detectCompression, detectImage, invalidImageError, requireLength } from
 import { type ImageTools, openImageTools } from '@quorate/qemu/import/image-tools';
 import type { AgentContext } from '../context';
 import { type PoolDriver, requireIdleVolume, type Workspace, withWriteLimit } from './driver';
-import { type Charge, createImportLimiter, withImageFile, writeSparseFile } from './import-files';
+import { type Charge, type createImportLimiter, withImageFile, writeSparseFile } from './import-files';
 import { createDuplex } from './streams';
 
 type ImportDeps = {
@@ -42,6 +42,7 @@ type ImportDeps = {
   readonly tool: DiskTool;
   readonly searchPath: string;
   readonly proxySettings: ProxySettings;
+  readonly withImportLimit: ReturnType<typeof createImportLimiter>;
 };
 /** One import. Each step replaces the file at `path` with its result. */
 type Import = ImportDeps &
@@ -52,6 +53,8 @@ type Import = ImportDeps &
     readonly signal: AbortSignal;
     readonly report: (label: string, percent?: number) => void;
   };
+/** The part of an import that the conversion needs. */
+type Conversion = Pick<Import, 'charge' | 'declaredFormat' | 'name' | 'path' | 'report' | 'workspace'>;
 type Content = { readonly sizeBytes: number; readonly content: AsyncIterable<Buffer> };
 
 /** Zeros use no space in a sparse file, so the free space alone does not limit the output of a decompressor. */
@@ -60,7 +63,7 @@ const MAX_DECOMPRESSED_BYTES = 2 * 2 ** 40;
 const METADATA_MARGIN = { bytes: 4 * 2 ** 20, fraction: 0.01 };
 
 export const registerImageImport = ({ serve }: Pick<AgentContext, 'serve'>, deps: ImportDeps): void => {
-  const withImportLimit = createImportLimiter();
+  const { withImportLimit } = deps;
   serve(imageImportStream, async (request, linkSignal) => {
     const { stream, input, output } = createDuplex();
     const closed = new AbortController();
@@ -174,7 +177,7 @@ const mergeDisk = async ({ getDriver, tool, workspace, charge, path, report, sig
 };
 
 /** Decompresses the file if it is compressed. Returns true if the file was replaced. */
-const decompress = async (task: Import, tools: ImageTools): Promise<boolean> => {
+const decompress = async (task: Conversion, tools: ImageTools): Promise<boolean> => {
   const compression = detectCompression(await withImageFile(task, (file) => file.read(0, 8)));
   if (compression === null) return false;
   task.report(`decompressing the image (${compression})`);
@@ -193,8 +196,12 @@ const decompress = async (task: Import, tools: ImageTools): Promise<boolean> => 
   return true;
 };
 
-/** Validates the file, and converts it unless it is a qcow2, raw or ISO image. */
-const convert = async (task: Import, tools: ImageTools): Promise<{ format: ImageFormat; isConverted: boolean }> => {
+/** Validates the file, and converts it unless it is a qcow2, raw or ISO image that becomes a base image. */
+const convert = async (
+  task: Conversion,
+  tools: ImageTools,
+  { isDisk = false } = {},
+): Promise<{ format: ImageFormat; isConverted: boolean }> => {
   task.report('inspecting the image');
   const { format, rawBytes } = await withImageFile(task, (file) => detectImage(file, task.declaredFormat));
   if (format === 'qcow2') {
@@ -202,7 +209,6 @@ const convert = async (task: Import, tools: ImageTools): Promise<{ format: Image
     await withImageFile(task, async (file) => requireLength(file, await findQcow2End(file)));
   }
   // A VM's own disk is always a new qcow2 file, so that it supports snapshots and has none from its source.
-  const isDisk = task.diskName !== undefined;
   if (isDisk && format === 'iso') throw invalidImageError(task.name, 'is an ISO image, not a disk');
   if (!isDisk && (format === 'qcow2' || format === 'raw' || format === 'iso')) return { format, isConverted: false };
   if (rawBytes !== null) {
@@ -221,7 +227,7 @@ const convert = async (task: Import, tools: ImageTools): Promise<{ format: Image
 };
 
 /** Returns the sizes and the firmware of a finished base image. */
-const describeImage = (task: Import, tools: ImageTools, format: ImageFormat) =>
+const describeImage = (task: Conversion, tools: ImageTools, format: ImageFormat) =>
   withImageFile(task, async (file) => {
     const { sizeBytes } = file;
     if (format === 'iso') return { sizeBytes, virtualBytes: null, firmware: await detectIsoFirmware(file) };
@@ -234,6 +240,20 @@ const describeImage = (task: Import, tools: ImageTools, format: ImageFormat) =>
     return { sizeBytes, virtualBytes: readQcow2Header(head)?.virtualBytes ?? null, firmware };
   });
 
+/**
+ * Replaces the file at `task.path`, which may be compressed, with a new qcow2 file for a VM's own disk.
+ *
+ * @returns The virtual size of the disk in bytes.
+ * @throws AppError `IMAGE_INVALID`, `POOL_FULL`, `QUOTA_EXCEEDED` or `UNSUPPORTED`.
+ */
+export const convertDisk = async (task: Conversion, tools: ImageTools): Promise<number> => {
+  await decompress(task, tools);
+  await convert(task, tools, { isDisk: true });
+  const { virtualBytes } = await describeImage(task, tools, 'qcow2');
+  if (!virtualBytes) throw invalidImageError(task.name, 'is an empty disk');
+  return virtualBytes;
+};
+
 const finishImport = async (task: Import, tools: ImageTools, sha256: string): Promise<ImportedImage> => {
   const { name, path, signal } = task;
   const wasCompressed = await decompress(task, tools);
@@ -244,11 +264,11 @@ const finishImport = async (task: Import, tools: ImageTools, sha256: string): Pr
   const [baseSha256] = await Promise.all([
     wasCompressed || isConverted ? hashFile(path, signal) : sha256,
     file
-      .chmod(task.diskName === undefined ? 0o400 : 0o600)
+      .chmod(0o400)
       .then(() => file.sync())
       .finally(() => file.close()),
   ]);
   signal.throwIfAborted();
-  await task.workspace.publish(path, task.diskName ?? baseImageName({ name, sha256, format }));
+  await task.workspace.publish(path, baseImageName({ name, sha256, format }));
   return { sha256, baseSha256, format, ...description };
 };

@@ -21,7 +21,10 @@ const CLAIM_BYTES = 16 * 2 ** 20;
  */
 export const createImportLimiter = () => {
   const running = new Set<{ readonly key: string; ownBytes: number; countedBytes: number }>();
-  return async <T>({ limit, pool }: ImportRequest, work: (charge: Charge) => Promise<T>): Promise<T> => {
+  return async <T>(
+    { limit, pool }: Pick<ImportRequest, 'limit' | 'pool'>,
+    work: (charge: Charge) => Promise<T>,
+  ): Promise<T> => {
     if (limit === undefined) return work(() => undefined);
     const key = `${limit.project} ${pool.name}`;
     const listRelated = () => [...running].filter((other) => other.key === key);

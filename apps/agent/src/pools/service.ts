@@ -28,6 +28,7 @@ import { createPoolDrivers } from './drivers';
 import { createHealthProbe } from './health-probe';
 import { registerImageBackups } from './image-backup';
 import { registerImageImport } from './image-import';
+import { createImportLimiter } from './import-files';
 import { createDuplex, registerVolumeStreams } from './streams';
 import { trackCreations } from './track-creations';
 import { createPoolWatch, type PoolWatch } from './watch';
@@ -74,7 +75,8 @@ export const createPoolService = (agent: PoolContext, proxySettings: ProxySettin
   registerMoveMarkCalls(context, deps);
   registerVolumeStreams(context, { ...deps, requireIdle });
   registerImageBackups(context, deps);
-  registerImageImport(context, { ...deps, searchPath: context.searchPath, proxySettings });
+  const withImportLimit = createImportLimiter();
+  registerImageImport(context, { ...deps, searchPath: context.searchPath, proxySettings, withImportLimit });
   context.handle(volumeCalls.create, async ({ volume, sizeBytes, base }, { signal }) => {
     await getDriver(volume.pool).createDisk({ ...volume, sizeBytes, base }, signal);
     return {};
@@ -113,6 +115,7 @@ export const createPoolService = (agent: PoolContext, proxySettings: ProxySettin
     activation: drivers.activation,
     fencing: drivers.fencing,
     watch,
+    withImportLimit,
     locate: (volume: Volume) => getDriver(volume.pool).locate(volume),
     /**
      * Creates a volume, unless it exists, from what `fill` writes to the given path. Throws `POOL_FULL` or

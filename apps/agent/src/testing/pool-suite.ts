@@ -30,7 +30,7 @@ const runIo = ({ path, format }: DiskLocation, command: string): void =>
 
 /** Starts a node that uses `pool`, and puts the tiny guest's base image there. The node stops when the test finishes. */
 export const openPoolNode = async (pool: PoolLocation, getConnection?: () => CephConnection) => {
-  const { context, links, node, close } = linkInMemory();
+  const { context, links, node, close, disconnect, reconnect } = linkInMemory();
   onTestFinished(async () => {
     await close();
     killQemusUnder(context.dir);
@@ -73,6 +73,8 @@ export const openPoolNode = async (pool: PoolLocation, getConnection?: () => Cep
   const { activation, fencing, getPath, locate, tool } = pools;
   return {
     ...{ driver, activation, fencing, getPath, locate, tool },
+    ...{ links, node, disconnect, reconnect },
+    dir: context.dir,
     pool,
     base,
     call,

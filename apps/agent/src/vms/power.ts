@@ -4,6 +4,7 @@ import { rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { needsClientRecords } from '@quorate/core/compute/devices';
 import { bootMemoryBytes } from '@quorate/core/compute/guest-memory';
+import { requireSourceIsOff } from '@quorate/core/compute/import-confirmation';
 import type { ProcessState, VmIso, VmSpec } from '@quorate/core/compute/vm';
 import { findDisk } from '@quorate/core/compute/vm-disks';
 import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error';
@@ -81,6 +82,7 @@ export const launch = async (
   { signal, machineType = null, memoryBytes, isIncoming = false, onStarted, ...options }: LaunchOptions,
 ): Promise<void> => {
   const { context, dir } = vm;
+  requireSourceIsOff(spec);
   const { system, accel, version } = selectEmulator(requireQemu(context), spec);
   if (spec.ha && context.claims === undefined)
     throw new AppError('NODE_UNSCHEDULABLE', {

@@ -1,32 +1,44 @@
-// Implements `quorate vm import`, which creates a VM from an export of VMware or VirtualBox.
+// Implements `quorate vm import`, which creates a VM from Proxmox VE, libvirt or an OVA file, and `vm confirm-import`.
 
-import { NamedFileSchema } from '@quorate/core/api/files';
+import { createHash } from 'node:crypto';
 import {
-  ExportedHardwareSchema,
   type ImportVmInput,
   ImportVmInputSchema,
-  importFileName,
   suggestVmName,
   type VmImportPlan,
   VmImportPlanSchema,
+  VmImportStatusSchema,
 } from '@quorate/core/api/vm-import';
-import { VmTaskSchema } from '@quorate/core/api/vms';
-import { isAppError } from '@quorate/core/errors/app-error';
+import { NamedVmSchema, type Vm, type VmTask, VmTaskSchema, vmKind } from '@quorate/core/api/vms';
+import { describeImportBootTest } from '@quorate/core/compute/import-confirmation';
+import { DiskBusSchema, NicModelSchema } from '@quorate/core/compute/vm';
+import { DecompressedStartSchema } from '@quorate/core/compute/vm-import-calls';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { Option } from 'commander';
 import type { QuorateClient } from '../client';
+import { openSource } from '../import-sources/open-source';
+import type { Source } from '../import-sources/source';
 import type { Session } from '../session';
 import { formatBytes } from '../view/format';
-import { formatKeyValues, sanitizeLine } from '../view/table';
-import { type CommandFactory, defineCommand, parseWholeNumber, printResult, validateInput } from './command';
-import { uploadContent } from './file';
-import { openLocalOva } from './local-ova';
+import { sanitizeLine } from '../view/table';
+import { formatImportPlan } from '../view/vm-import';
+import { type CommandFactory, confirm, defineCommand, parseWholeNumber, printResult, validateInput } from './command';
+import { getResource } from './resource-requests';
+import { defineVmChangeCommand, runChange } from './vm-change';
+import { uploadSource } from './vm-import-upload';
 import { parseSettingOptions, type SettingOptions, withSettingOptions } from './vm-setting-options';
-import { followTask, NO_WAIT_OPTION, parseSize, type TaskOptions } from './vm-task';
+import { followTask, parseSize, type TaskOptions } from './vm-task';
 
 type ImportOptions = TaskOptions &
   SettingOptions &
   Pick<ImportVmInput, 'diskBus' | 'nicModel'> &
-  Partial<Record<'name' | 'configuration' | 'sourceVm' | 'cpus' | 'memory' | 'node' | 'pool', string>> &
-  Partial<Record<'keepMacs' | 'ha' | 'dryRun' | 'start', boolean>> & { readonly network?: readonly string[] };
+  Partial<Record<'name' | 'configuration' | 'vm' | 'cpus' | 'memory' | 'node' | 'pool', string>> &
+  Partial<Record<'keepMacs' | 'ha' | 'dryRun' | 'start' | 'sourceIsOff' | 'bootTest' | 'yes', boolean>> &
+  Partial<Record<'network' | 'path', readonly string[]>>;
+
+type Request = { readonly input: ImportVmInput; readonly source: Source; readonly options: ImportOptions };
+
+const collect = (value: string, before: readonly string[] = []) => [...before, value];
 
 /** Parses the values of `--network`. A source name can contain "=", but the name of a cluster network cannot. */
 const parseNetworks = (values: readonly string[] = []) => {
@@ -41,111 +53,197 @@ const parseNetworks = (values: readonly string[] = []) => {
   };
 };
 
-const parseOptions = (name: string, options: ImportOptions): ImportVmInput => {
-  const { configuration, sourceVm, diskBus, nicModel, cpus, memory, keepMacs, node, pool, ha, start } = options;
-  const size = {
+const parsePaths = (values: readonly string[] = []): Map<string, string> =>
+  new Map(
+    values.map((text) => {
+      const [, id, path] = /^([^=]+)=(.+)$/s.exec(text) ?? [];
+      if (id !== undefined && path !== undefined) return [id, path];
+      throw new AppError('INVALID_INPUT', {
+        message: `invalid --path ${JSON.stringify(text)}`,
+        hint: 'Use the name of a disk and a file, such as --path vda=/tmp/disk.qcow2.',
+      });
+    }),
+  );
+
+const buildRequest = ({ hardware, parts, version }: Source, options: ImportOptions): ImportVmInput => {
+  const { name = suggestVmName(hardware.name), cpus, memory, keepMacs, diskBus, nicModel, node, pool, ha } = options;
+  const { start, sourceIsOff, bootTest } = options;
+  const input = {
+    ...parseSettingOptions(options),
+    ...parseNetworks(options.network),
+    ...{ name, keepMacs, diskBus, nicModel, node, pool, ha, start, sourceIsOff, bootTest, hardware },
     cpus: cpus === undefined ? undefined : parseWholeNumber('--cpus', cpus),
     memoryBytes: memory === undefined ? undefined : parseSize('--memory', memory),
+    parts: parts.map(({ read: _, ...part }) => part),
   };
-  const upload = { file: importFileName(suggestVmName(name)), deleteFile: true };
-  const parsed = { ...size, ...upload, ...parseSettingOptions(options), ...parseNetworks(options.network) };
-  const input = { ...parsed, name, configuration, sourceVm, diskBus, nicModel, keepMacs, node, pool, ha, start };
-  return ImportVmInputSchema.parse(validateInput(ImportVmInputSchema, input, 'vm import'));
+  // The allocated size of a file can change without a change of its content.
+  const identity = JSON.stringify([version, { ...input, parts: undefined }]);
+  const resumeKey = version === null ? undefined : createHash('sha256').update(identity).digest('hex');
+  return ImportVmInputSchema.parse(validateInput(ImportVmInputSchema, { ...input, resumeKey }, 'vm import'));
 };
 
-const formatPlan = (plan: VmImportPlan): string => {
-  const firmware = [plan.firmware?.toUpperCase(), plan.secureBoot && 'Secure Boot', plan.tpm && 'TPM 2.0'];
-  const nics = plan.nics.map(({ from, network, mac }) => `${network} (was "${from}"${mac === null ? '' : `, ${mac}`})`);
-  const summary = formatKeyValues([
-    ['Name', plan.name],
-    ['Node', plan.node],
-    ['Size', `${plan.cpus} vCPU, ${formatBytes(plan.memoryBytes)} memory`],
-    ['Firmware', firmware.filter(Boolean).join(', ')],
-    ['Profile', plan.profile ?? null],
-    [
-      'Disks',
-      plan.disks.map(({ sizeBytes }) => (sizeBytes === null ? 'unknown size' : formatBytes(sizeBytes))).join(', '),
-    ],
-    ['Storage pool', plan.pool],
-    ['High availability', plan.ha ? 'enabled' : 'disabled'],
-    ['NICs', sanitizeLine(nics.join(', ')) || 'none'],
-  ]);
-  const formatList = (title: string, entries: readonly string[]): string =>
-    entries.length === 0 ? '' : `\n${title}:\n${entries.map((entry) => `- ${sanitizeLine(entry)}\n`).join('')}`;
-  return summary + formatList('Not carried over', plan.omitted) + formatList('Notes', plan.notes);
+/** Returns the import that an earlier run of the same command has started, or null. */
+const findResumable = async (client: QuorateClient, { name, resumeKey }: ImportVmInput) => {
+  const status = await client
+    .request(VmImportStatusSchema, (api, callOptions) => api.vms.importStatus.query({ name }, callOptions))
+    .catch((error: unknown) => (isAppError(error, 'NOT_FOUND') ? null : Promise.reject(error)));
+  if (status === null || status.resumeKey === resumeKey) return status;
+  throw new AppError('CONFLICT', {
+    message: `VM ${status.name} is already being imported, from another source or with other options`,
+    hint: `Choose another name with --name, or cancel that import with "quorate job cancel ${status.jobId}".`,
+  });
 };
 
-const startImport = (client: QuorateClient, input: ImportVmInput) =>
-  client
-    .request(VmTaskSchema, (api, callOptions) => api.vms.import.mutate(input, callOptions))
-    .catch(async (error: unknown) => {
-      // Keep the upload unless the file itself is the problem, so that a corrected command does not upload it again.
-      if (isAppError(error, 'OVA_INVALID'))
-        await client
-          .request(NamedFileSchema, (api, callOptions) => api.files.delete.mutate({ name: input.file }, callOptions))
-          .catch(() => undefined);
-      throw error;
+const formatNamedFiles = ({ namedFiles }: Source): string =>
+  namedFiles.length === 0
+    ? ''
+    : `\nFiles on this computer that the XML names:\n${namedFiles.map((file) => `- ${sanitizeLine(file)}\n`).join('')}`;
+
+/** Shows the preview, and starts the job. Returns null after a dry run. */
+const previewAndStart = async (session: Session, client: QuorateClient, request: Request) => {
+  const { input, source, options } = request;
+  const { resumeKey: _, ...description } = input;
+  const plan = await client.request(VmImportPlanSchema, (api, callOptions) =>
+    api.vms.planImport.query(description, callOptions),
+  );
+  const preview = `${formatImportPlan(plan)}${formatNamedFiles(source)}`;
+  if (options.dryRun) {
+    const result = { ...plan, localFiles: source.namedFiles };
+    printResult(session, result, () => `${preview}\nThis was a dry run. No VM was created.\n`);
+    return null;
+  }
+  // The XML can come from anyone, and can name any file that this user may read.
+  const needsApproval = source.namedFiles.length > 0 && !options.yes;
+  if (!session.isJson || (needsApproval && session.terminal.isInteractive)) session.terminal.err(`${preview}\n`);
+  if (needsApproval)
+    await confirm(session, {
+      expected: 'yes',
+      operation: 'uploading the files that the XML names',
+      action: 'upload these files',
+      pastParticiple: 'imported',
     });
+  const task = await client.request(VmTaskSchema, (api, callOptions) => api.vms.import.mutate(input, callOptions));
+  return { ...plan, ...task };
+};
+
+const formatOutcome = ({ metadata: { fullName: name }, status }: Vm, isStarted: boolean): string => {
+  const sizes = status.disks.map(({ sizeBytes }) => formatBytes(sizeBytes)).join(', ');
+  const start = `Start the VM with "quorate vm start ${name}".`;
+  const confirmation = `The VM stays stopped. Shut down its source, and then run "quorate vm confirm-import ${name}".`;
+  const next = status.imported?.isSourceOff ? start : confirmation;
+  return [
+    `Imported VM ${name} on node ${status.node}. Disks: ${sizes}.`,
+    sanitizeLine(describeImportBootTest(status.imported ?? {})),
+    `${isStarted ? 'The VM is running.' : next}\n`,
+  ].join('\n');
+};
+
+const importSource = async (session: Session, client: QuorateClient, request: Request): Promise<void> => {
+  const { input, source, options } = request;
+  const resumed = options.dryRun ? null : await findResumable(client, input);
+  if (resumed !== null && !session.isJson) session.terminal.err(`resuming the import of VM ${resumed.name}\n`);
+  const task: (VmTask & Partial<VmImportPlan>) | null = resumed
+    ? VmTaskSchema.parse(resumed)
+    : await previewAndStart(session, client, request);
+  if (task === null) return;
+  await uploadSource(session, client, { task, source });
+  if (!options.wait) return printResult(session, task, () => `${task.jobId}\n`);
+  await followTask(session, client, task.jobId);
+  const vm = await getResource(session, vmKind, task.name);
+  const { imported, disks } = vm.status;
+  const actualDisks = disks.map(({ sizeBytes }, index) => ({ ...task.disks?.[index], sizeBytes }));
+  printResult(session, { ...task, ...imported, disks: actualDisks }, () => formatOutcome(vm, input.start));
+};
 
 const importVm = async (session: Session, options: ImportOptions, path: string): Promise<void> => {
-  const { ova, content } = await openLocalOva(path, options);
-  const input = parseOptions(options.name ?? suggestVmName(ova.vm.name), options);
-  const { file, deleteFile: _, ...request } = input;
   const client = await session.connect();
-  // The cluster validates the request before the upload, so that the command does not fail after uploading gigabytes.
-  const hardware = ExportedHardwareSchema.parse(ova.vm);
-  const preview = await client.request(VmImportPlanSchema, (api, callOptions) =>
-    api.vms.planImport.query({ ...request, hardware }, callOptions),
-  );
-  const plan = { ...preview, notes: [...ova.notes, ...preview.notes] };
-  if (options.dryRun)
-    return printResult(session, plan, () => `${formatPlan(plan)}\nThis was a dry run. No VM was created.\n`);
-  if (!session.isJson) session.terminal.err(`uploading ${formatBytes(content.sizeBytes)}\n`);
-  await uploadContent(session, client, { ...content, name: file });
-  const task = await startImport(client, input);
-  const result = { ...plan, ...task };
-  if (!options.wait) {
-    if (!session.isJson) session.terminal.err(formatPlan(result));
-    return printResult(session, result, () => `${task.jobId}\n`);
+  const decompress = async (start: Uint8Array) => {
+    const input = { content: Buffer.from(start).toString('base64') };
+    const { content } = await client.request(DecompressedStartSchema, (api, callOptions) =>
+      api.vms.decompressImport.query(input, callOptions),
+    );
+    return Buffer.from(content, 'base64');
+  };
+  const finished = new AbortController();
+  try {
+    const source = await openSource(path, {
+      configuration: options.configuration,
+      sourceVm: options.vm,
+      paths: parsePaths(options.path),
+      decompress,
+      openInput: session.terminal.openInput,
+      signal: AbortSignal.any([session.signal, finished.signal]),
+    });
+    await importSource(session, client, { input: buildRequest(source, options), source, options });
+  } finally {
+    finished.abort();
   }
-  await followTask(session, client, task.jobId);
-  const state = input.start ? 'The VM is running.' : `Start the VM with "quorate vm start ${task.name}".`;
-  printResult(
-    session,
-    result,
-    () => `${formatPlan(result)}\nImported VM ${task.name} on node ${task.node}. ${state}\n`,
-  );
 };
 
 export const vmImportCommand: CommandFactory = (run) =>
   withSettingOptions(
     defineCommand(
       'import',
-      'Create a VM from an export of VMware or VirtualBox, and list what cannot be carried over. Settings default to those of the export. To resume an interrupted upload, run the same command again.',
+      'Create a VM from a Proxmox VE backup, a libvirt domain, or an export of VMware or VirtualBox, and list what is not carried over. Settings default to those of the source. The VM stays stopped until you confirm that its source is off. To resume an interrupted upload, run the same command again.',
       [
         'quorate vm import appliance.ova --dry-run',
-        'quorate vm import appliance.ova --name erp --network "VM Network=lan" --start',
+        'quorate vm import vzdump-qemu-100.vma.zst --network vmbr0=lan --source-is-off --start',
+        'quorate vm import web.xml --path vda=/tmp/web.qcow2',
       ],
     )
-      .argument('<file>', 'an .ova file, or an .ovf file with its disks next to it')
-      .option('--name <name>', 'name of the new VM (default: derived from the name in the export)')
+      .argument(
+        '<source>',
+        'a plain or compressed .vma file, "-" for one on standard input, the XML of a domain, an .ova file, or an .ovf file',
+      )
+      .option('--name <name>', 'name of the new VM (default: derived from the name in the source)')
       .option(
         '--network <[source=]network>',
-        'network for the NICs that were in the source network, or for all other NICs; "none" omits the NICs; can be repeated (default: the bridge network with the same bridge and VLAN, or "default")',
-        (value, before: readonly string[] = []) => [...before, value],
+        'network for the NICs on a bridge or network of the source, such as vmbr0 or vmbr0.20, or for all other NICs; "none" omits the NICs; can be repeated (default: the network with the same bridge, or "default")',
+        collect,
       )
+      .option('--keep-macs', 'keep the MAC addresses of the source (default)')
       .option('--no-keep-macs', 'give the NICs new MAC addresses')
-      .option('--nic-model <model>', 'model of all NICs: virtio, e1000e, e1000 or vmxnet3 (default: as in the source)')
-      .option('--disk-bus <bus>', 'bus of all disks: virtio, scsi or sata (default: as in the source)')
-      .option('--source-vm <id>', 'ID or name of the VM to import from an export with several VMs')
+      .addOption(
+        new Option('--disk-bus <bus>', 'bus of all disks (default: as in the source)').choices(DiskBusSchema.options),
+      )
+      .addOption(
+        new Option('--nic-model <model>', 'model of all NICs (default: as in the source)').choices(
+          NicModelSchema.options,
+        ),
+      )
       .option('--node <node>', 'node to create the VM on (default: chosen by the scheduler)')
       .option('--pool <pool>', 'storage pool for the disks (default: the default pool, or "local")')
       .option('--ha', 'enable high availability (default: enabled if the VM gets a shared default pool)')
       .option('--no-ha', 'import the VM without high availability, even into a shared default pool')
-      .option('--configuration <id>', 'deployment option of the export (default: the option that the export prefers)')
+      .option('--vm <name>', 'the VM to import from an OVA file with several VMs')
+      .option('--configuration <id>', 'deployment option of an OVA file (default: the option that the file prefers)')
+      .option(
+        '--path <disk=file>',
+        'read a disk, "nvram" or "tpm" of a libvirt domain from this file; "none" omits NVRAM or TPM state; can be repeated',
+        collect,
+      )
       .option('--cpus <n>', 'number of vCPUs')
       .option('--memory <size>', 'amount of memory, such as 512M or 4G')
-      .option('--dry-run', 'validate the import and show the result, without uploading or creating anything')
-      .option('--start', 'start the VM after the import')
-      .option(...NO_WAIT_OPTION),
-  ).action(run((session, options: ImportOptions, [file = '']) => importVm(session, options, file)));
+      .option('--dry-run', 'validate the import and show the result, without creating anything')
+      .option('--no-boot-test', 'do not boot a temporary copy without a network after the upload')
+      .option('--source-is-off', 'confirm now that the source VM is off and stays off, so that the new VM can start')
+      .option('--start', 'start the VM after the import; requires --source-is-off')
+      .option('--yes', 'upload the files that the XML of a domain names without a confirmation prompt')
+      .option('--no-wait', 'print the job ID and exit after the upload, without waiting for the job to finish'),
+  ).action(run((session, options: ImportOptions, [source = '']) => importVm(session, options, source)));
+
+export const vmConfirmImportCommand: CommandFactory = (run) =>
+  defineVmChangeCommand(
+    'confirm-import',
+    'Confirm that the source of an imported VM is off and stays off. Until then, the imported VM cannot start.',
+    ['quorate vm confirm-import erp'],
+  ).action(
+    run((session, { wait }: TaskOptions, [name = '']) => {
+      const input = validateInput(NamedVmSchema, { name }, 'vm confirm-import');
+      return runChange(session, {
+        wait,
+        request: (api, callOptions) => api.vms.confirmImport.mutate(input, callOptions),
+        formatSuccess: (change) => `Confirmed the import. Start the VM with "quorate vm start ${change.name}".`,
+      });
+    }),
+  );

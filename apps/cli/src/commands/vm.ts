@@ -31,7 +31,7 @@ import { vmCloudInitCommand } from './vm-cloud-init';
 import { vmCreateCommand, vmSetCommand } from './vm-config';
 import { consoleCommand, logsCommand } from './vm-console';
 import { vmDiskCommand } from './vm-disk';
-import { vmImportCommand } from './vm-import';
+import { vmConfirmImportCommand, vmImportCommand } from './vm-import';
 import { vmMigrateCommand } from './vm-migrate';
 import { vmMoveCommand, vmRenameCommand } from './vm-move';
 import { vmNicCommand } from './vm-nic';
@@ -178,6 +178,7 @@ export const vmCommand = defineResourceCommand(vmKind, {
     show,
     vmCreateCommand,
     vmImportCommand,
+    vmConfirmImportCommand,
     vmSetCommand,
     vmCloudInitCommand,
     label,

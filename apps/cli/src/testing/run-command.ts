@@ -25,6 +25,7 @@ export type CommandOptions = {
   readonly firstAnswers?: readonly string[];
   /** The content of standard input. */
   readonly input?: string;
+  readonly openInput?: Terminal['openInput'];
   readonly raw?: Terminal['raw'];
   readonly secretOut?: Partial<Terminal['secretOut']>;
   readonly isOutTty?: boolean;
@@ -77,6 +78,7 @@ export const runCommand = async (args: readonly string[], options: CommandOption
       return options.answer ?? '';
     },
     readInput: async () => options.input ?? '',
+    openInput: options.openInput,
     ...(options.raw ? { raw: options.raw } : {}),
     now: options.now ?? (() => NOW_MS),
   };

@@ -23,7 +23,7 @@ export type Impact = (typeof IMPACTS)[number];
 const VERBS: Readonly<Record<Impact, string>> = {
   'read-only': `actions active activity browse bundle changes check completion database deleted diff download events explain export export-password failover-safe find get history hosts list logs members metrics
     inventory plan reboot-safe report schema show simulate ssh-config status top topology updates verify version volumes wait watch whoami`,
-  changes: `accept acknowledge add adopt approve attach clone confirm console copy cordon check-updates create enable end enqueue fetch finish grant import keep-disk label login logout mount-nfs mute password port-forward promote
+  changes: `accept acknowledge add adopt approve attach clone confirm confirm-import console copy cordon check-updates create enable end enqueue fetch finish grant import keep-disk label login logout mount-nfs mute password port-forward promote
     prune put recovery-codes release-reserve rename renew resize restore-reserve resume retry run scan set set-rules ssh start test transfer trust uncordon undelete unlock unmute unset upload use`,
   interrupts: `abort cancel connect-lan defrag demote deny detach disable drain install-updates migrate move move-vms pause rebalance reboot
     change-password reset-password restart rotate shutdown stop suspend take-over unlink unmount-nfs untrust`,

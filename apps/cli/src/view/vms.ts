@@ -2,6 +2,7 @@
 
 import type { ListVmsInput, ListVmsOutput, Vm } from '@quorate/core/api/vms';
 import { listNicAddresses } from '@quorate/core/compute/guest-addresses';
+import { describeImportBootTest } from '@quorate/core/compute/import-confirmation';
 import { describeRestore } from '@quorate/core/compute/instant-restore';
 import { describeMigration } from '@quorate/core/compute/migration-report';
 import { listPlacementRules, mergePlacementRules, NO_PLACEMENT_RULES } from '@quorate/core/compute/placement-rules';
@@ -240,9 +241,13 @@ export const formatVm = (vm: Vm, nowMs: number): string => {
     ...VM_SETTING_ENTRIES.map(([name, { label }]) => [label, formatVmSetting(getVmSettings(spec)[name])] as const),
     ...listPlacementRules(placement ?? NO_PLACEMENT_RULES),
     ['Restore', status.restore ? describeRestore(status.restore) : null],
+    ['Import', status.imported?.isSourceOff === false ? formatUnconfirmedImport(vm, status.imported) : null],
     ['Violated rule', status.placementProblem ?? null],
     ['Last migration', status.lastMigration ? describeMigration(status.lastMigration) : null],
     ['Relayed because', status.lastMigration?.relayReason ?? null],
     ['Created', metadata.createdAt && `${formatTimeAgo(metadata.createdAt, nowMs)} by ${metadata.createdBy}`],
   ]);
 };
+
+const formatUnconfirmedImport = ({ metadata }: Vm, imported: NonNullable<Vm['status']['imported']>): string =>
+  `${describeImportBootTest(imported)} To allow a start, shut down the source and run "quorate vm confirm-import ${metadata.fullName}".`;

@@ -16,6 +16,7 @@ import { METRICS_PATH } from './rest/metrics-exposition';
 import { OPENAPI_PATH } from './rest/openapi';
 import { type RestOperation, restOperations } from './rest/operations';
 import { SNAPSHOT_FILE_PATH, SNAPSHOT_MANIFEST_PATH } from './rest/snapshot-files';
+import { VM_IMPORT_CONTENT_PATH } from './rest/vm-import-content';
 import { declaredProcedures } from './router';
 
 /** Maps each route that is not a procedure to the procedure that the route calls to check access. */
@@ -28,6 +29,7 @@ const AUTHORIZING_PROCEDURES: Readonly<Record<string, string>> = {
   [`GET ${FILE_CONTENT_PATH}`]: 'files.get',
   [`PUT ${FILE_CONTENT_PATH}`]: 'files.upload',
   [`GET ${VM_BACKUP_CONTENT_PATH}`]: 'vmBackups.download',
+  [`PUT ${VM_IMPORT_CONTENT_PATH}`]: 'vms.importStatus',
   [`GET ${CONSOLE_SOCKET_PATH}`]: 'vms.console',
   [`GET ${TUNNEL_SOCKET_PATH}`]: 'vms.tunnel',
 };

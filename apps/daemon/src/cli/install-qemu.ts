@@ -35,8 +35,9 @@ const NODE_PACKAGES: readonly FeaturePackage[] = [
   { name: 'ovmf', feature: 'UEFI guests', isInstalled: () => listUefiFirmware().length > 0 },
   { name: 'swtpm', feature: 'VMs with a TPM', programs: ['swtpm'] },
   { name: 'dbus', feature: 'image imports', programs: ['dbus-daemon', 'dbus-broker'] },
+  { name: 'lzop', feature: 'imports of .vma.lzo backups', programs: ['lzop'] },
   { name: 'xz-utils', feature: 'imports of .xz images', programs: ['xz'] },
-  { name: 'zstd', feature: 'imports of .zst images', programs: ['zstd'] },
+  { name: 'zstd', feature: 'imports of .zst files', programs: ['zstd'] },
   { name: 'restic', feature: 'VM backups', programs: ['restic'] },
 ];
 /** QEMU's recommended packages include desktop libraries: several hundred packages that a server does not need. */

@@ -17,6 +17,8 @@ import { NODE_LINK_PATH, NODE_LINK_PROTOCOL, nodeRequests } from '@quorate/core/
 import { ConfigSchema } from '@quorate/core/config/schema';
 import { toAppError } from '@quorate/core/errors/app-error';
 import { type Invitation, parseInvitation } from '@quorate/core/join/invitation';
+import { parseOvf } from '@quorate/core/ova/ovf';
+import { buildOvf } from '@quorate/core/ova/testing/ovf-fixtures';
 import { ORIGINAL_CLUSTER } from '@quorate/core/suspension/lineage';
 import { testPath } from '@quorate/etcd/testing/etcd-binary';
 import { createReplicaClient, openUpgradedConnection } from '@quorate/host/replica-client';
@@ -333,12 +335,10 @@ describe('nodes of a running replica', { timeout: 60_000 }, () => {
         .poll(() => replica.call('query', 'nodes.get', { name: 'ceph1' }), POLL_OPTIONS)
         .toMatchObject({ status: { state: 'ready', storageMemoryBytes } });
     const arch = process.arch === 'arm64' ? 'aarch64' : 'x86_64';
-    const hardware = {
-      ...{ cpus: 1, memoryBytes: 2 ** 26, isWindows: false, arch, firmware: 'bios' },
-      ...{ secureBoot: false, tpm: false, disks: [{ capacityBytes: 2 ** 20 }], nics: [] },
-    };
+    const hardware = { ...parseOvf(buildOvf({ cpus: 1, memoryMib: 64, nics: [] })), arch };
     // The preview of an import runs the scheduler, and creates nothing.
-    const place = () => replica.call('query', 'vms.planImport', { name: 'web', node: 'ceph1', start: true, hardware });
+    const place = () =>
+      replica.call('query', 'vms.planImport', { name: 'web', node: 'ceph1', start: true, sourceIsOff: true, hardware });
     await waitForReservation(reservedMemoryBytes);
     await expect(place()).rejects.toThrow(/NODE_UNSCHEDULABLE.*memory/s);
 

@@ -1,7 +1,6 @@
 /** The entry point of a parser process. Every parser that the daemon uses must be listed here. */
 import { checksumsParser, listingParser } from '../modules/compute/catalogs/parsers';
 import { seedParser } from '../modules/compute/cloud-init/settings';
-import { ovfParser } from '../modules/compute/vms/lifecycle/ovf-parser';
 import { serveParsers } from '../platform/parsing/serve-parsers';
 
-serveParsers([seedParser, ovfParser, listingParser, checksumsParser]);
+serveParsers([seedParser, listingParser, checksumsParser]);

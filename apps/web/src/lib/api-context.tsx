@@ -16,7 +16,7 @@ import { createQueryClient } from './query-client';
 
 export type ApiClient = TRPCClient<AppRouter>;
 /** The tRPC client, together with a view of the replica that it currently uses. */
-export type Api = { readonly api: ApiClient; readonly serving: ServingView };
+export type Api = { readonly api: ApiClient; readonly serving: ServingView; readonly getToken: () => string | null };
 
 /** Builds the query options, keys and filters of each procedure: `useQuery(trpc.vms.get.queryOptions({ name }))`. */
 export type Trpc = TRPCOptionsProxy<AppRouter>;
@@ -25,7 +25,7 @@ export type Trpc = TRPCOptionsProxy<AppRouter>;
 export type QueryError = TRPCClientErrorLike<AppRouter>;
 
 const trpcContext = createTRPCContext<AppRouter>();
-const ServingContext = createContext<ServingView | null>(null);
+const ClientContext = createContext<Api | null>(null);
 
 type ApiProviderProps = {
   readonly client: Api;
@@ -48,13 +48,13 @@ export const ApiProvider = ({ client, onFailure, status, children }: ApiProvider
     return created;
   });
   return (
-    <ServingContext value={client.serving}>
+    <ClientContext value={client}>
       <QueryClientProvider client={queryClient}>
         <trpcContext.TRPCProvider trpcClient={client.api} queryClient={queryClient}>
           {children}
         </trpcContext.TRPCProvider>
       </QueryClientProvider>
-    </ServingContext>
+    </ClientContext>
   );
 };
 
@@ -65,7 +65,7 @@ const subscribeToNothing = () => () => undefined;
  * API or, if no user is signed in, of the replica that served the page.
  */
 export const useServingUrl = (): string => {
-  const serving = useContext(ServingContext);
+  const serving = useContext(ClientContext)?.serving;
   return useSyncExternalStore(
     serving?.subscribe ?? subscribeToNothing,
     () => serving?.state().url ?? getHomeUrl(),
@@ -79,10 +79,16 @@ export const useApi = trpcContext.useTRPCClient;
 /** Returns the builder of query options, keys and filters for the current session. */
 export const useTRPC = trpcContext.useTRPC;
 
+/** Returns the whole client of the current session, for requests that are not procedures. */
+export const useClient = (): Api => {
+  const client = useContext(ClientContext);
+  if (!client) throw new Error('the API client is available only inside an ApiProvider');
+  return client;
+};
+
 /** Returns the state of the replica that currently serves the API, and functions to switch to another replica. */
 export const useServing = (): ServingState & Omit<ServingView, 'state' | 'subscribe'> => {
-  const serving = useContext(ServingContext);
-  if (!serving) throw new Error('useServing must be used inside an ApiProvider');
+  const { serving } = useClient();
   const state = useSyncExternalStore(serving.subscribe, serving.state, serving.state);
   const { seekReady, search, isReady, use } = serving;
   return { ...state, seekReady, search, isReady, use };

@@ -11,9 +11,10 @@ import {
   VlanSchema,
   VmIdSchema,
 } from '../compute/vm';
+import { ImportPartSchema, MAX_IMPORT_PARTS, UploadPositionSchema } from '../compute/vm-import-calls';
 import { VM_SETTING_FIELDS } from '../compute/vm-settings';
 import { DescriptionSchema, LabelsSchema } from '../resources/metadata';
-import { FileNameSchema } from './files';
+import { Sha256Schema } from '../text/checksums';
 import { NicRequestSchema, VmMemoryBytesSchema, VmRequestSpecSchema } from './vm-spec';
 
 const SourceNetworkSchema = z.string().max(100);
@@ -99,12 +100,6 @@ export const ImportedSizeSchema = z.object({
 
 const ImportOptionsSchema = z.object({
   name: FullNameSchema.describe('Name of the new VM.'),
-  configuration: z
-    .string()
-    .max(256)
-    .optional()
-    .describe('Deployment option. Default: the one that the export prefers.'),
-  sourceVm: z.string().max(256).optional().describe('The ID or name of the VM to import from an OVA with several VMs.'),
   ...ImportedSizeSchema.shape,
   network: TargetNetworkSchema.optional().describe(
     'Network of the NICs that `networkMap` does not cover. A tagged NIC keeps its VLAN. Use null to omit those NICs. Default: the bridge network with the same bridge and VLAN, or else `default` for an untagged NIC.',
@@ -125,24 +120,43 @@ const ImportOptionsSchema = z.object({
   ),
   ha: VmRequestSpecSchema.shape.ha,
   ...VM_SETTING_FIELDS,
-  start: z.boolean().default(false),
+  sourceIsOff: z
+    .boolean()
+    .default(false)
+    .describe('Confirm that the source VM is off and stays off. Otherwise, the new VM cannot start until you confirm.'),
+  bootTest: z.boolean().default(true).describe('Boot a temporary copy without a network after the upload.'),
+  start: z.boolean().default(false).describe('Start the VM after the import. Requires `sourceIsOff`.'),
 });
 export type ImportVmOptions = z.output<typeof ImportOptionsSchema>;
 
-export const ImportVmInputSchema = ImportOptionsSchema.extend({
-  file: FileNameSchema.describe('Name of the uploaded OVA file.'),
-  deleteFile: z
-    .boolean()
-    .default(false)
-    .describe('Delete the file when the import has succeeded or has been rejected.'),
+export const PlanVmImportInputSchema = ImportOptionsSchema.extend({
+  hardware: ExportedHardwareSchema.describe('The description that the client has read from the source.'),
+  parts: z
+    .array(ImportPartSchema)
+    .max(MAX_IMPORT_PARTS)
+    .default([])
+    .describe('The content that the client will upload: one VMA file, or a file for each `part` in `hardware`.'),
+});
+export type PlanVmImportInput = z.output<typeof PlanVmImportInputSchema>;
+
+export const ImportVmInputSchema = PlanVmImportInputSchema.extend({
+  resumeKey: Sha256Schema.optional().describe(
+    'A digest that identifies the source and the options. A client may resume an import whose status has its key.',
+  ),
 });
 export type ImportVmInput = z.output<typeof ImportVmInputSchema>;
 
-export const PlanVmImportInputSchema = ImportOptionsSchema.extend({
-  file: FileNameSchema.optional().describe('Name of the uploaded OVA file. Use either `file` or `hardware`.'),
-  hardware: ExportedHardwareSchema.optional().describe('The hardware of an export that has not been uploaded yet.'),
+/** A running import. */
+export const VmImportStatusSchema = z.object({
+  name: z.string(),
+  node: z.string(),
+  jobId: z.string(),
+  resumeKey: z.string().nullable(),
+  position: UploadPositionSchema,
+  /** What the job is doing, or null if it has not reported anything yet. */
+  progress: z.object({ message: z.string(), percent: z.number().nullable() }).nullable(),
 });
-export type PlanVmImportInput = z.output<typeof PlanVmImportInputSchema>;
+export type VmImportStatus = z.infer<typeof VmImportStatusSchema>;
 
 /** The VM that an import would create. */
 export const VmImportPlanSchema = z.object({
@@ -174,9 +188,6 @@ export const VmImportPlanSchema = z.object({
   notes: z.array(z.string()),
 });
 export type VmImportPlan = z.infer<typeof VmImportPlanSchema>;
-
-/** Returns the name under which the CLI and the dashboard upload the OVA file of a VM. */
-export const importFileName = (vm: string): string => `import-${vm}.ova`;
 
 /** Derives a valid VM name from the name in an export. */
 export const suggestVmName = (exported: string): string =>

@@ -7,6 +7,7 @@ import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { DowntimeSchema } from '../compute/downtime';
 import { ForwardSchema } from '../compute/forward';
+import { VmImportStateSchema } from '../compute/import-confirmation';
 import { MigrationReportSchema } from '../compute/migration-report';
 import {
   CloudInitSummarySchema,
@@ -96,6 +97,8 @@ const VM_STATUS = {
   lastMigration: MigrationReportSchema.optional(),
   /** Present while the VM's disks are being copied from a backup. */
   restore: VmRestoreStatusSchema.optional(),
+  /** Present for an imported VM, which cannot start until a user has confirmed that its source is off. */
+  imported: VmImportStateSchema.optional(),
   snapshots: z.array(VmSnapshotSchema),
   /** The job that is currently operating on the VM. Until it finishes, only a forced stop is accepted. */
   task: z.object({ jobId: z.string(), kind: z.string() }).nullable(),

@@ -158,4 +158,14 @@ export const backupCalls = {
       consoleText: z.string().max(MAX_BOOT_TEST_OUTPUT_CHARS),
     }),
   ),
+  /** Runs the same boot test on the volumes of a VM that has no process, and does not change them. */
+  bootTest: nodeCall(
+    'backup.boot-test',
+    z.object({ spec: VmSpecSchema, maxBytes: z.number().int().min(0).optional() }),
+    z.object({
+      outcome: VerificationOutcomeSchema,
+      message: z.string().max(1_000),
+      consoleText: z.string().max(MAX_BOOT_TEST_OUTPUT_CHARS),
+    }),
+  ),
 };

@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { Sha256Schema, Sha512Schema } from '../text/checksums';
 import { type ImageFormat, ImageFormatSchema, ImageNameSchema, SourceFormatSchema } from './image';
 import { nodeStream } from './link';
-import { PoolLocationSchema, VolumeNameSchema, VolumeSchema } from './vm';
+import { PoolLocationSchema, VolumeSchema } from './vm';
 
 const BytesSchema = z.number().int().nonnegative();
 
@@ -36,8 +36,6 @@ export const imageImportStream = nodeStream(
   z.object({
     name: ImageNameSchema,
     pool: PoolLocationSchema,
-    /** Stores the result as a writable qcow2 volume with this name, instead of as a base image. */
-    diskName: VolumeNameSchema.optional(),
     /** What the project's concurrent imports may write to the pool. Beyond that, the error is `QUOTA_EXCEEDED`. */
     limit: z.object({ project: z.string().max(64), bytes: BytesSchema }).optional(),
     source: ImportSourceSchema,

@@ -7,6 +7,7 @@ import { getLocalName, isFullNameIn, PROJECT_PATTERN, ProjectNameSchema } from '
 import { AllowedAddressesSchema } from './allowed-addresses';
 import { ForwardSchema } from './forward';
 import { GuestAgentReportSchema } from './guest-addresses';
+import { VmImportStateSchema } from './import-confirmation';
 import { NetworkBackendSchema } from './network-backend';
 import { PlacementRulesSchema } from './placement-rules';
 import { VM_SETTING_FIELDS } from './vm-settings';
@@ -239,6 +240,7 @@ export const VmSpecSchema = z.object({
   /** The job that last reverted the VM or restored it in place. The guest's generation ID depends on this field. */
   revertedBy: BoundedTextSchema.optional(),
   restore: InstantRestoreSchema.optional(),
+  imported: VmImportStateSchema.optional(),
   /** The cloud-init seed. The node rewrites it before a start if the NICs have changed. */
   seed: VolumeSchema.nullable(),
   cloudInit: CloudInitSummarySchema.optional(),

@@ -170,6 +170,10 @@ export const computeErrors = {
     ...conflict,
     remedy: 'Run "sudo apt-get install --no-install-recommends libguestfs0" on the VM host or on a trusted node.',
   },
+  IMPORT_NOT_CONFIRMED: {
+    ...conflict,
+    remedy: 'Shut down the source of the imported VM, and then run "quorate vm confirm-import".',
+  },
   VOLUME_ENCRYPTED: {
     ...conflict,
     remedy: 'Restore the backup as a new VM with "quorate vm backup restore", and unlock the volume in that VM.',

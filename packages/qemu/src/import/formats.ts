@@ -13,7 +13,7 @@ import { formatBytes } from '@quorate/core/text/format';
 import { findVmdkEnd, type ImageFile } from './allocation';
 import { findPartitionedBytes, HEAD_BYTES, hasBootSignature } from './boot-layout';
 
-export type Compression = 'gzip' | 'xz' | 'zstd';
+export type Compression = 'gzip' | 'lzop' | 'xz' | 'zstd';
 /** `rawBytes` is set if the file starts with a plain disk or ISO image of that size, which needs no conversion. */
 export type DetectedImage = { readonly format: SourceFormat; readonly rawBytes: number | null };
 type Candidate = ImageFile & { readonly head: Buffer; readonly footer: Buffer };
@@ -21,6 +21,7 @@ type Candidate = ImageFile & { readonly head: Buffer; readonly footer: Buffer };
 const SECTOR = 512;
 const COMPRESSION_MAGIC: readonly (readonly [Compression, string])[] = [
   ['gzip', '\x1f\x8b\x08'],
+  ['lzop', '\x89LZO\0'],
   ['xz', '\xfd7zXZ\0'],
   ['zstd', '\x28\xb5\x2f\xfd'],
   // pzstd starts its output with a skippable frame.
@@ -35,7 +36,7 @@ const UNSUPPORTED: readonly (readonly [number, string, string, string])[] = [
   [0, 'PK\x03\x04', 'a ZIP archive', EXTRACT_HINT],
   [0, '7z\xbc\xaf', 'a 7-Zip archive', EXTRACT_HINT],
   [0, 'BZh', 'compressed with bzip2', 'Decompress the file with bunzip2. Quorate decompresses gzip, xz and zstd.'],
-  [0, 'VMA\0', 'a Proxmox VE backup', 'Extract its disks with "vma extract", and import them.'],
+  [0, 'VMA\0', 'a Proxmox VE backup', 'Run "quorate vm import" with the file.'],
   [0, 'QED\0', 'a QED image', 'Convert the file with "qemu-img convert -O qcow2".'],
   [0, '# Disk DescriptorFile', 'a VMDK descriptor, which refers to other files', STANDALONE_HINT],
   [0, 'COWD', 'a VMDK snapshot, which refers to other files', STANDALONE_HINT],
@@ -55,7 +56,7 @@ const truncatedError = (name: string, detail: string): AppError =>
   invalidImageError(name, `is truncated: ${detail}`, 'Download or copy the file again, and compare its checksum.');
 
 /** Throws `IMAGE_INVALID` if the file is shorter than its own metadata requires. */
-export const requireLength = ({ name, sizeBytes }: ImageFile, requiredBytes: number): void => {
+export const requireLength = ({ name, sizeBytes }: Omit<ImageFile, 'read'>, requiredBytes: number): void => {
   if (sizeBytes < requiredBytes)
     throw truncatedError(name, `at least ${formatBytes(requiredBytes - sizeBytes)} of its data is missing`);
 };

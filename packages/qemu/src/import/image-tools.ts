@@ -12,11 +12,17 @@ import { findProgram, listSandboxes, SANDBOX_FILES, type Sandbox } from './sandb
 
 /** A file that all users may read, in a directory that only the agent can enter. `name` is used in messages. */
 type InputFile = { readonly name: string; readonly path: string };
+/** Content that is read as it arrives. */
+type InputStream = { readonly name: string; readonly content: AsyncIterable<Uint8Array> };
 type InputImage = InputFile & { readonly format: SourceFormat };
 type Consume = (content: AsyncIterable<Buffer>) => Promise<void>;
 /** A file that is created for the program, and that the program cannot grow beyond `maxBytes`. */
 type OutputFile = { readonly path: string; readonly maxBytes: number };
-type Invocation = { readonly command: string[]; readonly input: string; readonly output: Consume | OutputFile };
+type Invocation = {
+  readonly command: string[];
+  readonly input: string | InputStream['content'];
+  readonly output: Consume | OutputFile;
+};
 
 /** A program may run for ten minutes, plus one second for each MiB of its input and of its output file. */
 const TIME_LIMIT = { baseMs: 600_000, bytesPerMs: 2 ** 20 / 1_000 };
@@ -25,6 +31,7 @@ const MAX_JSON_CHARS = 65_536;
 const EXIT_LEAKS_ONLY = 3;
 const DECOMPRESSORS = {
   gzip: { args: ['-dc'], debianPackage: 'gzip' },
+  lzop: { args: ['-dc'], debianPackage: 'lzop' },
   xz: { args: ['-dc', '--memlimit-decompress=1GiB'], debianPackage: 'xz-utils' },
   zstd: { args: ['-dcq', '--memory=1024MB'], debianPackage: 'zstd' },
 } satisfies Record<Compression, unknown>;
@@ -44,14 +51,15 @@ const describeFailure = ({ stderr, code }: ExecFilesResult): string =>
 
 const invoke = async (sandbox: Sandbox, { command, input, output }: Invocation, signal: AbortSignal) => {
   const maxFileBytes = typeof output === 'function' ? 0 : output.maxBytes;
-  const timeoutMs = TIME_LIMIT.baseMs + ((await stat(input)).size + maxFileBytes) / TIME_LIMIT.bytesPerMs;
+  const inputBytes = typeof input === 'string' ? (await stat(input)).size : Number.POSITIVE_INFINITY;
+  const timeoutMs = TIME_LIMIT.baseMs + (inputBytes + maxFileBytes) / TIME_LIMIT.bytesPerMs;
   const limits = { maxFileBytes, timeoutMs: Math.min(Math.ceil(timeoutMs), 2 ** 30) };
   if (typeof output !== 'function') {
     await writeFile(output.path, '');
     await chmod(output.path, 0o666);
   }
   const confined = { ...limits, command, input, output: typeof output === 'function' ? output : output.path };
-  return abortOnHang([input], signal, (runSignal) => sandbox.run(confined, runSignal));
+  return abortOnHang(typeof input === 'string' ? [input] : [], signal, (runSignal) => sandbox.run(confined, runSignal));
 };
 
 /** Returns the command that copies the start of the disk that the guest sees to the output file. */
@@ -92,8 +100,11 @@ type ToolsContext = {
 };
 
 const createImageTools = ({ sandbox, qemuImg, searchPath, head }: ToolsContext, signal: AbortSignal) => {
-  const run = async (file: InputFile, step: Omit<Invocation, 'input'> & { problem: string; harmlessCode?: number }) => {
-    const result = await invoke(sandbox, { ...step, input: file.path }, signal);
+  const run = async (
+    file: InputFile | InputStream,
+    step: Omit<Invocation, 'input'> & { problem: string; harmlessCode?: number },
+  ) => {
+    const result = await invoke(sandbox, { ...step, input: 'path' in file ? file.path : file.content }, signal);
     if (result.code === 0 || result.code === step.harmlessCode) return;
     if (/No space left|quota exceeded/.test(result.stderr))
       throw new AppError('POOL_FULL', { message: `the storage pool ran out of space for ${file.name}` });
@@ -117,8 +128,8 @@ const createImageTools = ({ sandbox, qemuImg, searchPath, head }: ToolsContext, 
   };
   return {
     confinement: sandbox.description,
-    /** Passes the decompressed content of a file to `output`, which must bound its size. */
-    decompress: async (file: InputFile, compression: Compression, output: Consume): Promise<void> => {
+    /** Passes the decompressed content of a file or a stream to `output`, which must bound its size. */
+    decompress: async (file: InputFile | InputStream, compression: Compression, output: Consume): Promise<void> => {
       const { args, debianPackage } = DECOMPRESSORS[compression];
       const program = await findProgram(compression, searchPath);
       if (program === null)

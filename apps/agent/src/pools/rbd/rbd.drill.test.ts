@@ -4,6 +4,7 @@ import { cephDaemonsCall, testRbdPoolCall } from '@quorate/core/compute/rbd';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { hasCeph, startTestCeph, type TestCeph } from '@quorate/qemu/testing/ceph';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { testImports } from '../../testing/import-suite';
 import { openPoolNode, testVms, testVolumes } from '../../testing/pool-suite';
 import { createCephTools } from './ceph-tools';
 
@@ -25,6 +26,7 @@ describe.runIf(hasCeph)('an RBD pool', { timeout: 240_000 }, () => {
 
   testVolumes(open);
   testVms(open);
+  describe('with imports', () => testImports(open));
 
   it('takes a snapshot of a VM that also has a disk in a directory', async () => {
     const { call, createVm, newVolume, boot, attach } = await open();

@@ -27,6 +27,8 @@ export const registerTrpc = async (fastify: FastifyInstance, deps: TrpcDeps): Pr
     trpcOptions: {
       router: appRouter,
       maxBatchSize: MAX_BATCH,
+      // The input of a query can be too long for a URL. A mutation still cannot be sent with GET.
+      allowMethodOverride: true,
       maxBodySize: LARGEST_BODY_BYTES,
       createContext: async ({ req, info }) => {
         const context = await deps.context(req);

@@ -2,6 +2,7 @@
 import { UpdateMetadataSchema } from '@quorate/core/api/resources';
 import { z } from 'zod';
 import { HEALTH_ROUTES, HEALTH_TIMEOUT_MS } from '../health-routes';
+import { IMPORT_EXAMPLES } from './import-examples';
 import { describeAccess, listResourceKinds, type RestOperation, restOperations } from './operations';
 
 export const renderApiReference = (): string =>
@@ -242,8 +243,7 @@ const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
   'alerts.mute': '{"for":"2h","reason":"the backup disk is being replaced"}',
   'vmBackups.create': '{"vm":"web1"}',
   'vmBackups.restore': '{"as":"web1-again"}',
-  'vms.import': '{"name":"erp","file":"erp.ova"}',
-  'vms.planImport': '{"name":"erp","file":"erp.ova"}',
+  ...IMPORT_EXAMPLES,
   'vms.clone': '{"as":"web2"}',
   'vms.rename': '{"newName":"web2"}',
   'vms.planMove': '{"toProject":"shop"}',

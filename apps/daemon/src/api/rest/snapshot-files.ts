@@ -24,6 +24,7 @@ import {
   toFastifyPath,
 } from './file-transfer';
 import { addVmBackupContentRoute } from './vm-backup-content';
+import { addVmImportContentRoute } from './vm-import-content';
 
 export const SNAPSHOT_FILE_PATH = '/v1/backups/{name}/file';
 export const SNAPSHOT_MANIFEST_PATH = '/v1/backups/{name}/manifest';
@@ -31,7 +32,7 @@ export const SNAPSHOT_MANIFEST_PATH = '/v1/backups/{name}/manifest';
 const UPLOAD_MAX_BYTES = 64 * 1024 ** 3;
 
 /**
- * Registers the routes for backup files, replicated files and the files in VM backups, with a streaming body parser. The
+ * Registers the routes for backup files, replicated files, VM backups and VM imports, with a streaming body parser. The
  * public listener and the admin socket both serve them.
  */
 export const registerSnapshotFiles = async (fastify: FastifyInstance, deps: FileRouteDeps): Promise<void> => {
@@ -60,6 +61,7 @@ export const registerSnapshotFiles = async (fastify: FastifyInstance, deps: File
     );
     addFileContentRoutes(scope, deps);
     addVmBackupContentRoute(scope, deps);
+    addVmImportContentRoute(scope, deps);
     done();
   });
 };

@@ -4,6 +4,7 @@
  */
 import { ImportedSnapshotSchema } from '@quorate/core/api/backups';
 import { StoredFileSchema } from '@quorate/core/api/files';
+import { VmImportStatusSchema } from '@quorate/core/api/vm-import';
 import { ManifestSchema } from '@quorate/core/backup/manifest';
 import { z } from 'zod';
 import { VM_BACKUP_CONTENT_PATH } from '../../modules/compute/backups/file-restore-router';
@@ -11,6 +12,7 @@ import { CONSOLE_SOCKET_PATH, TUNNEL_SOCKET_PATH } from '../../modules/compute/c
 import { FILE_CONTENT_PATH } from './file-contents';
 import { describeAccess } from './operations';
 import { SNAPSHOT_FILE_PATH, SNAPSHOT_MANIFEST_PATH } from './snapshot-files';
+import { VM_IMPORT_CONTENT_PATH } from './vm-import-content';
 
 const problem = { $ref: '#/components/responses/Problem' };
 const binary = { 'application/octet-stream': { schema: { type: 'string', format: 'binary' } } };
@@ -64,6 +66,31 @@ const vmBackupContent = {
     default: problem,
   },
 } as const;
+
+const toQueryParameter = (name: string, type: string, description: string) =>
+  ({ name, in: 'query', required: true, description, schema: { type } }) as const;
+
+const describeImportContent = () =>
+  ({
+    tags: ['vms'],
+    description: `The body is a series of extents in ascending order. Each is an offset in the part (8 bytes), a length (4 bytes), both big-endian, and the data. Gaps are zeros. ${describeAccess({ access: 'operator', scope: 'vms' })}`,
+    path: VM_IMPORT_CONTENT_PATH,
+    method: 'put',
+    operationId: 'vms.importContent',
+    summary: 'Upload a range of a part of a VM import through any replica',
+    parameters: [
+      parameters[0],
+      toQueryParameter('jobId', 'string', "The import's job."),
+      toQueryParameter('part', 'string', "The part that the import's status names."),
+      toQueryParameter('offset', 'integer', 'Where the range starts. It must not be after the offset in the status.'),
+      toQueryParameter('isLast', 'boolean', 'True if the part ends with the last extent of this request.'),
+    ],
+    requestBody: { required: true, content: binary },
+    responses: {
+      200: { description: 'The node has taken the range.', content: json(VmImportStatusSchema) },
+      default: problem,
+    },
+  }) as const;
 
 /** Builds the operations, each with its `path` and `method`. This is a function so that they are built on demand. */
 export const streamingOperations = () =>
@@ -139,6 +166,7 @@ export const streamingOperations = () =>
       },
     },
     vmBackupContent,
+    describeImportContent(),
     {
       tags: ['vms'],
       description: `Opens a WebSocket (RFC 6455). Authenticate with a bearer token, or send the \`protocols\` returned by POST /v1/vms/{name}/console as subprotocols. ${describeAccess({ access: 'operator', scope: 'vms' })}`,

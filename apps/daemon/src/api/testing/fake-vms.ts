@@ -24,6 +24,7 @@ import { fakePlacement, planFakeMigration } from './fake-placement';
 import { buildResource, createFakeResources } from './fake-resources';
 import { fakeDiskOperations } from './fake-vm-disks';
 import { editVm, type VmChanges, withChanges } from './fake-vm-edit';
+import { createFakeImports } from './fake-vm-import';
 import { FAKE_UNMANAGED_OPERATIONS, fakeRenameOperations } from './fake-vm-move';
 
 const MIB = 2 ** 20;
@@ -236,11 +237,7 @@ export const fakeVms = (hasSampleData = false, networks = fakeNetworks(hasSample
       const rules = { placement: omitEmptyLists(placement), spread: spread?.length ? spread : undefined };
       return add(metadata, powerState !== 'stopped', { cpus, memory, ha, ...rules });
     },
-    planImport: async ({ name, pool = 'local', ha = false, hardware }) => {
-      const { cpus = 1, memoryBytes = 256 * MIB } = hardware ?? {};
-      return { name, node: 'n1', pool, ha, cpus, memoryBytes, disks: [], nics: [], labels: {}, omitted: [], notes: [] };
-    },
-    import: async ({ name, project, start }) => add({ name, project }, start),
+    ...createFakeImports({ add, get, put }),
     restore: async ({ as, project, start, isolated = true }) => add({ name: as, project }, start, { isolated }),
     planRestoreInPlace: async () => planRestoreInPlace(get('web1')),
     restoreInPlace: async ({ start }) =>

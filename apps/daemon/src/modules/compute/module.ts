@@ -126,7 +126,6 @@ const startVmServices = (
     pools,
     catalogs,
     networks,
-    files: data.files.internalApi,
     backups: backups.forVms,
     readReplicatedPool: storageGuards.readPool,
     mayGrantClaims: guardUndoneRecoveries(context, links),

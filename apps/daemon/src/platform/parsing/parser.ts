@@ -6,7 +6,7 @@ import type { PlainError } from '@quorate/kit/plain-error';
  * output must be small. `main/parser-program.ts` must list it.
  */
 export type Parser<Input, Output> = {
-  /** Names the document in errors, such as "the OVF descriptor". It also identifies the parser. */
+  /** Names the document in errors, such as "the user data". It also identifies the parser. */
   readonly subject: string;
   readonly parse: (input: Input) => Output;
 };

@@ -142,7 +142,10 @@ const requireState =
     states.includes(state) ? null : reason;
 
 const STATE_CHECKS: Partial<Record<VmOperation, (vm: Vm) => string | null>> = {
-  start: (vm) => (isOff(vm) ? null : 'The VM has already been started.'),
+  start: (vm) => {
+    if (vm.status.imported?.isSourceOff === false) return 'Confirm first that the source of this imported VM is off.';
+    return isOff(vm) ? null : 'The VM has already been started.';
+  },
   stop: (vm) => (isOff(vm) ? 'The VM is not running.' : null),
   shutdown: requireState(['running'], 'The VM is not running.'),
   reboot: requireState(['running'], 'The VM is not running.'),

@@ -1,12 +1,9 @@
 'use client';
 
-import {
-  ExportedHardwareSchema,
-  ImportVmInputSchema,
-  importFileName,
-  suggestVmName,
-} from '@quorate/core/api/vm-import';
-import { type Ova, readOva } from '@quorate/core/ova/ova';
+import { describeOva } from '@quorate/client/import-sources';
+import { type ExportedHardware, ImportVmInputSchema, suggestVmName } from '@quorate/core/api/vm-import';
+import { readOva } from '@quorate/core/ova/ova';
+import type { ByteRange } from '@quorate/core/ova/tar';
 import { Import } from 'lucide-react';
 import { useRef, useState } from 'react';
 import type { z } from 'zod';
@@ -16,28 +13,35 @@ import { FormDialog, NameField } from '../../components/form/form-dialog';
 import { toOptional } from '../../components/form/form-rules';
 import { useApiForm } from '../../components/form/use-api-form';
 import { useToFullName } from '../../components/project-components';
-import { UploadProgress, useUpload } from '../../components/upload';
+import { UploadProgress } from '../../components/upload';
 import { useApi } from '../../lib/api-context';
 import { useComputeMutation, useNetworks } from '../../lib/compute-queries';
 import { formatBytes, formatPlural } from '../../lib/format';
 import { navigate } from '../../lib/navigate';
 import { toNameOption } from '../../lib/resources';
 import { FileField } from '../../ui/file-field';
+import { useImportUpload } from './use-import-upload';
 import { PlacementFields } from './vm-fields';
 
-type Chosen = { readonly file: File; readonly ova: Ova };
+type Chosen = Awaited<ReturnType<typeof readChosenFile>>;
+const OptionsSchema = ImportVmInputSchema.omit({ hardware: true, parts: true });
 
-const readChosenFile = (file: File): Promise<Ova> =>
-  readOva({
+const readChosenFile = async (file: File) => {
+  const slice = ({ offset, length }: ByteRange): Blob => file.slice(offset, offset + length);
+  const archive = {
     sizeBytes: file.size,
-    read: async ({ offset, length }) => new Uint8Array(await file.slice(offset, offset + length).arrayBuffer()),
-  });
+    read: async (range: ByteRange) => new Uint8Array(await slice(range).arrayBuffer()),
+  };
+  const { hardware, parts } = await describeOva(await readOva(archive), archive);
+  const contents = new Map(parts.map(({ part, range }) => [part.id, slice(range)]));
+  return { hardware, parts: parts.map(({ part }) => part), contents };
+};
 
 const listSourceNetworks = (chosen: Chosen | null): string[] => [
-  ...new Set(chosen?.ova.vm.nics.map(({ network }) => network)),
+  ...new Set(chosen?.hardware.nics.map(({ network }) => network)),
 ];
 
-/** A dialog that previews an OVA file, uploads it, starts the import, and opens the page of the new VM. */
+/** A dialog that previews an OVA file, starts the import, uploads the disks, and opens the page of the new VM. */
 export const ImportVmDialog = ({ onClose }: { readonly onClose: () => void }) => {
   const api = useApi();
   const qualify = useToFullName();
@@ -46,7 +50,7 @@ export const ImportVmDialog = ({ onClose }: { readonly onClose: () => void }) =>
   const [problem, setProblem] = useState<string | null>(null);
   const sources = listSourceNetworks(chosen);
   const { form, control } = useApiForm({
-    schema: ImportVmInputSchema,
+    schema: OptionsSchema,
     defaultValues: { name: '', node: '', pool: '', keepMacs: true, start: false, targets: [] as string[] },
     toInput: ({ name, node, pool, targets, ...options }) => ({
       ...options,
@@ -54,8 +58,7 @@ export const ImportVmDialog = ({ onClose }: { readonly onClose: () => void }) =>
       node: toOptional(node),
       pool: toOptional(pool),
       networkMap: sources.map((from, index) => ({ from, to: targets[index] || null })),
-      file: importFileName(suggestVmName(qualify(name))),
-      deleteFile: true,
+      sourceIsOff: options.start,
     }),
   });
   const latestFile = useRef<File | null>(null);
@@ -66,18 +69,17 @@ export const ImportVmDialog = ({ onClose }: { readonly onClose: () => void }) =>
     const result = file && (await readChosenFile(file).catch((error: Error) => error));
     if (file === null || result === null || latestFile.current !== file) return;
     if (result instanceof Error) return setProblem(`This file cannot be imported: ${result.message}.`);
-    form.setValue('name', suggestVmName(result.vm.name));
-    form.setValue('targets', Array(result.vm.nics.length).fill(qualify('default')));
-    setChosen({ file, ova: result });
+    form.setValue('name', suggestVmName(result.hardware.name));
+    form.setValue('targets', Array(result.hardware.nics.length).fill(qualify('default')));
+    setChosen(result);
   };
-  const upload = useUpload(chosen?.file ?? null, () => undefined);
+  const { upload, progress } = useImportUpload();
   const start = useComputeMutation({
-    run: async (input: z.input<typeof ImportVmInputSchema>, idempotency) => {
-      const { file, deleteFile: _, ...options } = input;
-      // The cluster validates the request first, so that the import does not fail after a long upload.
-      await api.vms.planImport.query({ ...options, hardware: ExportedHardwareSchema.parse(chosen?.ova.vm) });
-      await upload.mutation.mutateAsync(file);
-      return api.vms.import.mutate(input, idempotency);
+    run: async (options: z.input<typeof OptionsSchema>, idempotency) => {
+      const { contents, ...source } = chosen as Chosen;
+      const task = await api.vms.import.mutate({ ...options, ...source }, idempotency);
+      await upload(task, contents);
+      return task;
     },
     onSuccess: ({ name }) => navigate(vmPagePath(name)),
   });
@@ -123,26 +125,25 @@ export const ImportVmDialog = ({ onClose }: { readonly onClose: () => void }) =>
           Keep the exported MAC addresses
         </FormCheckbox>
         <FormCheckbox control={control} name="start">
-          Start the VM after the import
+          The source VM is off and stays off. Start the new VM after the import.
         </FormCheckbox>
       </fieldset>
-      {chosen !== null && <ImportNotes notes={listNotes(chosen.ova)} />}
-      {upload.mutation.isPending && <UploadProgress {...upload.progress} />}
+      {chosen !== null && <ImportNotes notes={listNotes(chosen.hardware)} />}
+      {progress !== null && <UploadProgress {...progress} />}
     </FormDialog>
   );
 };
 
 const describeFile = (chosen: Chosen | null): string => {
-  if (chosen === null) return 'To resume an interrupted upload, choose the same file again.';
-  const { cpus, memoryBytes, disks, firmware } = chosen.ova.vm;
+  if (chosen === null) return 'Keep this page open until the upload is complete.';
+  const { cpus, memoryBytes, disks, firmware } = chosen.hardware;
   const size = `${formatPlural(cpus, 'vCPU')}, ${formatBytes(memoryBytes)} memory`;
   return `${size}, ${formatPlural(disks.length, 'disk')}, ${firmware.toUpperCase()}`;
 };
 
-const listNotes = ({ vm, notes }: Ova): string[] => [
-  ...vm.notes,
+const listNotes = ({ notes, omitted }: ExportedHardware): string[] => [
   ...notes,
-  ...vm.omitted.map((entry) => `Not carried over: ${entry}`),
+  ...omitted.map((entry) => `Not carried over: ${entry}`),
 ];
 
 const ImportNotes = ({ notes }: { readonly notes: readonly string[] }) =>

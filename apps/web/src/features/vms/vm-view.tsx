@@ -24,6 +24,7 @@ import { StatusLabel } from '../../ui/status-label';
 import { ConsolePanel } from './console-panel';
 import type { CreatedVm } from './create-vm-page';
 import { describeFailedJob, describeRunningJob, describeUnreachableVm, VM_STATE_DISPLAY } from './describe-vm';
+import { ImportNotice } from './import-notice';
 import { RestoreNotice } from './restore-notice';
 import { useVm } from './use-vm';
 import { useVmActions, type VmActions } from './vm-actions';
@@ -271,6 +272,7 @@ const Notices = ({ vm, actions }: ActionProps) => {
         </Notice>
       )}
       <UnmetSpecNotice vm={vm} actions={actions} />
+      {vm.status.imported && vm.status.task === null && <ImportNotice vm={vm} imported={vm.status.imported} />}
       {vm.status.restore && <RestoreNotice vm={vm} restore={vm.status.restore} />}
       {failure && (
         <JobFailure title={describeFailedJob(failure.kind)} jobId={failure.jobId} error={failure}>

@@ -8,7 +8,7 @@ import {
 } from '@quorate/core/compute/image-calls';
 import { isInService, type NodeInfo } from '@quorate/core/compute/node';
 import { getPoolCapabilities, LOCAL_POOL } from '@quorate/core/compute/pool-types';
-import { getOwnedVolumes, includesVolume, type PoolLocation, type Volume } from '@quorate/core/compute/vm';
+import { getOwnedVolumes, includesVolume, type PoolLocation } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
 import { openDownload } from '@quorate/kit/outgoing-request';
@@ -21,8 +21,8 @@ import { connectionLostError, readChunks } from './volume-transfer';
 
 /** A storage pool on one node. */
 export type NodePool = { readonly node: string; readonly pool: PoolLocation };
-/** The import must fit into the share of `project`, in which `reservedBytes` are already counted for the result. */
-type Charged = { readonly project?: string | undefined; readonly reservedBytes?: number };
+/** The import must fit into the share of `project`. */
+type Charged = { readonly project?: string | undefined };
 /** `url` is the complete URL of the source, or null if the source is not a URL. */
 type SourceImport = NodePool & { readonly record: ImageRecord; readonly url: string | null } & Charged;
 type Transfer = Pick<ImportRequest, 'source'> & { readonly content?: AsyncIterable<Uint8Array> };
@@ -113,51 +113,23 @@ const importUrl = (deps: PoolsDeps, task: SourceImport & { readonly url: string 
   });
 };
 
-type DiskImport = Charged & {
-  readonly node: string;
-  /** A qcow2 volume. If it already exists, it is kept. */
-  readonly volume: Volume;
-  /** The disk in any supported format. `name` appears in messages, and must be valid as the name of an image. */
-  readonly source: { readonly name: string; readonly sizeBytes: number; readonly content: AsyncIterable<Uint8Array> };
-};
-
-/**
- * Converts a disk directly into a VM's volume, without creating an image.
- *
- * @returns The virtual size of the disk in bytes.
- * @throws AppError `IMAGE_INVALID`, `POOL_FULL`, `NODE_UNREACHABLE`, and the errors of `content`.
- */
-export const importDisk = async (
-  deps: PoolsDeps,
-  { node, volume, source, ...charged }: DiskImport,
-  run: JobRun,
-): Promise<number> => {
-  const { name, sizeBytes, content } = source;
-  const target = { node, pool: volume.pool, diskName: volume.name, record: { name, sha256: null } };
-  const transfer = { source: { kind: 'stream', sizeBytes }, content } as const;
-  const { virtualBytes } = await callNode(deps, { ...target, ...charged, ...transfer }, run);
-  if (!virtualBytes) throw new AppError('IMAGE_INVALID', { message: `${name} is an empty disk` });
-  return virtualBytes;
-};
-
 type NodeImport = NodePool &
   Transfer &
-  Charged &
-  Pick<ImportRequest, 'diskName'> & {
+  Charged & {
     readonly record: Pick<ImageRecord, 'declaredFormat' | 'name' | 'sha256' | 'sha512'>;
   };
 
 const callNode = async (
   deps: PoolsDeps,
-  { node, pool, record, source, content, diskName, project, reservedBytes = 0 }: NodeImport,
+  { node, pool, record, source, content, project }: NodeImport,
   run: JobRun,
 ): Promise<ImportedImage> => {
   const { name, sha256, sha512 = null, declaredFormat = null } = record;
   const bytes = project === undefined ? undefined : await findRemainingShare(deps, { project, pool, node }, run.signal);
-  const limit = project === undefined || bytes === undefined ? undefined : { project, bytes: bytes + reservedBytes };
+  const limit = project === undefined || bytes === undefined ? undefined : { project, bytes };
   const finished = new AbortController();
   const signal = AbortSignal.any([run.signal, finished.signal]);
-  const request = { name, pool, source, sha256, sha512, declaredFormat, diskName, limit };
+  const request = { name, pool, source, sha256, sha512, declaredFormat, limit };
   const stream = await deps.links.open({ node, stream: imageImportStream }, request, signal);
   stream.on('error', () => undefined);
   const send = async (): Promise<void> => {

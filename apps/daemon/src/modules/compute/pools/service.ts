@@ -17,7 +17,6 @@ import { findPool, listPools, type PoolsContext, type PoolsServiceDeps } from '.
 import { createUnavailableImageFinder, findImagesOnlyIn, lookUpCopies } from './image-copies';
 import { deleteImage, discardImports, importImage, restoreImage } from './image-jobs';
 import { createImages } from './images';
-import { importDisk } from './node-import';
 import { createPools } from './pools';
 import type { ReadyImage } from './ready-image';
 import { reattachNode, reconnectPool } from './reconnect';
@@ -56,8 +55,6 @@ export const createPoolsService = (context: PoolsContext, services: PoolsService
     ensureImage,
     /** Undoes the unfinished imports of a job. See `discardImports`. */
     discardImports: discardImports.bind(null, deps),
-    /** Converts a disk into a VM's volume. See `importDisk`. */
-    importDisk: importDisk.bind(null, deps),
     usable,
     getFreeBytes,
     findHaProblem,

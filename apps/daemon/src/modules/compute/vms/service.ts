@@ -31,7 +31,8 @@ import { createDeleteHandler, createDeleteOperation } from './lifecycle/delete';
 import { createDiskHandlers } from './lifecycle/disk-tasks';
 import { createDiskOperations } from './lifecycle/disks';
 import { createEditHandlers, createEditOperations } from './lifecycle/edit';
-import { createImportHandler, createImportOperations } from './lifecycle/import';
+import { createImportOperations } from './lifecycle/import';
+import { createImportHandler } from './lifecycle/import-job';
 import { startOperationCleanup } from './lifecycle/operation-cleanup';
 import { createPowerHandlers, createPowerOperations } from './lifecycle/power';
 import { createProvisioning } from './lifecycle/provision';
@@ -147,7 +148,7 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
         watchVms(deps, signal, options),
       ...createPlacementQueries(deps),
       ...withReplacement(deps, createProvisioning(deps, watch)),
-      ...createImportOperations(deps, watch),
+      ...createImportOperations(deps, hooks),
       ...power,
       ...createEditOperations(deps, hooks),
       ...createRenameOperations(deps, hooks),

@@ -20,6 +20,7 @@ const SUMMARIES: Readonly<Record<string, string>> = {
   'vms.create': 'Create the VM',
   'vms.clone': 'Create the VM as a clone',
   'vms.import': 'Import the VM',
+  'vms.confirmImport': 'Confirm that the source of the import is off',
   'vms.update': 'Edit the configuration',
   'vms.setMetadata': 'Edit the labels or the description',
   'vms.setCloudInit': 'Change the cloud-init settings',

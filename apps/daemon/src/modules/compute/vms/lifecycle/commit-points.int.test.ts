@@ -11,8 +11,10 @@ import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import { seedCalls } from '@quorate/core/compute/seed-calls';
 import type { VmSpec, Volume } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
+import { vmImportCalls } from '@quorate/core/compute/vm-import-calls';
 import { AppError } from '@quorate/core/errors/app-error';
-import { buildOvf, buildTar } from '@quorate/core/ova/testing/ovf-fixtures';
+import { parseOvf } from '@quorate/core/ova/ovf';
+import { buildOvf } from '@quorate/core/ova/testing/ovf-fixtures';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { createLatch } from '@quorate/kit/abort';
 import { systemClock } from '@quorate/kit/clock';
@@ -49,7 +51,6 @@ const TEMPLATE = {
   ...{ disks: [{ virtualBytes: MIB }], networks: [] },
   devices: { disks: [{}], nics: [], ha: false, pools: ['nas'], guest: {} },
 };
-const OVA = buildTar({ 'vm.ovf': buildOvf({ nics: [] }), 'disk0.vmdk': 'content' });
 
 let server: TestEtcd;
 let n1: FakeNode;
@@ -81,19 +82,6 @@ const restoreDisks = async ({ volumes }: { readonly volumes: Volume[] }): Promis
   await n1.afterCall?.(restoreDisks);
 };
 
-const importDisk = async ({ volume }: { readonly volume: Volume }): Promise<number> => {
-  addVolumes(volume);
-  await n1.afterCall?.(importDisk);
-  return 2 * MIB;
-};
-const files = {
-  find: async (name: string) => ({ name, sizeBytes: OVA.length, sha256: 'a'.repeat(64), isComplete: true }),
-  read: async function* (_file: unknown, { from, to }: { readonly from: number; readonly to: number }) {
-    yield OVA.subarray(from, to);
-  },
-  drop: async ({ name }: { readonly name: string }) => void effects.push(`drop ${name}`),
-};
-
 const registerStorage: NonNullable<FakeNode['registerHandlers']> = (agent) => {
   const { handle } = agent;
   const recordEffect = async (name: string) => {
@@ -108,6 +96,12 @@ const registerStorage: NonNullable<FakeNode['registerHandlers']> = (agent) => {
   handle(volumeCalls.create, async ({ volume }) => addVolumes(volume));
   handle(volumeCalls.copy, async ({ to }) => addVolumes(to));
   handle(volumeCalls.remove, ({ volume }) => remove(volume.name));
+  handle(volumeCalls.inspect, async () => ({ sizeBytes: MIB, freeBytes: 2 ** 40, virtualBytes: 2 * MIB }));
+  handle(vmImportCalls.receive, async ({ parts }) => ({
+    ...addVolumes(...parts.flatMap(({ targets }) => targets.map(({ volume }) => volume))),
+    notes: [],
+  }));
+  handle(vmImportCalls.discard, async () => ({}));
   handle(firmwareCalls.create, async ({ volumes }) => addVolumes(...Object.values(volumes)));
   handle(seedCalls.create, async ({ vm }) => addVolumes(vm.seed));
   handle(seedCalls.change, () => recordEffect('seed'));
@@ -149,7 +143,7 @@ const start = async (state: 'running' | 'stopped', diesAt?: string): Promise<Rep
   await server.client.txn({ compares: [], then: [put] }, { signal });
   await queues().change({ name: 'vms' }, signal);
   const backups = { getVmTemplate: async () => TEMPLATE, restoreDisks };
-  const replica = startReplica(server.client, { nodes, backups, imports: { files, importDisk }, diesAt });
+  const replica = startReplica(server.client, { nodes, backups, diesAt });
   await expect.poll(async () => (await replica.vms.get('web', signal)).status.state, POLL).toBe(state);
   return replica;
 };
@@ -175,8 +169,19 @@ const toCreateInput = (name: string) =>
 const replace = ({ vms }: Replica) => vms.create({ ...toCreateInput('web'), replaces: ID }, CONTEXT);
 const addDisk = ({ vms }: Replica, input: object) =>
   vms.addDisk(AddVmDiskInputSchema.parse({ ...CONFIRMED, ...input }), CONTEXT);
-const importVm = ({ vms }: Replica, deleteFile: boolean) => {
-  const input = { name: 'db', file: 'db.ova', node: 'n1', pool: 'nas', start: true, deleteFile };
+const importVm = ({ vms }: Replica) => {
+  const hardware = { ...parseOvf(buildOvf({ nics: [] })), memoryBytes: 2 ** 30 };
+  const parts = [{ id: 'disk0.vmdk', format: null, sizeBytes: MIB }];
+  const input = {
+    name: 'db',
+    hardware,
+    parts,
+    node: 'n1',
+    pool: 'nas',
+    start: true,
+    sourceIsOff: true,
+    bootTest: false,
+  };
   return vms.import({ ...ImportVmInputSchema.parse(input), project: 'default' }, CONTEXT);
 };
 const newVolume = expect.stringMatching(/^web-/);
@@ -216,8 +221,8 @@ const CASES: readonly Case[] = [
   },
   {
     kind: 'vm.import',
-    request: (replica) => importVm(replica, false),
-    lastCall: importDisk,
+    request: importVm,
+    lastCall: vmImportCalls.receive,
     result: { vms: { db: { spec: { disks: [{ sizeBytes: 2 * MIB }] } } }, states: ['running', 'running'], effects: [] },
   },
   {
@@ -359,20 +364,6 @@ describe.each(CASES)('$kind', ({ kind, isStopped, request, lastCall = vmCalls.sp
     expect(wasChangedEarly).toBe(false);
     holdCalls(() => false);
   });
-});
-
-it.each(['cancelled', 'succeeded'])('deletes the upload of an import that ends as %s', async (phase) => {
-  const replica = await start('running');
-  const { untilHeld, release } = holdCalls((call) => call === importDisk);
-  const jobId = (await importVm(replica, true)).jobId ?? expect.unreachable();
-  await untilHeld();
-  expect(effects).toEqual([]);
-  const canceling = phase === 'cancelled' ? replica.jobs.cancel(jobId, signal) : undefined;
-  await untilJob(replica, jobId, { isCancelable: canceling === undefined });
-  release();
-  await canceling;
-  await untilJob(replica, jobId, { phase });
-  expect(effects).toContain('drop db.ova');
 });
 
 /** Returns the ID of a job whose replica has died at the failpoint. */

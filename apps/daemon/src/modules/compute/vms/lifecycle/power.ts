@@ -3,6 +3,7 @@
  * serve failover, drains and starts from an ISO image. The job handler for reboots is in `reboot.ts`.
  */
 import type { RebootVmInput, StartVmInput, StopVmInput } from '@quorate/core/api/vms';
+import { requireSourceIsOff } from '@quorate/core/compute/import-confirmation';
 import type { TaskKindName } from '@quorate/core/compute/task-kinds';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { toVmSubject } from '@quorate/core/events/event';
@@ -60,6 +61,7 @@ export const createPowerOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
   return {
     start: defineChange('vm.start', async (record, { bootIso }: StartVmInput, signal) => {
       requireNotLost(record);
+      requireSourceIsOff(record.spec);
       const bootOnce = bootIso === undefined ? {} : await planBootFromIso(deps, { record, bootIso }, signal);
       const starting: VmRecord = {
         ...record,

@@ -211,6 +211,8 @@ const planClone = async (
     ...nameFirmwareVolumes({ ...fields, disks }, listFirmwareKinds(originalSpec)),
     disks,
     unusedDisks: undefined,
+    // A clone has its own addresses, so it does not conflict with the source of an imported VM.
+    imported: undefined,
     nics,
     seed: originalSpec.seed && volume(originalSpec.seed.pool, 'seed', originalSpec.seed.format),
     isolated,

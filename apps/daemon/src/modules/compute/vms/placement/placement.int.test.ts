@@ -2,6 +2,8 @@
 import { createHash } from 'node:crypto';
 import { PlanVmImportInputSchema } from '@quorate/core/api/vm-import';
 import { vmKind } from '@quorate/core/api/vms';
+import { parseOvf } from '@quorate/core/ova/ovf';
+import { buildOvf } from '@quorate/core/ova/testing/ovf-fixtures';
 import { exampleCephState } from '@quorate/core/storage/example-state';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
@@ -228,10 +230,7 @@ describe('a default pool in Ceph', () => {
 
   it('gives an imported VM high availability, unless the request declines it or names a pool', async () => {
     const { vms } = start();
-    const hardware = {
-      ...{ cpus: 1, memoryBytes: 64 * MIB, isWindows: false, arch: 'x86_64', firmware: 'bios' },
-      ...{ secureBoot: false, tpm: false, disks: [{ capacityBytes: MIB }], nics: [] },
-    };
+    const hardware = parseOvf(buildOvf({ memoryMib: 64, nics: [] }));
     const plan = (options: object) => {
       const input = PlanVmImportInputSchema.parse({ name: 'erp', hardware, ...options });
       return vms.planImport({ ...input, project: 'default' }, requestWithKey('erp'));

@@ -5,6 +5,7 @@
 import type { RestoreInPlaceInput, RestoreInPlacePlan } from '@quorate/core/api/vm-restore-in-place';
 import type { VmChange, VmTask } from '@quorate/core/api/vms';
 import { requireUnprotected } from '@quorate/core/compute/deletion-protection';
+import { requireSourceIsOff } from '@quorate/core/compute/import-confirmation';
 import { getCopyFirstWarnings, listReleasedVolumes, planInstantRestore } from '@quorate/core/compute/instant-restore';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import { isAllowed } from '@quorate/core/compute/project-limits';
@@ -190,6 +191,7 @@ const planTask = async (deps: VmsDeps, { record, template, input }: Request, sig
   validateDisks(spec, spec.disks);
   const pools = [...new Set(volumes.map(({ pool }) => pool.name))].map((name) => ({ name, bytes: 0 }));
   const { id: backup, start, copyFirst = false } = input;
+  if (start) requireSourceIsOff(spec);
   const withoutStart = { memoryBytes: 0, nics: [], ignoresRules: true };
   await cluster.place({ ...getRequirements(spec), pools, node, ...(start ? {} : withoutStart) });
   const seed = await planSeed(deps, { record: stopped.record, template, volumeSuffix }, signal);

@@ -4,6 +4,7 @@
  * ../projects/DESIGN.md.
  */
 
+import { requireSourceIsOff } from '@quorate/core/compute/import-confirmation';
 import { unsafeForHaError } from '@quorate/core/compute/pool-file-system';
 import type { ProjectSpec } from '@quorate/core/compute/project';
 import { getVmDemand, getVmUsage, NO_USAGE, needsMore } from '@quorate/core/compute/project-limits';
@@ -39,14 +40,15 @@ type VmWrite = {
  * Admits a write. A write that needs nothing new always passes.
  *
  * @returns The record to write, and the guard that its transaction must include in place of `allocationGuard`.
- * @throws AppError `NOT_FOUND` for the project, `PROJECT_RESTRICTED`, `QUOTA_EXCEEDED`, `POOL_UNSAFE_FOR_HA`, or
- *   `CONFLICT` if a new VM has the ID of another VM.
+ * @throws AppError `NOT_FOUND` for the project, `PROJECT_RESTRICTED`, `QUOTA_EXCEEDED`, `POOL_UNSAFE_FOR_HA`,
+ *   `IMPORT_NOT_CONFIRMED`, or `CONFLICT` if a new VM has the ID of another VM.
  */
 export const admitVm = async (
   { config, links, pools, resources, store }: VmsDeps,
   { before, after, plannedSpec: spec = after.spec, reservedPoolUse, checksOnlyQuota, allocationGuard }: VmWrite,
   signal: AbortSignal,
 ): Promise<{ readonly record: VmRecord; readonly guard: Txn }> => {
+  requireMayRun(after);
   const newHaPools = listHaPools(spec).filter((name) => !listHaPools(before?.spec).includes(name));
   if (!checksOnlyQuota) await requireHaSupport({ pools }, newHaPools, signal);
   const statuses = before?.runningSize === undefined ? store.cache : await store.read(signal);
@@ -82,6 +84,10 @@ export const admitVm = async (
   const runningSize = isDownsized && before && mayBeRunning(before, statuses) ? { cpus, memoryBytes } : undefined;
   const then = [...(guard?.then ?? []), ...(await planVmRelease(resources, { before, after }, signal))];
   return { record: { ...after, runningSize }, guard: { compares: guard?.compares ?? [], then } };
+};
+
+const requireMayRun = ({ desired, spec }: VmRecord): void => {
+  if (desired === 'running') requireSourceIsOff(spec);
 };
 
 /** Returns the pool name of each disk of an HA VM, and no names for any other VM. */

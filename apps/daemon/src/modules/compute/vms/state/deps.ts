@@ -4,7 +4,6 @@ import type { NodeLinks } from '@quorate/agent/client/links';
 import type { ReplicatedPool } from '@quorate/core/storage/stop';
 import type { ServiceContext } from '../../../../platform/context';
 import type { Parsing } from '../../../../platform/parsing/service';
-import type { FilesService } from '../../../data/files/service';
 import type { Fencing } from '../../../jobs/fencing/service';
 import type { JobQueue } from '../../../jobs/service';
 import type { VmBackupsService } from '../../backups/service';
@@ -51,7 +50,6 @@ export type VmsServiceDeps = {
     PoolsService,
     | 'discardImports'
     | 'transferVolume'
-    | 'importDisk'
     | 'image'
     | 'pools'
     | 'provideImage'
@@ -65,7 +63,6 @@ export type VmsServiceDeps = {
     'findServiceError' | 'getBridges' | 'getNetworksByNode' | 'places' | 'planNics'
   >;
   readonly sshKeys: Pick<SshKeysService, 'getKeyLines'>;
-  readonly files: Pick<FilesService['internalApi'], 'drop' | 'find' | 'read'>;
   readonly backups: VmBackupsService['forVms'];
   /** Returns false while the claims of an undone recovery may be in use without this cluster knowing it. */
   readonly mayGrantClaims: (signal: AbortSignal) => Promise<boolean>;

@@ -91,6 +91,7 @@ export const toDiskStatus = (spec: VmSpec, report: VmReport | null) => {
     unusedDisks: spec.unusedDisks?.map(toInfo),
     bootIso: report?.bootIso,
     restore: toRestoreStatus(spec, report),
+    imported: spec.imported,
   };
 };
 

@@ -120,8 +120,6 @@ type ReplicaOptions = {
   readonly beforeCommit?: () => Promise<unknown>;
   readonly backups?: object;
   readonly lease?: FakeLease;
-  /** The file store and the conversion of a disk, which an import uses. */
-  readonly imports?: { readonly files: object; readonly importDisk: unknown };
   /** The failpoint at which the replica stops without releasing its jobs or its leases. */
   readonly diesAt?: string | undefined;
 };
@@ -197,8 +195,6 @@ export const startReplica = (etcd: EtcdClient, options: ReplicaOptions) => {
   const services = {
     fencing: { raiseAbove: async () => options.fenceOffset ?? 0n },
     ...fakes,
-    pools: { ...fakes.pools, importDisk: options.imports?.importDisk },
-    files: options.imports?.files,
     links: replica.links,
     backups,
     readReplicatedPool: async () => options.replicatedPool ?? null,

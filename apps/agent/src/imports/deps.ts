@@ -1,0 +1,28 @@
+import type { ReceiveRequest } from '@quorate/core/compute/vm-import-calls';
+import type { ImportedFirmware } from '@quorate/qemu/firmware/imported-state';
+import type { FirmwareService } from '../firmware/service';
+import type { PoolDriver, Workspace } from '../pools/driver';
+import type { Charge } from '../pools/import-files';
+import type { Pools } from '../pools/service';
+
+export type ImportDeps = {
+  readonly pools: Pools;
+  readonly firmwareService: Pick<FirmwareService, 'create' | 'createFrom'>;
+};
+
+/** What the import of one part works with. */
+export type PartContext = ImportDeps &
+  Pick<ReceiveRequest, 'firmware'> & {
+    readonly searchPath: string;
+    /** A private directory for sockets. */
+    readonly scratch: string;
+    readonly driver: PoolDriver;
+    readonly workspace: Workspace;
+    readonly charge: Charge;
+    /** The files and directories in the pool that must not look abandoned to other nodes. */
+    readonly temporaryPaths: Set<string>;
+    readonly signal: AbortSignal;
+    readonly report: (message: string, percent?: number) => void;
+    /** Receives the result of each conversion of firmware state. */
+    readonly onFirmware: (result: ImportedFirmware) => void;
+  };

@@ -1,0 +1,168 @@
+/** Receives the disks and the firmware state of imported VMs. See DESIGN.md. */
+import { join } from 'node:path';
+import type { Progress } from '@quorate/core/compute/link';
+import {
+  MAX_DECOMPRESSED_START_BYTES,
+  type PlannedPart,
+  type ReceiveRequest,
+  type UploadPosition,
+  vmImportCalls,
+  vmImportUploadStream,
+} from '@quorate/core/compute/vm-import-calls';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { raceAbort } from '@quorate/kit/abort';
+import { chmod, mkdir, rm, utimes, writeFile } from '@quorate/kit/isolated-fs';
+import { detectCompression } from '@quorate/qemu/import/formats';
+import { openImageTools } from '@quorate/qemu/import/image-tools';
+import { LOCAL_POOL_LOCATION } from '../backups/deps';
+import type { AgentContext } from '../context';
+import { withWriteLimit } from '../pools/driver';
+import type { ImportDeps, PartContext } from './deps';
+import { createInbox } from './inbox';
+import { receivePart } from './receive-part';
+
+type ServiceContext = Pick<AgentContext, 'dir' | 'handle' | 'searchPath' | 'serve' | 'signal'>;
+type Context = ImportDeps & Pick<PartContext, 'scratch' | 'searchPath' | 'signal'>;
+
+/** Registers the calls of `vmImportCalls` and the stream for uploads. */
+export const startImportService = async (agent: ServiceContext, deps: ImportDeps): Promise<void> => {
+  const { handle, serve, searchPath } = agent;
+  const scratch = join(agent.dir, 'imports');
+  await rm(scratch, { recursive: true, force: true });
+  await mkdir(scratch, { recursive: true, mode: 0o700 });
+  const context = { ...deps, searchPath, scratch, signal: agent.signal };
+  const imports = new Map<string, ReturnType<typeof startImport>>();
+  handle(vmImportCalls.receive, async (request, { signal, progress }) => {
+    const running = imports.get(request.jobId) ?? startImport(context, request);
+    imports.set(request.jobId, running);
+    running.follow(progress);
+    // A result stays until the job discards it. After a failure, the job's next attempt starts again.
+    return raceAbort(running.done, signal).catch((error: unknown) => {
+      if (!signal.aborted && imports.get(request.jobId) === running) imports.delete(request.jobId);
+      throw error;
+    });
+  });
+  handle(
+    vmImportCalls.position,
+    async ({ jobId }) => imports.get(jobId)?.getPosition() ?? { state: 'waiting' as const },
+  );
+  handle(vmImportCalls.discard, async ({ jobId }, { signal }) => {
+    await raceAbort(Promise.resolve(imports.get(jobId)?.stop()), signal);
+    imports.delete(jobId);
+    return {};
+  });
+  handle(vmImportCalls.decompressStart, async ({ content }, { signal }) => ({
+    content: (await decompressStart({ ...context, signal }, Buffer.from(content, 'base64'))).toString('base64'),
+  }));
+  serve(vmImportUploadStream, async (range) => {
+    const running = imports.get(range.jobId);
+    if (running === undefined) throw new AppError('CONFLICT', { message: 'the import does not expect data now' });
+    return running.accept(range);
+  });
+};
+
+const startImport = (context: Context, request: ReceiveRequest) => {
+  const { pools } = context;
+  const { parts, firmware, limit, idleTimeoutMs } = request;
+  const stopped = new AbortController();
+  const signal = AbortSignal.any([context.signal, stopped.signal]);
+  const inbox = createInbox({ idleTimeoutMs, onIdle: (error) => stopped.abort(error) }, signal);
+  const temporaryPaths = new Set<string>();
+  const notes: string[] = [];
+  let secureBoot: boolean | undefined;
+  let isComplete = false;
+  const onFirmware: PartContext['onFirmware'] = (result) => {
+    if (result.note !== null) notes.push(result.note);
+    secureBoot ??= result.secureBoot;
+  };
+  let latest: Progress = { message: 'waiting for the upload', percent: null };
+  let onProgress = (_progress: Progress): void => undefined;
+  const report = (message: string, percent: number | null = null): void => {
+    if (message === latest.message && percent === latest.percent) return;
+    latest = { message, percent };
+    onProgress(latest);
+  };
+  const receive = async (part: PlannedPart): Promise<void> => {
+    const volumes = part.targets.map(({ volume }) => volume);
+    const [{ pool }] = volumes as [(typeof volumes)[number]];
+    const driver = pools.getDriver(pool);
+    // An earlier attempt has created the volumes, which exist only when they are complete.
+    if (!(await Promise.all(volumes.map(({ name }) => driver.fileSize(name)))).includes(null)) return;
+    const reservedBytes = part.targets.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+    const partLimit = limit && { ...limit, bytes: limit.bytes + reservedBytes };
+    const shared = { ...context, firmware, driver, temporaryPaths, report, onFirmware };
+    await pools.withImportLimit({ pool, limit: partLimit }, (charge) =>
+      driver.withWorkspace((workspace) =>
+        withWriteLimit(driver, signal, (writeSignal) => {
+          writeSignal.addEventListener('abort', () => stopped.abort(writeSignal.reason));
+          temporaryPaths.add(workspace.dir);
+          const extents = inbox.read(part, part === parts.at(-1));
+          return receivePart({ ...shared, workspace, charge, signal: writeSignal }, part, extents);
+        }),
+      ),
+    );
+    temporaryPaths.clear();
+  };
+  const receiveAll = async () => {
+    try {
+      for (const part of parts) await receive(part);
+      isComplete = true;
+      return { notes, secureBoot };
+    } catch (error) {
+      signal.throwIfAborted();
+      throw error;
+    } finally {
+      stopped.abort(new AppError('CANCELLED', { message: 'the import has ended' }));
+    }
+  };
+  const done = receiveAll();
+  const settled = done.catch(() => undefined);
+  return {
+    done,
+    getPosition: (): UploadPosition => {
+      if (isComplete) return { state: 'received' };
+      return signal.aborted ? { state: 'waiting' } : inbox.getPosition();
+    },
+    accept: (range: Parameters<typeof inbox.accept>[0]) => {
+      // The sweep of a shared pool deletes temporary files by their age, and one upload can take days.
+      for (const path of temporaryPaths) utimes(path, new Date(), new Date()).catch(() => undefined);
+      return inbox.accept(range);
+    },
+    follow: (progress: typeof onProgress): void => {
+      onProgress = progress;
+      progress(latest);
+    },
+    stop: (): Promise<unknown> => {
+      stopped.abort(new AppError('CANCELLED', { message: 'the import was canceled' }));
+      return settled;
+    },
+  };
+};
+
+/** Decompresses as much as the start of a file yields, up to `MAX_DECOMPRESSED_START_BYTES`. */
+const decompressStart = async ({ pools, searchPath, signal }: Context, start: Buffer): Promise<Buffer> => {
+  const compression = detectCompression(start);
+  if (compression === null)
+    throw new AppError('IMPORT_SOURCE_INVALID', {
+      message: 'the source is not a VMA backup of Proxmox VE, the XML of a libvirt domain, or an OVA file',
+      hint: 'To create a VM from a disk image, run "quorate image create" and then "quorate vm create".',
+    });
+  return pools.getDriver(LOCAL_POOL_LOCATION).withWorkspace(async ({ dir }) => {
+    const path = join(dir, 'start');
+    await writeFile(path, start);
+    await chmod(path, 0o644);
+    const tools = await openImageTools({ searchPath, sample: path }, signal);
+    let output = Buffer.alloc(0);
+    const collect = async (content: AsyncIterable<Buffer>): Promise<void> => {
+      for await (const chunk of content) {
+        output = Buffer.concat([output, chunk]).subarray(0, MAX_DECOMPRESSED_START_BYTES);
+        if (output.length === MAX_DECOMPRESSED_START_BYTES) return;
+      }
+    };
+    // The decompressor fails where its input ends, or when its output is no longer read.
+    await tools.decompress({ name: 'the source', path }, compression, collect).catch((error: unknown) => {
+      if (!isAppError(error, 'IMAGE_INVALID') || output.length === 0) throw error;
+    });
+    return output;
+  });
+};

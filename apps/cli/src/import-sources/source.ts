@@ -1,0 +1,17 @@
+import type { ReadPart } from '@quorate/client/upload-import';
+import type { ExportedHardware } from '@quorate/core/api/vm-import';
+import type { ImportPart } from '@quorate/core/compute/vm-import-calls';
+
+/** A VM that `quorate vm import` has found on this computer or on standard input. */
+export type Source = {
+  readonly hardware: ExportedHardware;
+  readonly parts: readonly (ImportPart & { readonly read: ReadPart })[];
+  /** Changes when the content changes. Null if that cannot be detected, so that a later command must not resume. */
+  readonly version: string | null;
+  /** The files that the source itself has named, which the user must approve. */
+  readonly namedFiles: readonly string[];
+};
+
+/** Combines the versions of the files of one source. */
+export const joinVersions = (files: readonly Pick<Source, 'version'>[]): string | null =>
+  files.some(({ version }) => version === null) ? null : files.map(({ version }) => version).join();

@@ -1,0 +1,35 @@
+import type { VmImportPlan } from '@quorate/core/api/vm-import';
+import { formatBytes } from './format';
+import { formatKeyValues, sanitizeLine } from './table';
+
+const formatList = (title: string, entries: readonly string[]): string =>
+  entries.length === 0 ? '' : `\n${title}:\n${entries.map((entry) => `- ${sanitizeLine(entry)}\n`).join('')}`;
+
+const join = (details: readonly unknown[]): string => sanitizeLine(details.filter(Boolean).join(', '));
+
+/** Formats the preview of an import. */
+export const formatImportPlan = (plan: VmImportPlan): string => {
+  const disks = plan.disks.map(({ from, sizeBytes, bus, serial }, slot) => {
+    const size = sizeBytes === null ? 'unknown size' : formatBytes(sizeBytes);
+    return [`Disk ${slot}`, join([size, bus, serial && `serial number ${serial}`, `was "${from}"`])] as const;
+  });
+  const nics = plan.nics.map(
+    ({ from, network, vlan, model, mac }, slot) =>
+      [`NIC ${slot}`, join([network, vlan && `VLAN ${vlan}`, model, mac ?? 'new MAC', `was "${from}"`])] as const,
+  );
+  const summary = formatKeyValues([
+    ['Name', plan.name],
+    ['Node', plan.node],
+    ['Size', `${plan.cpus} vCPU, ${formatBytes(plan.memoryBytes)} memory`],
+    ['Firmware', join([plan.firmware?.toUpperCase(), plan.secureBoot && 'Secure Boot', plan.tpm && 'TPM 2.0'])],
+    ['Profile', plan.profile ?? null],
+    ['SMBIOS UUID', plan.smbiosUuid ?? null],
+    ['Boot order', plan.bootOrder?.join(', ') ?? null],
+    ...disks,
+    ['Storage pool', plan.pool],
+    ['High availability', plan.ha ? 'enabled' : 'disabled'],
+    ...(nics.length === 0 ? [['NICs', 'none'] as const] : nics),
+    ['Labels', join(Object.entries(plan.labels).map(([key, value]) => `${key}=${value}`)) || null],
+  ]);
+  return `${summary}${formatList('Not carried over', plan.omitted)}${formatList('Notes', plan.notes)}`;
+};

@@ -1,0 +1,146 @@
+/**
+ * The "vm-import" benchmark imports local files with `quorate vm import` into a node that is not the replica. It compares
+ * the CPU time of all processes with that of one copy with a SHA-256, and reports the memory for a sparse disk.
+ */
+import { execFile } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { open, readFile, rm, truncate, writeFile } from 'node:fs/promises';
+import path from 'node:path';
+import { promisify } from 'node:util';
+import { generateVma } from '@quorate/core/vm-import/testing/build-vma';
+import type { Cluster } from '../harness/cluster';
+import { exitedChildrenCpuMs } from '../harness/cpu-time';
+import { listChildPids } from '../harness/process-tree';
+import { expectSuccess } from '../harness/run-command';
+import { hasQemu } from '../harness/vm-processes';
+import { type BenchContext, type Benchmark, notMeasured, type ResultRow, rowWithLimit } from './benchmark';
+import { formatMs, median } from './stats';
+import { createCpuReader, type Nodes, withBackupCluster } from './vm-backup-cluster';
+import { createDisk } from './vm-backup-disk';
+
+const MIB = 2 ** 20;
+const SPARSE_BYTES = 200 * 2 ** 30;
+const MAX_ROUNDS = 3;
+const TIMEOUT_MS = 900_000;
+const MAX_MEMORY_MIB = 512;
+const run = promisify(execFile);
+
+export const vmImportBenchmark: Benchmark = {
+  name: 'vm-import',
+  run: async (context) =>
+    hasQemu()
+      ? withBackupCluster(context, (cluster, nodes) => measureImports(context, cluster, nodes))
+      : [notMeasured('vm-import', 'needs QEMU')],
+};
+
+const writeDomain = (file: string, format: string): Promise<void> =>
+  writeFile(
+    `${file}.xml`,
+    `<domain type='kvm'><name>bench</name><memory unit='MiB'>64</memory><os><type arch='x86_64'>hvm</type></os><devices>
+    <disk type='file' device='disk'><driver type='${format}'/><source file='${file}'/><target dev='vda' bus='virtio'/></disk>
+    </devices></domain>`,
+  );
+
+const writeBackup = (file: string, content: Uint8Array, sizeBytes: number): Promise<void> => {
+  const fixture = {
+    config: 'memory: 64\nvirtio0: local:disk',
+    devices: [{ name: 'drive-virtio0', content, sizeBytes }],
+  };
+  const md5 = (parts: readonly Uint8Array[]) =>
+    parts.reduce((hash, part) => hash.update(part), createHash('md5')).digest();
+  return writeFile(file, generateVma(fixture, md5));
+};
+
+/** Creates the same disk, which is half full, as a raw file, a qcow2 file and a VMA file. */
+const createSources = async (dir: string, dataBytes: number) => {
+  const raw = path.join(dir, 'disk.raw');
+  const qcow2 = path.join(dir, 'disk.qcow2');
+  const vma = path.join(dir, 'disk.vma');
+  await createDisk(raw, dataBytes);
+  await run('qemu-img', ['convert', '-f', 'raw', '-O', 'qcow2', raw, qcow2]);
+  await writeBackup(vma, await readFile(raw), 2 * dataBytes);
+  await Promise.all([writeDomain(raw, 'raw'), writeDomain(qcow2, 'qcow2')]);
+  await run('sync', [raw, qcow2, vma]);
+  return { raw, qcow2, vma };
+};
+
+const readResidentMib = (pid: number): number => {
+  try {
+    return Number(/VmRSS:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1] ?? 0) / 1_024;
+  } catch {
+    return 0;
+  }
+};
+const readTreeMib = (pid: number): number =>
+  listChildPids(pid).reduce((sum, child) => sum + readTreeMib(child), readResidentMib(pid));
+
+/** Returns by how many MiB the memory of all processes that the benchmark has started, including the CLI, has grown. */
+const measureGrowthMib = async (work: () => Promise<unknown>): Promise<number> => {
+  const readMib = () => readTreeMib(process.pid) - readResidentMib(process.pid);
+  const beforeMib = readMib();
+  let peakMib = beforeMib;
+  const timer = setInterval(() => {
+    peakMib = Math.max(peakMib, readMib());
+  }, 100);
+  await work().finally(() => clearInterval(timer));
+  return peakMib - beforeMib;
+};
+
+const measureImports = async (context: BenchContext, cluster: Cluster, nodes: Nodes): Promise<ResultRow[]> => {
+  const { dir, rounds, share = 1, log } = context;
+  const dataBytes = Math.ceil(512 * share) * MIB;
+  const { raw, qcow2, vma } = await createSources(dir, dataBytes);
+  const quorate = async (...args: string[]) =>
+    expectSuccess(args.join(' '), await cluster.replica(0).quorate(args, { timeoutMs: TIMEOUT_MS }));
+  const importVm = (file: string) =>
+    quorate('vm', 'import', file, '--name', 'bench', '--node', 'source', '--no-boot-test', '--yes');
+  const deleteVm = () => quorate('vm', 'delete', 'bench', '--yes');
+  const readClusterCpuMs = createCpuReader(cluster, nodes);
+  const measureCpuMs = async (work: () => Promise<unknown>, readMs: () => number): Promise<number> => {
+    const beforeMs = readMs();
+    await work();
+    return readMs() - beforeMs;
+  };
+  const copy = () => run('sh', ['-c', 'tee copy < "$0" | openssl sha256 && sync copy', qcow2], { cwd: dir });
+  const sources = [
+    { label: 'a VMA file', file: vma, cpuMs: [] as number[] },
+    { label: 'a raw disk', file: `${raw}.xml`, cpuMs: [] as number[] },
+    { label: 'a qcow2 disk', file: `${qcow2}.xml`, cpuMs: [] as number[] },
+  ];
+  const copyMs: number[] = [];
+  while (copyMs.length < Math.min(rounds, MAX_ROUNDS)) {
+    copyMs.push(await measureCpuMs(copy, exitedChildrenCpuMs));
+    await rm(path.join(dir, 'copy'));
+    for (const { label, file, cpuMs } of sources) {
+      const before = readClusterCpuMs();
+      cpuMs.push(
+        await measureCpuMs(
+          () => importVm(file),
+          () => readClusterCpuMs() + exitedChildrenCpuMs(),
+        ),
+      );
+      const clusterMs = formatMs(readClusterCpuMs() - before);
+      log(`${label}: ${formatMs(cpuMs.at(-1) ?? 0)} (cluster ${clusterMs}), copy ${formatMs(copyMs.at(-1) ?? 0)}`);
+      await deleteVm();
+    }
+  }
+  const rows = sources.map(({ label, cpuMs }) =>
+    rowWithLimit(`CPU time of importing ${label} / one hashed copy`, median(cpuMs) / median(copyMs), {
+      limit: 3.5,
+      format: (ratio) => ratio.toFixed(1),
+      note: `${formatMs(median(cpuMs))} / ${formatMs(median(copyMs))}`,
+    }),
+  );
+  await writeBackup(vma, await readFile(raw), SPARSE_BYTES);
+  await truncate(raw, SPARSE_BYTES - 1);
+  const lastByte = await open(raw, 'a');
+  await lastByte.write('!').finally(() => lastByte.close());
+  for (const { label, file } of sources.slice(0, 2)) {
+    const growthMib = await measureGrowthMib(() => importVm(file));
+    const bound = { limit: MAX_MEMORY_MIB, format: (mib: number) => `${mib.toFixed(0)} MiB` };
+    rows.push(rowWithLimit(`Additional memory for ${label} with a sparse 200 GiB`, growthMib, bound));
+    await deleteVm();
+  }
+  return rows;
+};

@@ -1,0 +1,160 @@
+/**
+ * Uploads the content of a VM import, for the CLI and the dashboard. The VM's node says which part and offset it needs
+ * next, so an upload continues through any replica, and a later run of the client can resume it.
+ */
+import type { VmImportStatus } from '@quorate/core/api/vm-import';
+import { IMPORT_IDLE_TIMEOUT_MS, type UploadPosition, type UploadRange } from '@quorate/core/compute/vm-import-calls';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { getErrorDefinition } from '@quorate/core/errors/codes';
+import { type Extent, encodeExtents, getExtentEnd, omitZeros, trimExtent } from '@quorate/core/vm-import/extents';
+import { isRetryableCode } from './retry';
+
+/**
+ * Reads a part from `offset` to its end. The reader may skip holes, and must not reuse a buffer. An extent without data
+ * only advances the position. A reader that waits for its input yields such extents, which keep the import alive.
+ */
+export type ReadPart = (offset: number) => AsyncIterable<Extent>;
+
+export type UploadImportPorts = {
+  /** Calls `vms.importStatus`. Throws AppError. */
+  readonly getStatus: () => Promise<VmImportStatus>;
+  /** Sends a PUT request to the replica that responded last, and returns the response. Throws AppError. */
+  readonly send: (path: string, body: readonly Uint8Array[], signal: AbortSignal) => Promise<VmImportStatus>;
+  readonly onStatus: (status: VmImportStatus) => void;
+  /** Waits, and throws if the upload is canceled. */
+  readonly sleep: (ms: number) => Promise<void>;
+};
+type Upload = { readonly name: string; readonly jobId: string; readonly readers: ReadonlyMap<string, ReadPart> };
+/** The bytes of a part from `start` to `end`, of which `extents` are not zero. */
+type Batch = { readonly start: number; readonly end: number; readonly extents: Extent[]; readonly isLast: boolean };
+
+/** The client holds two batches: one that it sends, and one that it reads. */
+const BATCH_BYTES = 32 * 2 ** 20;
+const BATCH_MS = 10_000;
+/** Ends a request to a replica that hangs. On a slow connection, the next request continues where this one stopped. */
+const SEND_TIMEOUT_MS = 60_000;
+const DELAY_MS = { first: 50, max: 2_000 };
+/** An error that is not known to be temporary can still come from an expired token or a job that has just failed. */
+const MAX_REJECTIONS = 3;
+
+/**
+ * Uploads parts until the node has all of them or the job has ended. The job's result tells whether the import worked.
+ *
+ * @returns False if the job has ended before the client saw that the node has all parts.
+ * @throws The errors of the readers, the cluster's rejection, or the last error if the cluster stays unavailable.
+ */
+export const uploadImport = async ({ name, jobId, readers }: Upload, ports: UploadImportPorts): Promise<boolean> => {
+  const cursor = createCursor(readers);
+  const tolerate = createFailureFilter();
+  let status: VmImportStatus | null = null;
+  try {
+    for (let delayMs = DELAY_MS.first; ; ) {
+      status ??= await ports.getStatus().catch(tolerate.failure);
+      if (tolerate.hasJobEnded() || (status !== null && status.jobId !== jobId)) return false;
+      if (status !== null) ports.onStatus(status);
+      const position: UploadPosition | undefined = status?.position;
+      if (position?.state === 'received') return true;
+      if (position?.state === 'receiving') {
+        const { part, offset }: Pick<UploadRange, 'offset' | 'part'> = position;
+        const batch = await cursor.seek(part, offset);
+        const path = toUploadPath(name, { jobId, part, offset, isLast: batch.isLast });
+        const timeout = AbortSignal.timeout(SEND_TIMEOUT_MS);
+        status = await ports
+          .send(path, encodeBatch(batch, offset), timeout)
+          .catch((error: unknown) => tolerate.failure(timeout.aborted ? timeoutError() : error));
+      } else status = null;
+      const hasAdvanced = position?.state !== 'receiving' ? position !== undefined : cursor.hasAdvanced();
+      if (hasAdvanced || status !== null) tolerate.reset();
+      if (status === null) await ports.sleep(delayMs);
+      delayMs = status === null ? Math.min(DELAY_MS.max, 2 * delayMs) : DELAY_MS.first;
+    }
+  } finally {
+    cursor.close();
+  }
+};
+
+const timeoutError = (): AppError =>
+  new AppError('TIMEOUT', { message: 'the replica did not accept the data in time' });
+
+const toUploadPath = (name: string, { jobId, part, offset, isLast }: UploadRange): string =>
+  `/v1/vm-imports/${name}/content?${new URLSearchParams({ jobId, part, offset: `${offset}`, isLast: `${isLast}` })}`;
+
+const encodeBatch = ({ extents, end }: Batch, offset: number): Uint8Array[] => {
+  const remaining = extents.filter((extent) => getExtentEnd(extent) > offset);
+  return encodeExtents([
+    ...remaining.map((extent) => trimExtent(extent, offset)),
+    { offset: end, data: new Uint8Array(0) },
+  ]);
+};
+
+/** `failure` returns null for an error after which the upload continues, and throws any other error. */
+const createFailureFilter = () => {
+  let failingSinceMs: number | null = null;
+  let rejections = 0;
+  let hasJobEnded = false;
+  return {
+    failure: (error: unknown): null => {
+      if (!isAppError(error)) throw error;
+      hasJobEnded = error.code === 'NOT_FOUND';
+      const isTemporary = isRetryableCode(error.code) || [429, 503].includes(getErrorDefinition(error.code).http);
+      if (!isTemporary) rejections += 1;
+      failingSinceMs ??= performance.now();
+      if (rejections > MAX_REJECTIONS || performance.now() - failingSinceMs > IMPORT_IDLE_TIMEOUT_MS) throw error;
+      return null;
+    },
+    reset: (): void => {
+      failingSinceMs = null;
+      rejections = 0;
+    },
+    hasJobEnded: () => hasJobEnded,
+  };
+};
+
+/** Follows the node's position through the parts. A reader is opened again only if the node has moved elsewhere. */
+const createCursor = (readers: Upload['readers']) => {
+  let current: { part: string; batches: AsyncGenerator<Batch>; batch: Batch; next: Promise<Batch> } | null = null;
+  let previousPosition = '';
+  let hasAdvanced = false;
+  const prefetch = (batches: AsyncGenerator<Batch>): Promise<Batch> => {
+    const next = batches.next().then(({ value }) => value);
+    // The error is thrown when the batch is needed.
+    next.catch(() => undefined);
+    return next;
+  };
+  // The reader may be waiting for its input, so its end is not awaited.
+  const close = (): void => void current?.batches.return(undefined).catch(() => undefined);
+  const seek = async (part: string, offset: number): Promise<Batch> => {
+    hasAdvanced = previousPosition !== `${part} ${offset}`;
+    previousPosition = `${part} ${offset}`;
+    if (current?.part !== part || offset < current.batch.start || offset > current.batch.end) {
+      const read = readers.get(part);
+      if (read === undefined) throw new AppError('CONFLICT', { message: `the source has no part ${part}` });
+      close();
+      const batches = readBatches(read, offset);
+      current = { part, batches, batch: await prefetch(batches), next: prefetch(batches) };
+    } else if (offset === current.batch.end && !current.batch.isLast) {
+      current.batch = await current.next;
+      current.next = prefetch(current.batches);
+    }
+    return current.batch;
+  };
+  return { seek, close, hasAdvanced: () => hasAdvanced };
+};
+
+async function* readBatches(read: ReadPart, offset: number): AsyncGenerator<Batch> {
+  const newBatch = (start: number) => ({ start, end: start, extents: [] as Extent[], heldBytes: 0 });
+  let batch = newBatch(offset);
+  let dueAtMs = performance.now() + BATCH_MS;
+  for await (const extent of read(offset)) {
+    const found = omitZeros(extent);
+    batch.extents.push(...found);
+    batch.end = getExtentEnd(extent);
+    // Even one block keeps its whole buffer in memory.
+    if (found.length > 0) batch.heldBytes += extent.data.length;
+    if (batch.heldBytes < BATCH_BYTES && performance.now() < dueAtMs) continue;
+    yield { ...batch, isLast: false };
+    batch = newBatch(batch.end);
+    dueAtMs = performance.now() + BATCH_MS;
+  }
+  yield { ...batch, isLast: true };
+}
