@@ -40,7 +40,7 @@ describe.runIf(hasQemu() && existsSync(DEBIAN_IMAGE) && canRunOverlay())('a Debi
     writeFileSync(file('ssh-defaults'), `${[...SSH_DEFAULTS, ...files].join('\n')}\n`);
     await run(`ssh-keygen -q -t ed25519 -N '' -f key
       quorate image create debian --file ${DEBIAN_IMAGE}
-      quorate network create backend --cidr 10.50.0.0/24
+      quorate network create backend --cidr 10.50.0.0/24 --search-domains corp.example
       quorate vm create web --image debian --memory 512M --user ada --ssh-key key.pub --label app=web \\
         --network default --network backend --node ${replica().name}`);
     const readLog = async () => JSON.stringify(await replica().query('vms.consoleLog', { name: 'web' }));
@@ -58,6 +58,8 @@ describe.runIf(hasQemu() && existsSync(DEBIAN_IMAGE) && canRunOverlay())('a Debi
     expect(links.match(/mtu 1370/g)).toHaveLength(2);
     const names = await run(ssh('getent ahostsv4 web.default.internal web.backend.internal'));
     for (const { address } of nics) expect(names).toContain(address);
+    expect(await run(ssh('ip route show default'))).toMatch(/^default via 10\.92\.0\.1 dev eth0 .*$/);
+    expect(await run(ssh('resolvectl domain eth1'))).toContain('corp.example');
   });
 
   it('works with scp through "quorate ssh-config"', async () => {

@@ -170,6 +170,21 @@ describe.runIf(hasOpenTofu() && hasQemu() && canRunOverlay())('OpenTofu', { time
     expect(await vms().vm('vm')).toMatchObject({ spec: { memory: '16MiB' }, status: { state: 'running' } });
   });
 
+  it('changes the settings of a network that is in use, and moves a default route', async () => {
+    const settings = { dns: ['192.0.2.53'], search_domains: ['corp.example'], mtu: 1_300 };
+    Object.assign(network, settings);
+    const { actions } = await apply({ nics: [{ network: 'default' }, { ...nic, default_route: true }] });
+    expect(actions).toEqual({ 'quorate_network.x': 'update', 'quorate_vm.x': 'update' });
+    const spec = { dns: settings.dns, searchDomains: settings.search_domains, mtu: 1_300 };
+    expect(await replica().query('networks.get', { name: 'net' })).toMatchObject({ spec });
+    expect((await vms().vm('vm')).status.nics.map(({ hasDefaultRoute }) => hasDefaultRoute)).toEqual([false, true]);
+    Object.assign(network, { dns: undefined, mtu: 1_370 });
+    await apply({ nics: [{ network: 'default' }, nic] });
+    expect(await replica().query('networks.get', { name: 'net' })).toMatchObject({ spec: { dns: [] } });
+    await vms().task('stop', { name: 'vm', force: true });
+    await vms().task('start', { name: 'vm' });
+  });
+
   it('warns about a pending restart, hides secrets, and restarts the VM only if that is allowed', async () => {
     const { pid } = await vms().vmStatus('vm');
     const changes = { memory_mib: 24, cloud_init: { password: 'secret-1', user_data: '#!/bin/sh\necho secret-2\n' } };

@@ -156,6 +156,46 @@ describe.runIf(hasQemu() && hasLinuxImage() && canRunOverlay())('overlay NICs', 
     await expect.poll(() => listTaps(SECOND), POLL).toEqual([]);
   });
 
+  it("leave the default route to a NIC on the LAN, which has the bridge's MTU, until a user moves it", async () => {
+    const onHost = (script: string) => network(FIRST)?.run(script);
+    // The host is the LAN's router and DHCP server. Its second address is a client in another subnet.
+    await onHost(`ip link add br0 up type bridge; ip link set br0 mtu 1400
+      ip address add 192.168.7.1/24 dev br0; ip address add 203.0.113.9/32 dev lo
+      dnsmasq --conf-file=/dev/null --port=0 --pid-file= --leasefile-ro --user=root --group= --no-ping \\
+        --interface=br0 --bind-interfaces --dhcp-range=192.168.7.50,192.168.7.50 >/dev/null 2>&1`);
+    await runCli('network create lan --bridge br0');
+    const nics = [{ network: 'default' }, { network: 'lan' }];
+    await vms().createVm('both', { ...LINUX_GUEST, cpus: 2, node: FIRST, nics });
+    await guest('both').signIn();
+    const readRoutes = () => guest('both').run('ip route | grep ^default | xargs');
+    await expect.poll(readRoutes, POLL).toBe('default via 192.168.7.1 dev eth1');
+    expect(await onHost('ping -c 1 -w 30 -I 203.0.113.9 -s 1450 192.168.7.50')).toContain('1 received');
+    expect(await guest('both').run('cat /sys/class/net/eth1/mtu; ls /sys/class/net/eth0/queues')).toMatch(
+      /^1400.*rx-1/s,
+    );
+    expect(await runCli('vm nic list both')).toMatch(
+      /^1 +lan .* yes .*2 queues without vhost-net \(the VM runs without KVM/ms,
+    );
+
+    await runCli('network set lan --mtu 1300');
+    await runCli('network set default --search-domains corp.example');
+    await runCli('vm nic set both 0 --default-route on');
+    await runCli('vm reboot both');
+    await guest('both').signIn();
+    await expect.poll(readRoutes, POLL).toContain('default via 10.92.0.1 dev eth0');
+    expect(await guest('both').run('cat /sys/class/net/eth1/mtu')).toBe('1300');
+    expect(await guest('both').run(`udhcpc -nqi eth0 -O search -s /dhcp-script; cat /etc/resolv.conf`)).toContain(
+      'corp.example',
+    );
+
+    await runCli('vm nic delete both 1');
+    await expect.poll(() => vms().vmStatus('both'), POLL).toMatchObject({ isRestartNeeded: false });
+    await vms().task('migrate', { name: 'both', node: SECOND });
+    const fetchFromCpu = (mask: number) => guest('both').run(`taskset ${mask} wget -qO- web`);
+    for (const mask of [1, 2]) expect(await fetchFromCpu(mask)).toBe('Hello from web');
+    await vms().task('delete', { name: 'both', confirm: 'both' });
+  });
+
   it('leave no network on a node that was deleted', async () => {
     const listTables = () => network(SECOND)?.run('nft list tables');
     expect(await listTables()).toContain('quorate');

@@ -17,7 +17,7 @@ describe('KVM on a real host', { timeout: 2 * STEP_TIMEOUT_MS }, () => {
   const statusIncludes = async (text: string) =>
     JSON.stringify(await replica().query('cluster.status', undefined)).includes(text);
 
-  it('starts a VM with two vCPUs, and uses vhost-net for a bridged and a hot-plugged NIC', async () => {
+  it('starts a VM with two vCPUs, and uses vhost-net with two queues for a bridged and a hot-plugged NIC', async () => {
     await getHosts().cluster.bootstrap();
     host = await getHosts().addNode('h1');
     await host.run('ip link add guests type bridge; ip link set guests up');
@@ -25,9 +25,10 @@ describe('KVM on a real host', { timeout: 2 * STEP_TIMEOUT_MS }, () => {
     await cli('vm create web --image tiny --memory 16M --cpus 2 --network lan');
     const { pid } = (await getVm()).status;
     const countVhostThreads = () => host.run(`cat /proc/${pid}/task/*/comm | grep -c ^vhost`);
-    expect(await countVhostThreads()).toBe('1');
-    await cli('vm nic add web lan');
     expect(await countVhostThreads()).toBe('2');
+    await cli('vm nic add web lan');
+    expect(await countVhostThreads()).toBe('4');
+    expect(await cli('vm nic list web')).toContain('NIC 1 has 2 queues with vhost-net.');
     await cli('vm poweroff web');
   });
 

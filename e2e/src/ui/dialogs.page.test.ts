@@ -75,6 +75,7 @@ const DIALOGS: readonly DialogSpec[] = [
     menu: ['default', 'Edit rules…'],
     expectedText: 'The most specific rule applies.',
   },
+  { name: 'network-settings', path: '/networks', menu: ['default', 'Edit settings…'], expectedText: 'Search domains' },
   { name: 'vm-edit', path: '/vms?name=db1&tab=snapshots', button: 'Edit…', expectedText: 'Port forwarding' },
   { name: 'vm-figures', path: '/vms?name=db1', expectedText: "Total for all of the VM's NICs." },
   { name: 'vm-shutdown', path: '/vms?name=db1', button: 'Shut down…', expectedText: 'ACPI shutdown request' },

@@ -1,34 +1,18 @@
-import { spawnSync } from 'node:child_process';
 import { expect, it, onTestFinished } from 'vitest';
-import { findSkipReason } from './testing/namespaces';
-import { startTestNetwork, type TestGuest } from './testing/test-network';
-
-/** With `slaac private`, the client generates random IPv6 addresses, as Windows and NetworkManager do. */
-const CONFIG = `slaac private
-noarp
-nodelay
-option domain_name, domain_name_servers, domain_search, host_name, classless_static_routes, interface_mtu`;
-
-/** Replaces the guest's static addresses with a real DHCP client. Returns a function that reads the client's log. */
-const startClient = async (guest: TestGuest) => {
-  await guest.sh(`mount -t tmpfs leases /var/lib/dhcpcd; mount -t sysfs sys /sys; ip address flush eth0; echo '${CONFIG}' >/run/config
-    printf '#!/bin/sh\nenv >>/run/log' >/run/hook; chmod +x /run/hook; : >/run/log`);
-  await guest.start('dhcpcd --nobackground --config /run/config --script /run/hook eth0 >>/run/log 2>&1');
-  return () => guest.sh('cat /run/log');
-};
+import { findDhcpSkipReason, startDhcpClient } from './testing/dhcp-client';
+import { startTestNetwork } from './testing/test-network';
 
 it('configures a guest by DHCP and DHCPv6, and gives its address to the next guest', { tags: ['extended'] }, async ({
   skip,
 }) => {
-  const hasClient = process.getuid?.() === 0 && spawnSync('dhcpcd', ['--version']).status === 0;
-  const reason = hasClient ? findSkipReason() : 'this test requires root and dhcpcd';
+  const reason = findDhcpSkipReason();
   skip(reason !== null, reason ?? '');
   const network = await startTestNetwork({ hostCount: 1 });
   onTestFinished(network.stop);
   const peer = await network.addGuest('peer', 1);
   const guest = await network.addGuest('old', 1);
   await network.apply();
-  const readLog = await startClient(guest);
+  const readLog = await startDhcpClient(guest);
   for (const line of [
     `ip_address=${guest.address}`,
     'host_name=old',
@@ -58,7 +42,7 @@ it('configures a guest by DHCP and DHCPv6, and gives its address to the next gue
   network.overlay.members = [{ vm: next.name, mac: next.mac, address: guest.address, selectors: [] }];
   host.state.ports = [{ ...next.port, address: guest.address }];
   await network.apply();
-  await expect.poll(await startClient(next)).toContain(`ip_address=${guest.address}`);
+  await expect.poll(await startDhcpClient(next)).toContain(`ip_address=${guest.address}`);
   await expect.poll(() => next.sh('getent ahostsv4 next')).toContain(guest.address);
   await expect(next.sh('getent ahostsv4 old.default.internal')).rejects.toThrow();
 });

@@ -3,17 +3,17 @@
  * and forwards outside names, because only the host can reach a name server on its loopback device or behind its VPN.
  */
 import { chmod, mkdir, readdir, rename, rm, writeFile } from 'node:fs/promises';
-import { isIP } from 'node:net';
 import { join } from 'node:path';
-import { cidrContains, getEui64Address } from '@quorate/core/compute/ip-ranges';
-import { getNatAddresses, numberToIpv4, parseCidr } from '@quorate/core/compute/network';
+import { getEui64Address } from '@quorate/core/compute/ip-ranges';
 import type { LocalPort, Member, Overlay } from '@quorate/core/compute/network-state';
-import { getProxyCidr } from '@quorate/core/compute/overlay-addresses';
 import { getLocalName } from '@quorate/core/resources/names';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
+import { formatDhcpHost, listHostRecords, renderNetwork } from './dnsmasq-network';
 import type { Host } from './host';
-import { DEVICES, GATEWAY_MAC, HOST_ADDRESS, type Namespace, RESOLVER_PORT } from './layout';
+import type { HostResolver } from './host-resolver';
+import { HOST_ADDRESS, type Namespace, RESOLVER_PORT } from './layout';
 import type { NetworkModel } from './model';
+import type { NodeState } from './node-state';
 
 type Instance = {
   readonly options: readonly string[];
@@ -33,20 +33,11 @@ const MIN_MEMBERS_TO_WATCH = 500;
 /** dnsmasq searches all names for each name in a new file, so a reload is faster for a larger change. */
 const MAX_ADDED_MEMBERS = 32;
 const MAX_ADDED_FILES = 500;
-const LEASE_TIME = '12h';
-/** The name of a lease keeps resolving after its VM has been deleted, so it is in a domain that guests do not use. */
-const LEASE_DOMAIN = 'leases.invalid';
-const COMMON_OPTIONS = ['keep-in-foreground', 'log-facility=-', 'pid-file=', 'no-hosts', 'no-resolv'];
-
-/** Returns the host's name servers. Like the C library, it falls back to the loopback address. */
-export const readHostNameServers = async (): Promise<string[]> => {
-  const text = (await readFileIfExists('/etc/resolv.conf').catch(() => null)) ?? '';
-  const servers = (text.match(/(?<=^nameserver[ \t]+)[^\s#;]+/gm) ?? []).filter((server) => isIP(server) !== 0);
-  return servers.length > 0 ? servers : ['127.0.0.1'];
-};
+/** Without `strict-order`, dnsmasq prefers the fastest server, which may not know the names that the first one has. */
+const COMMON_OPTIONS = ['keep-in-foreground', 'log-facility=-', 'pid-file=', 'no-hosts', 'no-resolv', 'strict-order'];
 
 /** Runs the forwarder on the host. It has no cache, so networks cannot observe each other's queries through it. */
-export const applyResolver = (host: Host, servers: readonly string[]): Promise<void> =>
+export const applyResolver = (host: Host, { servers, hosts }: Omit<HostResolver, 'searchDomains'>): Promise<void> =>
   applyInstance(host, 'host', {
     options: [
       `listen-address=${HOST_ADDRESS}`,
@@ -55,14 +46,17 @@ export const applyResolver = (host: Host, servers: readonly string[]): Promise<v
       'cache-size=0',
       'dns-forward-max=900',
     ],
-    files: { 'servers-file': servers.map((server) => `server=${server}`) },
+    files: {
+      'servers-file': servers.map((server) => `server=${server}`),
+      'addn-hosts': hosts.map(({ address, names }) => [address, ...names].join(' ')),
+    },
   });
 
 /**
  * Returns the function that runs the DHCP and DNS server of a network. DNS has the names of all members, and DHCP
  * serves only local ports. A large network gets new members without a reload. Calls must not overlap.
  */
-export const createNameServer = (host: Host, model: NetworkModel, { vni, ipv6Cidr, domain }: Overlay) => {
+export const createNameServer = ({ host, dns }: NodeState, model: NetworkModel, { vni, ipv6Cidr, domain }: Overlay) => {
   const namespace = `network-${vni}` as const;
   const takeChanges = model.trackMembers('dnsmasq');
   const records = new Map<string, string>();
@@ -75,10 +69,7 @@ export const createNameServer = (host: Host, model: NetworkModel, { vni, ipv6Cid
     `${address} ${getLocalName(name)}.${domain} ${getLocalName(name)}`;
   const toLines = (hosts: string[], members: readonly Member[]): Lines => ({
     'addn-hosts': hosts,
-    'dhcp-hostsfile': members.map(
-      ({ vm, mac, address }) =>
-        `${mac},${address},[${getEui64Address(ipv6Cidr, mac)}],${getLocalName(vm)}.${LEASE_DOMAIN}`,
-    ),
+    'dhcp-hostsfile': members.map((member) => formatDhcpHost(member, ipv6Cidr)),
   });
   /** Returns the new records, or null if a record has changed or was removed. */
   const updateRecords = (): string[] | null => {
@@ -101,10 +92,17 @@ export const createNameServer = (host: Host, model: NetworkModel, { vni, ipv6Cid
     const newClients = local.filter(({ mac }) => !clients.has(mac));
     const isWatching = records.size >= MIN_MEMBERS_TO_WATCH;
     const balancers = model.getBalancers().map(({ name, address }) => toRecord(address, name));
-    const settings = JSON.stringify([renderNetwork(overlay, toLines(balancers, [])), isWatching]);
+    const resolver = await dns.readHost();
+    const otherRecords = [...balancers, ...listHostRecords(overlay, resolver, [records.values(), balancers])];
+    const { options, files } = renderNetwork(overlay, { resolver, order: dns.order, local });
+    // The entry of a NIC that has lost or gained the default route changes only with a reload.
+    const hasChangedClient = local.some(
+      ({ mac, isSecondary }) => clients.has(mac) && clients.get(mac)?.isSecondary !== isSecondary,
+    );
+    const settings = JSON.stringify([options, files, otherRecords, isWatching]);
     // Rewriting the files after an addition would cause a reload, so a repair then only looks for the process.
     const isIntact = !isRepair || (addedFiles > 0 && (await host.find(getName(namespace))) !== null);
-    const isCurrent = settings === loadedSettings && isIntact && added !== null;
+    const isCurrent = settings === loadedSettings && isIntact && added !== null && !hasChangedClient;
     if (isCurrent && added.length + newClients.length === 0) return;
     loadedSettings = null;
     const isKept = newClients.length === 0 || (await assignLeases(host, namespace, newClients));
@@ -114,8 +112,8 @@ export const createNameServer = (host: Host, model: NetworkModel, { vni, ipv6Cid
       for (const member of newClients) clients.set(member.mac, member);
     } else {
       await assignLeases(host, namespace, local);
-      const lines = toLines([...records.values(), ...balancers], local);
-      await applyInstance(host, namespace, { ...renderNetwork(overlay, lines), isWatching });
+      const lines = toLines([...records.values(), ...otherRecords], local);
+      await applyInstance(host, namespace, { options, files: { ...files, ...lines }, isWatching });
       clients = new Map(local.map((member) => [member.mac, member]));
       addedFiles = 0;
     }
@@ -155,51 +153,6 @@ export const removeDnsmasq = async (host: Host, namespace: Namespace): Promise<v
 };
 
 const getName = (namespace: Namespace): string => `dnsmasq-${namespace}`;
-
-const renderNetwork = (overlay: Overlay, lines: Lines): Instance => {
-  const { cidr, domain, upstreamDns } = overlay;
-  const { gateway, dns } = getNatAddresses(cidr);
-  const { base, top } = parseCidr(cidr);
-  const prefix = overlay.ipv6Cidr.split('/')[0];
-  // The gateway cannot reach a VM on another node, so guests query a name server inside the network directly.
-  const inside = upstreamDns.filter((server) => server !== dns && cidrContains(cidr, server));
-  const outside = upstreamDns.filter((server) => !cidrContains(cidr, server));
-  const servers = outside.length > 0 ? outside : [`${HOST_ADDRESS}#${RESOLVER_PORT}`];
-  return {
-    options: [
-      `interface=${DEVICES.bridge}`,
-      `local=/${domain}/`,
-      'domain-needed',
-      'cache-size=1000',
-      ...['no-ping', 'quiet-dhcp', 'quiet-dhcp6', 'quiet-ra'],
-      // Any node renews the lease of any known NIC, so no lease is stored or has to migrate.
-      ...['leasefile-ro', 'dhcp-authoritative', 'dhcp-ignore=tag:!known', 'dhcp-lease-max=131072'],
-      `dhcp-duid=0,${GATEWAY_MAC}`,
-      ...['dhcp-ignore-names', 'dhcp-ignore-clid', 'dhcp-fqdn', `domain=${LEASE_DOMAIN}`],
-      `dhcp-range=${numberToIpv4(base)},static,${numberToIpv4(~(top - base))},${LEASE_TIME}`,
-      // SLAAC addresses are deprecated, so a guest that generates a random address prefers its address from DHCPv6.
-      `dhcp-range=${prefix},static,64,${LEASE_TIME}`,
-      `dhcp-range=${prefix},ra-only,64,deprecated`,
-      'enable-ra',
-      // A router lifetime of 0 gives guests no IPv6 default route, because there is no outbound IPv6.
-      `ra-param=${DEVICES.bridge},mtu:off,600,0`,
-      `dhcp-option-force=option:mtu,${overlay.mtu}`,
-    ],
-    files: {
-      'servers-file': servers.map((server) => `server=${server}`),
-      ...lines,
-      'dhcp-optsfile': [
-        `option:router,${gateway}`,
-        // A client that uses these routes ignores the router option (RFC 3442).
-        `option:classless-static-route,${getProxyCidr(overlay.vni)},${gateway},0.0.0.0/0,${gateway}`,
-        `option:dns-server,${inside.length > 0 ? upstreamDns.join(',') : dns}`,
-        `option:domain-name,${domain}`,
-        `option:domain-search,${[domain, ...overlay.searchDomains].join(',')}`,
-        'option6:dns-server',
-      ],
-    },
-  };
-};
 
 const applyInstance = async (host: Host, namespace: Namespace, instance: Instance): Promise<void> => {
   const { options, files, isWatching = false } = instance;

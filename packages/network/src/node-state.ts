@@ -1,4 +1,5 @@
 /** What the networks of a node have in common. Each network is applied on its own, and reads the rest from here. */
+
 import type { Endpoints } from '@quorate/core/compute/network-rules';
 import type { LocalPort } from '@quorate/core/compute/network-state';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -8,12 +9,14 @@ import type { Tracking } from './firewall/tracking';
 import type { Host } from './host';
 import type { NodeSettings } from './protocol';
 import type { NatForwards } from './proxy/nat-forwards';
+import type { UpstreamDns } from './upstream-dns';
 
 /** The lists stay the same objects until their content changes. */
 export type NodeState = {
   readonly host: Host;
   readonly rulesets: Rulesets;
   readonly natForwards: NatForwards;
+  readonly dns: UpstreamDns;
   readonly vnis: ReturnType<typeof createVniClaims>;
   readonly getSettings: () => NodeSettings;
   readonly getPorts: (network: string) => readonly LocalPort[];

@@ -5,6 +5,7 @@ import { getProxyAddresses } from '@quorate/core/compute/overlay-addresses';
 import { memoizeLast } from '@quorate/kit/memoize';
 import { createNameServer, removeDnsmasq } from './dnsmasq';
 import { createFilters } from './firewall/filters';
+import { renderNetworkMssTable } from './firewall/mss';
 import { FILTER_TABLE, type PortsInput, renderNetworkTables, renderProxyTables } from './firewall/tables';
 import { DEVICES } from './layout';
 import { deleteDevice } from './links';
@@ -47,7 +48,7 @@ export const createOverlayNetwork = (node: NodeState, { model, overlay: first, o
   const proxyNamespace = `proxy-${vni}` as const;
   const applied: AppliedSteps = new Map();
   const applyFilters = createFilters({ host, rulesets, model, namespace, prefix: FILTER_TABLE, onDrift, ipv6Cidr });
-  const applyNameServer = createNameServer(host, model, first);
+  const applyNameServer = createNameServer(node, model, first);
   const applyNatForwards = node.natForwards.forNetwork(vni, onDrift);
   const proxy = createProxy(host, vni);
   const getRenderer = memoizeLast(
@@ -157,8 +158,9 @@ const applyLinks = async (node: NodeState, pass: OverlayPass, onDrift: () => voi
   });
   if (!hasLinks) return false;
   const others = overlay.nodeIndexes.filter((index) => index !== nodeIndex);
-  await pass.run({ subject: 'the forwarding', input: [nodeIndex, others], taps }, async () => {
-    await node.rulesets.apply({ namespace: `network-${vni}`, prefix: NAT_TABLE, onDrift }, [UPLINK_NAT], { isRepair });
+  await pass.run({ subject: 'the forwarding', input: [nodeIndex, others, mtu], taps }, async () => {
+    const tables = [UPLINK_NAT, renderNetworkMssTable(NAT_TABLE, mtu)];
+    await node.rulesets.apply({ namespace: `network-${vni}`, prefix: NAT_TABLE, onDrift }, tables, { isRepair });
     const sourceNat = renderSourceNat(cidr, getProxyAddresses(vni, nodeIndex));
     await node.rulesets.apply({ namespace: `proxy-${vni}`, prefix: NAT_TABLE, onDrift }, [sourceNat], { isRepair });
     await applyProxyRoutes(host, overlay, nodeIndex);

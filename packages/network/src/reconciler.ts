@@ -17,6 +17,7 @@ import { listForwards } from './proxy/host-ports';
 import { createNatForwards } from './proxy/nat-forwards';
 import type { StateCopies } from './state/copies';
 import { createTransit } from './transit';
+import { createUpstreamDns } from './upstream-dns';
 import type { Mesh, Tunnel } from './wireguard';
 
 type ReconcilerOptions = {
@@ -45,6 +46,7 @@ export const startReconciler = (host: Host, options: ReconcilerOptions) => {
   const node: NodeState = {
     ...{ host, rulesets, ...view, getTracking: options.getTracking, vnis: createVniClaims() },
     natForwards: createNatForwards({ host, rulesets, onDrift, listAll: view.listNatForwards }),
+    dns: createUpstreamDns(() => wakeAll()),
     requireTransit: () => shared.run(),
     wake: (network) => getLane(network).wake(),
   };
@@ -99,6 +101,8 @@ export const startReconciler = (host: Host, options: ReconcilerOptions) => {
     shared,
     getSettings: view.getSettings,
     getMesh: view.getMesh,
+    dns: node.dns,
+    wakeAll,
     superviseRules: rulesets.supervise,
     /** Starts applying new settings to the networks that they affect. */
     configure: (settings: NodeSettings): void => {

@@ -153,7 +153,7 @@ const createService = async (host: Host, options: ServiceOptions) => {
     startReconciler(host, { ...observed, copies, settings, signal, privateKey: identity.privateKey });
   /** While the settings are unknown, adopted networks are left unchanged. */
   let reconciler = initialSettings && start(initialSettings);
-  const supervisor = await createSupervisor(host, () => reconciler);
+  const supervisor = createSupervisor(host, () => reconciler);
   let outboundBlocker: string | null = null;
 
   const requireReconciler = (): Reconciler => {

@@ -2,13 +2,14 @@
  * Finds out which lanes must be repaired. An idle node does the same small amount of work, however many networks it
  * has.
  */
-import { readHostNameServers } from './dnsmasq';
+import { listOutsideServers } from './dnsmasq-network';
 import type { Host } from './host';
+import type { HostResolver } from './host-resolver';
 import type { Reconciler } from './reconciler';
 
 /** Creates the supervisor. It does nothing while `getReconciler` returns null. */
-export const createSupervisor = async (host: Host, getReconciler: () => Reconciler | null) => {
-  let nameServers = String(await readHostNameServers());
+export const createSupervisor = (host: Host, getReconciler: () => Reconciler | null) => {
+  let hostResolver: HostResolver | undefined;
   let turn = 0;
 
   const replaceExited = async ({ lanes, shared }: Reconciler, isThorough: boolean): Promise<void> => {
@@ -23,14 +24,20 @@ export const createSupervisor = async (host: Host, getReconciler: () => Reconcil
     }
   };
 
+  const superviseDns = async ({ dns, getMesh, wakeAll }: Reconciler): Promise<void> => {
+    const previous = hostResolver;
+    hostResolver = await dns.readHost();
+    if (hostResolver !== previous) wakeAll();
+    const { servers } = hostResolver;
+    dns.probe((getMesh()?.overlays ?? []).map(listOutsideServers).map((own) => (own.length > 0 ? own : servers)));
+  };
+
   return {
     /** Reacts to the changes that can be detected without starting a process. */
     supervise: async (): Promise<void> => {
       const reconciler = getReconciler();
       if (reconciler === null) return;
-      const previous = nameServers;
-      nameServers = String(await readHostNameServers());
-      if (nameServers !== previous) reconciler.shared.wake();
+      await superviseDns(reconciler);
       await replaceExited(reconciler, false);
       reconciler.superviseRules();
       for (const lane of [reconciler.shared, ...reconciler.lanes.values()]) lane.retryIfDue();

@@ -1,5 +1,5 @@
 /** Applies what all networks of a node share: the transit namespace, NAT, WireGuard and the DNS forwarder. */
-import { applyResolver, readHostNameServers, removeDnsmasq } from './dnsmasq';
+import { applyResolver, removeDnsmasq } from './dnsmasq';
 import { detectConnectionLimit } from './firewall/connection-limit';
 import type { Table } from './firewall/syntax';
 import { FILTER_TABLE, renderTransitTables } from './firewall/tables';
@@ -59,8 +59,9 @@ export const createTransit = (node: NodeState, options: TransitOptions) => {
       peers: listActivePeers(mesh),
     };
     await run({ subject: 'WireGuard', input: tunnel }, () => applyTunnel(host, tunnel));
-    const servers = await readHostNameServers();
-    await run({ subject: 'the DNS forwarder', input: servers }, () => applyResolver(host, servers));
+    const { servers, hosts } = await node.dns.readHost();
+    const forwarder = { servers: node.dns.order(servers), hosts };
+    await run({ subject: 'the DNS forwarder', input: forwarder }, () => applyResolver(host, forwarder));
   };
   const remove = async (): Promise<void> => {
     applied.clear();

@@ -2,6 +2,7 @@
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
+import { HOST_MSS_RULES } from './firewall/mss';
 import { filterHook, formatSet, matchAny, type Table } from './firewall/syntax';
 import type { Host } from './host';
 import { OUTBOUND_PROBE_CHAIN } from './host-checks';
@@ -50,6 +51,7 @@ export const applyHostForwarding = async (host: Host, loadTable: (table: Table) 
       .map(({ ifname }) => `"${ifname}"`);
   const macs = links.flatMap(({ address = '' }) => (/^(\w\w:){5}\w\w$/.test(address) ? [address] : []));
   const forward = [
+    ...HOST_MSS_RULES,
     `oifname "${DEVICES.host}" ct state established,related accept`,
     // These packets belong to port forwards.
     `oifname "${DEVICES.host}" ct status dnat accept`,

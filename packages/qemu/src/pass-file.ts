@@ -64,7 +64,7 @@ const sendWithHandle = async (monitorPath: string, command: object, getHandle: (
   }
 };
 
-/** Opens a file and sends it with a text over the socket on standard input. */
+/** Opens a file and sends it with a text over the socket on standard input. An empty path selects standard output. */
 const SEND_FILE_SOURCE = `
 const [path, flags, text] = process.argv.slice(1);
 const { Pipe, constants } = process.binding('pipe_wrap');
@@ -75,16 +75,21 @@ process.on('uncaughtException', (error) => fail(error.message));
 const channel = new Pipe(constants.IPC);
 const attachment = new Pipe(constants.SOCKET);
 check(channel.open(0));
-check(attachment.open(require('node:fs').openSync(path, Number(flags))));
+check(attachment.open(path === '' ? 1 : require('node:fs').openSync(path, Number(flags))));
 check(channel.writeUtf8String(Object.assign(new WriteWrap(), { oncomplete: check }), text, attachment));
 `;
 
-type FileMessage = { readonly command: object; readonly path: string; readonly flags: number };
+type FileSource = {
+  readonly path: string;
+  /** A command that opens the file itself, and runs its further arguments with the file as their standard output. */
+  readonly opener?: readonly string[] | undefined;
+};
+type FileMessage = FileSource & { readonly command: object; readonly flags: number };
 
 /** Sends a QMP command with a file attached. A child process opens the file, because its file system may hang. */
-const sendWithFile = async (monitor: Socket, { command, path, flags }: FileMessage, signal: AbortSignal) => {
-  const node = [`/proc/${process.pid}/exe`, '--no-deprecation', '--eval', SEND_FILE_SOURCE];
-  const args = [path, String(flags), formatCommand(command)];
+const sendWithFile = async (monitor: Socket, { command, path, flags, opener }: FileMessage, signal: AbortSignal) => {
+  const node = [...(opener ?? []), `/proc/${process.pid}/exe`, '--no-deprecation', '--eval', SEND_FILE_SOURCE];
+  const args = [opener ? '' : path, String(flags), formatCommand(command)];
   const { code, stderr } = await abortOnHang([path], signal, (runSignal) =>
     execWithFiles([...node, ...args], { input: monitor, output: '/dev/null', env: {} }, runSignal),
   );
@@ -122,21 +127,45 @@ export const passSockets = async (
   return qmp;
 };
 
-/** Opens a device and passes it to QEMU under `name`. Returns and throws like `passSockets`. */
-export const passDevice = async (
-  dir: string,
-  { path, name }: { readonly path: string; readonly name: string },
-  signal: AbortSignal,
-): Promise<Qmp> => {
+type PassedDevices = {
+  /** The VM's directory. */
+  readonly dir: string;
+  readonly devices: readonly (FileSource & { readonly name: string })[];
+  readonly signal: AbortSignal;
+};
+
+/**
+ * Opens devices, passes them to QEMU under their names, and runs a command that takes them over. If a step fails, QEMU
+ * closes the devices again. Throws like `passSockets`.
+ */
+export const runWithDevices = async (
+  { dir, devices, signal }: PassedDevices,
+  command: string,
+  input: Record<string, unknown>,
+) => {
   const monitorPath = join(dir, FILES.fileMonitor);
-  const command = { execute: 'getfd', arguments: { fdname: name } };
-  const connection = await connectSocket(monitorPath);
+  const withMonitor = async (use: (qmp: Qmp) => Promise<unknown>): Promise<void> => {
+    const qmp = await waitForMonitor(monitorPath, signal);
+    await use(qmp).finally(qmp.close);
+  };
   try {
-    await sendWithFile(connection, { command, path, flags: constants.O_RDWR }, signal);
-    connection.end();
-    return await waitForMonitor(monitorPath, signal);
-  } finally {
-    connection.destroy();
+    for (const { name, ...source } of devices) {
+      const getfd = { execute: 'getfd', arguments: { fdname: name } };
+      const connection = await connectSocket(monitorPath);
+      try {
+        await sendWithFile(connection, { ...source, command: getfd, flags: constants.O_RDWR }, signal);
+        connection.end();
+        // QEMU accepts the next client only after it has run the command.
+        await withMonitor(async () => undefined);
+      } finally {
+        connection.destroy();
+      }
+    }
+    await withMonitor((qmp) => qmp.run(command, input));
+  } catch (error) {
+    const close = (qmp: Qmp) => Promise.allSettled(devices.map(({ name }) => qmp.run('closefd', { fdname: name })));
+    await withMonitor(close).catch(() => undefined);
+    throw error;
   }
 };
 

@@ -58,9 +58,26 @@ describe('a cloud-init seed', () => {
     const expected = { mtu: 1_400, nameservers: { addresses: options.dns, search: options.searchDomains } };
     const { ethernets } = parseSeed(newSeedState({ ...web, nics }, {}));
     const addresses = [expect.stringMatching(/^fd.*:5054:ff:fe00:1\/64$/)];
-    const onOverlay = { mtu: 1_400, addresses, nameservers: { search: ['default.internal', 'example.com'] } };
+    const onOverlay = {
+      mtu: 1_400,
+      addresses,
+      nameservers: { search: ['default.internal'] },
+      'dhcp4-overrides': { 'use-domains': true },
+    };
     expect(ethernets).toMatchObject({ eth3: onOverlay, eth2: expected });
     expect(JSON.stringify(ethernets.eth3)).not.toContain(options.dns[0]);
+  });
+
+  it('prefers the default route of one NIC', () => {
+    const external = { ...STATIC, address: null, network: { ...STATIC.network, cidr: null, gateway: null } };
+    const routed = { ...STATIC, network: { ...STATIC.network, gateway: '192.168.7.1' } };
+    const describeRoutes = (...nics: (typeof web)['nics']) =>
+      Object.values<{ routes?: unknown[]; 'dhcp4-overrides'?: { 'route-metric'?: number } }>(
+        parseSeed(newSeedState({ ...web, nics }, {})).ethernets,
+      ).map((nic) => nic['dhcp4-overrides']?.['route-metric'] ?? (nic.routes ? 'static' : 'none'));
+    expect(describeRoutes(NAT, external)).toEqual([200, 100]);
+    expect(describeRoutes(NAT, routed, external)).toEqual([200, 'static', 202]);
+    expect(describeRoutes({ ...NAT, defaultRoute: true }, routed, external)).toEqual([100, 'none', 202]);
   });
 
   it("enables the image's default user only if there are credentials or user data", () => {

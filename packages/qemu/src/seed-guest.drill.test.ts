@@ -97,7 +97,8 @@ describe.runIf(canRun)('real cloud-init', { timeout: 600_000 }, () => {
     expect(parse(guest.read('etc/netplan/50-cloud-init.yaml')).network.ethernets.eth0).toMatchObject({
       mtu: 1_400,
       addresses: [expect.stringMatching(/^fd.*:5054:ff:fe00:1\/64$/)],
-      nameservers: { search: ['default.internal', 'example.com'] },
+      nameservers: { search: ['default.internal'] },
+      'dhcp4-overrides': { 'use-domains': true },
     });
     expect(guest.getKeys('ada')).toEqual(['B', 'C', 'E'].map((letter) => createKey(letter)));
     expect(['ada', 'bob'].map(guest.getHash)).toEqual(['$6$own', '$6$own']);

@@ -1,9 +1,16 @@
 /** The file `network-config` of a cloud-init seed. Pure. */
 
+import { findDefaultRouteNic } from '@quorate/core/compute/default-route';
 import { getEui64Address } from '@quorate/core/compute/ip-ranges';
 import { parseCidr } from '@quorate/core/compute/network';
 import { getIpv6Cidr, getNetworkDomain, getOverlayMtu } from '@quorate/core/compute/overlay';
 import { getSlot, type VmNic } from '@quorate/core/compute/vm';
+
+/** `dhcp` has the settings for a NIC that uses DHCP. `isPrimary` means that the NIC has the default route. */
+type Link = { readonly name: string; readonly dhcp: object; readonly isPrimary: boolean };
+
+const PRIMARY_METRIC = 100;
+const SECONDARY_METRIC = 200;
 
 export const getMacsBySlot = (nics: readonly VmNic[]): Record<string, string> =>
   Object.fromEntries(nics.map((nic, index) => [getSlot(nic, index), nic.mac]));
@@ -11,9 +18,16 @@ export const getMacsBySlot = (nics: readonly VmNic[]): Record<string, string> =>
 /** Returns a network configuration of version 2 that names each NIC `eth<slot>`, or null for a VM without NICs. */
 export const buildNetworkConfig = (nics: readonly VmNic[]): string | null => {
   if (nics.length === 0) return null;
+  const primary = findDefaultRouteNic(nics);
   const ethernets = nics.map((nic, index) => {
-    const name = `eth${getSlot(nic, index)}`;
-    return [name, nic.network.type === 'overlay' ? buildOverlayConfig(nic, name) : buildBridgeConfig(nic, name)];
+    const slot = getSlot(nic, index);
+    const name = `eth${slot}`;
+    // An external DHCP server offers a default route in any case. The metrics also order the guest's name servers.
+    const metric = nics.length > 1 && { 'route-metric': nic === primary ? PRIMARY_METRIC : SECONDARY_METRIC + slot };
+    // By default, systemd-networkd ignores the search domains of a lease.
+    const dhcp = { dhcp4: true, 'dhcp-identifier': 'mac', 'dhcp4-overrides': { 'use-domains': true, ...metric } };
+    const link = { name, dhcp, isPrimary: nic === primary };
+    return [name, nic.network.type === 'overlay' ? buildOverlayConfig(nic, link) : buildBridgeConfig(nic, link)];
   });
   return toYaml({ version: 2, ethernets: Object.fromEntries(ethernets) });
 };
@@ -24,7 +38,7 @@ export const buildNetworkConfig = (nics: readonly VmNic[]): string | null => {
  *
  * The order of the keys matters. The `tiny-linux` image takes the first `addresses` after the MAC as a static address.
  */
-const buildBridgeConfig = ({ mac, address, network }: VmNic, name: string) => {
+const buildBridgeConfig = ({ mac, address, network }: VmNic, { name, dhcp, isPrimary }: Link) => {
   const { cidr, gateway, mtu, dns = [], searchDomains = [] } = network;
   const servers = {
     ...(dns.length > 0 && { addresses: dns }),
@@ -32,27 +46,27 @@ const buildBridgeConfig = ({ mac, address, network }: VmNic, name: string) => {
   };
   const nameservers = Object.keys(servers).length > 0 && { nameservers: servers };
   const link = { match: { macaddress: mac }, 'set-name': name, ...(mtu !== undefined && { mtu }) };
-  if (address === null || cidr === null) return { ...nameservers, ...link, dhcp4: true, 'dhcp-identifier': 'mac' };
+  if (address === null || cidr === null) return { ...nameservers, ...link, ...dhcp };
   return {
     ...link,
     addresses: [`${address}/${parseCidr(cidr).prefix}`],
-    ...(gateway !== null && { routes: [{ to: '0.0.0.0/0', via: gateway }] }),
+    ...(isPrimary && { routes: [{ to: '0.0.0.0/0', via: gateway }] }),
     ...nameservers,
   };
 };
 
 /**
  * Repeats what DHCP and router advertisements provide, because guests differ in what they accept from those. Some ignore
- * the MTU or the search domain, and some choose a random IPv6 address, which anti-spoofing blocks.
+ * the MTU or the search domain, and some choose a random IPv6 address, which anti-spoofing blocks. The other
+ * search domains come only from DHCP, because they can change while the guest runs.
  */
-const buildOverlayConfig = ({ mac, network }: VmNic, name: string) => ({
+const buildOverlayConfig = ({ mac, network }: VmNic, { name, dhcp }: Link) => ({
   addresses: [`${getEui64Address(getIpv6Cidr(network), mac)}/64`],
-  nameservers: { search: [getNetworkDomain(network.name), ...(network.searchDomains ?? [])] },
+  nameservers: { search: [getNetworkDomain(network.name)] },
   match: { macaddress: mac },
   'set-name': name,
   mtu: getOverlayMtu(network),
-  dhcp4: true,
-  'dhcp-identifier': 'mac',
+  ...dhcp,
 });
 
 /** Replaces the MACs that a user's configuration was written for with those of the NICs that are now in their slots. */

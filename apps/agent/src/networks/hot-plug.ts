@@ -2,19 +2,21 @@
  * Connects, disconnects and changes the network side of a running VM's NICs. `../vms/devices/nic.ts` decides what
  * to change, and adds and removes the devices. See "Changing the NICs of a running VM" in DESIGN.md.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import type { Forward } from '@quorate/core/compute/forward';
 import type { GuestAgentReport } from '@quorate/core/compute/guest-addresses';
 import type { NetworkBackend } from '@quorate/core/compute/network-backend';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { isAppError } from '@quorate/core/errors/app-error';
+import type { Logger } from '@quorate/kit/logger';
 import type { Launcher, NetworkAccess } from '@quorate/qemu/launcher';
-import { passDevice } from '@quorate/qemu/pass-file';
 import type { Qmp } from '@quorate/qemu/qmp';
+import { addNetdevWithDescriptors, type TapNamespace } from './add-netdev';
 import type { Forwarding } from './forward-ports';
 import type { NicAttachments } from './nic-attachments';
 import { hasUserStack, listSlottedNics, type Netdev, type SlottedNic } from './nic-plan';
-import { canUseVhost, isTunOpenToAllUsers, VHOST_DEVICE } from './taps';
+import { findVhostProblem, isTunOpenToAllUsers } from './taps';
 import { createUserForwards } from './user-forwards';
 
 const FIRST_UNPRIVILEGED_PORT = 1_024;
@@ -35,13 +37,16 @@ type HotPlugDeps = {
   readonly forwarding: Forwarding;
   readonly launcher: Pick<Launcher, 'users'>;
   readonly attachments: NicAttachments;
+  readonly tapNamespace: TapNamespace;
+  readonly logger: Logger;
 };
 
 /**
  * Creates the operations on the NICs of running VMs. The caller holds the VM's lock. All are safe to repeat, and throw
  * `NODE_UNSCHEDULABLE` if a network or a port is not available.
  */
-export const createNicHotPlug = ({ forwarding, launcher, attachments }: HotPlugDeps) => {
+export const createNicHotPlug = (deps: HotPlugDeps) => {
+  const { forwarding, launcher, attachments } = deps;
   /** A QEMU that has changed its user cannot listen on a privileged port. */
   const canForward = ({ networkBackend }: RunningVm, { hostPort }: Forward): boolean =>
     networkBackend === 'overlay' || launcher.users === null || hostPort >= FIRST_UNPRIVILEGED_PORT;
@@ -72,7 +77,7 @@ export const createNicHotPlug = ({ forwarding, launcher, attachments }: HotPlugD
     /** Creates the backend `net<slot>`. After a failure, call `disconnect` and `release`. */
     connect: async (vm: RunningVm, nic: SlottedNic): Promise<void> => {
       await attachments.prepare(vm, [nic], launcher.users?.forVm(vm.spec.id));
-      await addNetdev(vm, attachments.plan(vm, nic, await canUseVhost(vm.accel)).netdev);
+      await addNetdev(deps, vm, nic);
       await attachments.activate(vm, [nic]);
     },
     /** Stops all traffic of a NIC, and closes its forwarded ports. The guest then sees a NIC without a link. */
@@ -104,11 +109,18 @@ export const createNicHotPlug = ({ forwarding, launcher, attachments }: HotPlugD
 };
 export type NicHotPlug = ReturnType<typeof createNicHotPlug>;
 
-/** A QEMU that has changed its user cannot open the vhost-net device, so the agent opens the device. */
-const addNetdev = async ({ qmp, dir, signal }: RunningVm, netdev: Netdev): Promise<unknown> => {
-  if (netdev['vhost'] !== true) return qmp.run('netdev_add', netdev);
-  const monitor = await passDevice(dir, { path: VHOST_DEVICE, name: 'vhost' }, signal);
-  return monitor.run('netdev_add', { ...netdev, vhostfd: 'vhost' }).finally(monitor.close);
+/** Adds the backend with vhost-net if possible. The guest sees the same NIC either way. */
+const addNetdev = async ({ attachments, tapNamespace, logger }: HotPlugDeps, vm: RunningVm, nic: SlottedNic) => {
+  const problem = await findVhostProblem(vm.accel);
+  const { netdev } = attachments.plan(vm, nic, problem === null);
+  attachments.recordVhost(vm, [nic], problem);
+  if (netdev['vhost'] !== true) return vm.qmp.run('netdev_add', netdev);
+  return addNetdevWithDescriptors(vm, netdev, tapNamespace).catch((err: unknown) => {
+    vm.signal.throwIfAborted();
+    logger.warn({ vm: vm.spec.name, err }, 'failed to add a NIC with vhost-net');
+    attachments.recordVhost(vm, [nic], 'hot-plug-failed');
+    return vm.qmp.run('netdev_add', attachments.plan(vm, nic).netdev);
+  });
 };
 
 /** QEMU rejects the command only for a backend that does not exist. */

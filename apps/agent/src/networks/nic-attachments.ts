@@ -2,11 +2,13 @@
  * Sets up the host's side of NICs: their TAP devices, and their ports in the network service. Each step is recorded in
  * the VM's NIC file before it is performed, so that the next agent can complete or undo it.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import { resolveAllowedAddresses } from '@quorate/core/compute/allowed-addresses';
 import type { Forward } from '@quorate/core/compute/forward';
 import type { NetworkBackend } from '@quorate/core/compute/network-backend';
 import { getNetworkId, isBridgeId, type LocalPort } from '@quorate/core/compute/network-state';
+import type { VhostProblem } from '@quorate/core/compute/nic-queues';
 import type { VmNic, VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
@@ -59,6 +61,12 @@ export const createNicAttachments = (deps: AttachmentDeps) => {
     plan,
     requirePort,
     reconcileTaps,
+    /** Records why the backends of these NICs lack vhost-net, or null if they have it. */
+    recordVhost: ({ spec }: Vm, nics: readonly SlottedNic[], problem: VhostProblem | null): void => {
+      const added = Object.fromEntries(nics.map(({ slot }) => [slot, problem]));
+      if (nics.length > 0)
+        nicFiles.update(spec.id, { vhostProblems: { ...nicFiles.get(spec.id).vhostProblems, ...added } });
+    },
     /** Creates the TAP devices for the user `uid`. A device joins a host bridge only after its filters are in place. */
     prepare: async (vm: Vm, nics: readonly SlottedNic[], uid?: number): Promise<void> => {
       const { signal } = vm;

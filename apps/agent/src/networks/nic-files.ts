@@ -1,8 +1,10 @@
 /** Stores one file for each VM that has a process, which lists what the VM's NICs are connected to. */
+
 import { renameSync, writeFileSync } from 'node:fs';
 import { mkdir, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type LocalPort, LocalPortSchema } from '@quorate/core/compute/network-state';
+import { VhostProblemSchema } from '@quorate/core/compute/nic-queues';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { z } from 'zod';
 import { TapSchema } from './taps';
@@ -11,6 +13,8 @@ const VmNicsSchema = z.object({
   taps: z.array(TapSchema),
   /** The NICs that the network service connects or filters. */
   ports: z.array(LocalPortSchema),
+  /** Why the backend in each slot was created without vhost-net, or null if it has vhost-net. */
+  vhostProblems: z.record(z.string(), VhostProblemSchema.nullable()).optional(),
 });
 type VmNics = z.infer<typeof VmNicsSchema>;
 export type NicFiles = Awaited<ReturnType<typeof openNicFiles>>;

@@ -4,6 +4,7 @@ import type { Forward } from '@quorate/core/compute/forward';
 import { getNatAddresses } from '@quorate/core/compute/network';
 import type { NetworkBackend } from '@quorate/core/compute/network-backend';
 import { getNicModel, getVlan } from '@quorate/core/compute/nic-options';
+import { getQueueCount } from '@quorate/core/compute/nic-queues';
 import { getSlot, type VmNic, type VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { getLocalName } from '@quorate/core/resources/names';
@@ -33,6 +34,10 @@ export const listSlottedNics = ({ nics }: Pick<VmSpec, 'nics'>): SlottedNic[] =>
 export const hasUserStack = ({ network }: VmNic, backend: NetworkBackend): boolean =>
   network.type === 'overlay' && backend !== 'overlay';
 
+/** Returns the number of queue pairs of a NIC. `vm` describes the process, whose vCPUs can differ from the VM's spec. */
+export const countQueues = (vm: VmSpec, nic: VmNic, backend: NetworkBackend): number =>
+  getNicModel(vm, nic) === 'virtio' && !hasUserStack(nic, backend) ? getQueueCount(vm.cpus) : 1;
+
 /** Formats the node's side of a port forward, which identifies the forward in QEMU. */
 export const formatHostSide = ({ protocol, hostPort }: Forward, forwardAddress: string): string =>
   `${protocol}:${forwardAddress}:${hostPort}`;
@@ -52,11 +57,21 @@ export const planNic = (vm: VmSpec, nic: SlottedNic, options: NicPlanOptions): N
   const id = `net${slot}`;
   const name = options.tapName(vm.id, slot);
   const vhost = options.hasVhost === true && getNicModel(vm, nic) === 'virtio';
+  const queues = countQueues(vm, nic, options.backend);
+  const device = { name, ...(queues > 1 && { isMultiQueue: true }) };
   // QEMU enables checksum and segmentation offloads on every TAP device.
-  const tapNetdev = { type: 'tap', id, ifname: name, script: 'no', downscript: 'no', vhost };
+  const tapNetdev = {
+    type: 'tap',
+    id,
+    ifname: name,
+    script: 'no',
+    downscript: 'no',
+    vhost,
+    ...(queues > 1 && { queues }),
+  };
   if (bridge !== null) {
     // The guest of a copy can have the static address of its original, and no filter on a bridge knows that address.
-    const tap = { name, bridge: vm.isolated ? null : bridge, vlan: getVlan(nic), mtu, rateLimitMbps };
+    const tap = { ...device, bridge: vm.isolated ? null : bridge, vlan: getVlan(nic), mtu, rateLimitMbps };
     return { netdev: tapNetdev, tap };
   }
   if (cidr === null || address === null)
@@ -69,7 +84,7 @@ export const planNic = (vm: VmSpec, nic: SlottedNic, options: NicPlanOptions): N
     const restricted = { type: 'user', ipv6: false, restrict: true };
     return { netdev: { ...restricted, id, ...addresses, hostname: getLocalName(vm.name), hostfwd }, tap: null };
   }
-  return { netdev: tapNetdev, tap: { name, bridge: null } };
+  return { netdev: tapNetdev, tap: { ...device, bridge: null } };
 };
 
 /** Formats a backend as the `-netdev` option, which does not accept JSON for all types. No value contains a comma. */

@@ -2,7 +2,8 @@ import { join } from 'node:path';
 import type { Capability } from '@quorate/core/compute/capabilities';
 import { hasOverlayNic, type NetworkBackend, type TrackedConnections } from '@quorate/core/compute/network-backend';
 import { networkCalls } from '@quorate/core/compute/network-calls';
-import type { VmSpec } from '@quorate/core/compute/vm';
+import { getNicModel } from '@quorate/core/compute/nic-options';
+import type { VmSpec, VmStatus } from '@quorate/core/compute/vm';
 import { vmStreams } from '@quorate/core/compute/vm-calls';
 import type { Config } from '@quorate/core/config/schema';
 import { withTimeout } from '@quorate/kit/abort';
@@ -16,10 +17,10 @@ import { type Forwarding, findFreePort } from './forward-ports';
 import { createNicHotPlug, type RunningVm } from './hot-plug';
 import { createNicAttachments, type NicAttachments } from './nic-attachments';
 import { type NicFiles, openNicFiles } from './nic-files';
-import { listSlottedNics, toNetdevOption } from './nic-plan';
+import { countQueues, hasUserStack, listSlottedNics, toNetdevOption } from './nic-plan';
 import type { ServiceLocation } from './service-location';
 import { SERVICE_HINT, type ServiceSync, type SyncContext, startServiceSync } from './service-sync';
-import { canUseVhost, createNetworkToolRunner, createTapManager } from './taps';
+import { createNetworkToolRunner, createTapManager, findVhostProblem } from './taps';
 
 type NetworkContext = SyncContext & Pick<AgentContext, 'dir' | 'getHost' | 'searchPath' | 'serve'>;
 type NetworkOptions = {
@@ -55,6 +56,7 @@ export const startNetworkService = async (context: NetworkContext, options: Netw
   const sync = await startServiceSync(context, { dir, config, socketPath, listPorts: nicFiles.ports });
   const attachments = createNicAttachments({ clock: context.clock, forwarding: config, nicFiles, taps, sync });
   const parts = { nicFiles, sync, attachments };
+  const tapNamespace = { searchPath: context.searchPath, commandPrefix };
   const dial = createGuestDialer({ clock: context.clock, runTool, listRunningVms, nicFiles, sync });
 
   context.handle(networkCalls.findFreePort, async ({ ports }) => ({ port: await findFreePort(ports, config) }));
@@ -82,21 +84,38 @@ export const startNetworkService = async (context: NetworkContext, options: Netw
       const vm = { spec, networkBackend: backend, signal };
       const nics = listSlottedNics(spec);
       await attachments.prepare(vm, nics);
-      const hasVhost = await canUseVhost(accel);
+      const vhostProblem = await findVhostProblem(accel);
+      attachments.recordVhost(vm, nics, vhostProblem);
       const args = nics.flatMap((nic) => [
-        ...toNetdevOption(attachments.plan(vm, nic, hasVhost).netdev),
-        ...deviceOption(buildNicDevice(spec, nic, nic.slot)),
+        ...toNetdevOption(attachments.plan(vm, nic, vhostProblem === null).netdev),
+        ...deviceOption(buildNicDevice(spec, nic, countQueues(spec, nic, backend))),
       ]);
       return { args };
     },
     /** Connects a started QEMU to its overlay networks. The guest must not run unless this succeeds. */
     activate: (run: Pick<RunningVm, 'spec' | 'networkBackend'>, signal: AbortSignal): Promise<void> =>
       attachments.activate({ ...run, signal }, listSlottedNics(run.spec)),
-    hotPlug: createNicHotPlug({ forwarding: config, launcher, attachments }),
+    hotPlug: createNicHotPlug({ forwarding: config, launcher, attachments, tapNamespace, logger: context.logger }),
+    describeNics: (run: Pick<RunningVm, 'spec' | 'networkBackend'>) => describeNics(nicFiles, run),
     ...createMaintenance(context, parts),
     ...createConnectionTransfer(context, parts),
   };
 };
+
+/** Returns how the virtio NICs of a process work. */
+const describeNics = (
+  nicFiles: NicFiles,
+  { spec, networkBackend }: Pick<RunningVm, 'spec' | 'networkBackend'>,
+): NonNullable<VmStatus['nics']> =>
+  listSlottedNics(spec).flatMap((nic) => {
+    const problem = hasUserStack(nic, networkBackend)
+      ? 'user-networking'
+      : nicFiles.get(spec.id).vhostProblems?.[nic.slot];
+    if (nic.isDetaching || problem === undefined || getNicModel(spec, nic) !== 'virtio') return [];
+    return [
+      { mac: nic.mac, queues: countQueues(spec, nic, networkBackend), ...(problem && { vhostProblem: problem }) },
+    ];
+  });
 
 const buildReport = async (
   context: NetworkContext,

@@ -2,9 +2,12 @@
  * Manages the TAP devices in the host's network namespace with the iproute2 commands `ip`, `bridge` and `tc`. A TAP device
  * outlives its QEMU, so unused devices have to be found and removed.
  */
+
 import { createHash } from 'node:crypto';
 import { statSync } from 'node:fs';
 import { open } from 'node:fs/promises';
+import { ETHERNET_MTU } from '@quorate/core/compute/nic-options';
+import type { VhostProblem } from '@quorate/core/compute/nic-queues';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { exec } from '@quorate/kit/exec';
 import { z } from 'zod';
@@ -38,6 +41,7 @@ export const TapSchema = z.object({
   vlan: z.number().optional(),
   mtu: z.number().optional(),
   rateLimitMbps: z.number().optional(),
+  isMultiQueue: z.boolean().optional(),
 });
 export type Tap = z.infer<typeof TapSchema>;
 export type TapManager = ReturnType<typeof createTapManager>;
@@ -115,8 +119,10 @@ export const createTapManager = (dir: string, runTool: RunNetworkTool, defaultUi
     tapName: (vm: string, slot: number): string => `${prefix}${shortHash(vm, 8)}${slot}`,
     /** Lists the host's bridges. The lists are empty if `ip` is not installed. */
     bridges: async (signal: AbortSignal) => {
-      const bridges = (await listLinks(signal).catch(() => [])).filter(isBridge);
-      const details = bridges.map((link) => ({ name: link.ifname, mtu: link.mtu, isVlanAware: isVlanAware(link) }));
+      const links = await listLinks(signal).catch(() => []);
+      const details = links
+        .filter(isBridge)
+        .map((link) => ({ name: link.ifname, mtu: getUsableMtu(link, links), isVlanAware: isVlanAware(link) }));
       return { bridges: details.map(({ name }) => name), details };
     },
     /**
@@ -127,7 +133,7 @@ export const createTapManager = (dir: string, runTool: RunNetworkTool, defaultUi
       const links = await listLinks(signal);
       const commands = taps.flatMap((tap): Command[] => [
         ...links.filter(({ ifname }) => ifname === tap.name).map(deleteCommand),
-        ['ip', `tuntap add dev ${tap.name} mode tap user ${uid}`],
+        ['ip', `tuntap add dev ${tap.name} mode tap user ${uid}${tap.isMultiQueue ? ' multi_queue' : ''}`],
         ...rateLimitCommands(tap),
         ...(tap.bridge === null ? [] : attachCommands(tap, requireBridge(tap, links))),
       ]);
@@ -171,6 +177,11 @@ export const createTapManager = (dir: string, runTool: RunNetworkTool, defaultUi
 
 const isBridge = ({ linkinfo }: Link): boolean => linkinfo?.info_kind === 'bridge';
 const isVlanAware = ({ linkinfo }: Link): boolean => linkinfo?.info_data?.vlan_filtering === 1;
+/** A bridge can be given a larger MTU than a bond or VLAN below it, and then silently drops what that port cannot send. */
+const getUsableMtu = (bridge: Link, links: readonly Link[]): number => {
+  const ports = links.filter(({ master, linkinfo }) => master === bridge.ifname && linkinfo?.info_kind !== 'tun');
+  return Math.min(bridge.mtu, ...ports.map(({ mtu }) => mtu));
+};
 const findBridge = ({ bridge }: Tap, links: readonly Link[]): Link | undefined =>
   links.find((link) => link.ifname === bridge && isBridge(link));
 
@@ -188,7 +199,7 @@ const planRepair = (link: Link, desiredTaps: readonly Tap[], links: readonly Lin
 };
 
 const requireBridge = (tap: Tap, links: readonly Link[]): Link => {
-  const { bridge: name, vlan, mtu = 0 } = tap;
+  const { bridge: name, vlan, mtu = ETHERNET_MTU } = tap;
   const bridge = findBridge(tap, links);
   const reject = (problem: string, fix: string): never => {
     throw new AppError('NODE_UNSCHEDULABLE', {
@@ -200,8 +211,12 @@ const requireBridge = (tap: Tap, links: readonly Link[]): Link => {
   // Such a bridge accepts VLAN settings for its ports, but ignores them.
   if (vlan !== undefined && !isVlanAware(bridge))
     reject(`on this node is not VLAN-aware, so it cannot provide VLAN ${vlan}`, 'Enable vlan_filtering for the bridge');
-  if (bridge.mtu < mtu)
-    reject(`on this node has an MTU of ${bridge.mtu}, but the network requires ${mtu}`, "Raise the bridge's MTU");
+  const usableMtu = getUsableMtu(bridge, links);
+  if (usableMtu < mtu)
+    reject(
+      `on this node has an MTU of ${usableMtu}, but the network requires ${mtu}`,
+      `Lower the network's MTU with "quorate network set", raise the MTU of the bridge and its ports`,
+    );
   return bridge;
 };
 
@@ -241,9 +256,13 @@ export const TUN_DEVICE = '/dev/net/tun';
 /** The device through which the kernel processes the queues of a virtio NIC. */
 export const VHOST_DEVICE = '/dev/vhost-net';
 
-/** Returns true if a process with this accelerator can use vhost-net. Opening the device loads its kernel module. */
-export const canUseVhost = async (accel: 'kvm' | 'tcg' | undefined): Promise<boolean> => {
-  const device = accel === 'kvm' ? await open(VHOST_DEVICE, 'r+').catch(() => null) : null;
-  await device?.close();
-  return device !== null;
+/** Returns why a process with this accelerator cannot use vhost-net, or null. Opening the device loads its module. */
+export const findVhostProblem = async (accel: 'kvm' | 'tcg' | undefined): Promise<VhostProblem | null> => {
+  if (accel !== 'kvm') return 'emulated';
+  try {
+    await (await open(VHOST_DEVICE, 'r+')).close();
+    return null;
+  } catch (error) {
+    return ['EACCES', 'EPERM'].includes((error as NodeJS.ErrnoException).code ?? '') ? 'no-permission' : 'no-device';
+  }
 };

@@ -84,6 +84,7 @@ export const openTestNode = async (
       return { args: [] };
     },
     backend: 'overlay',
+    describeNics: () => [],
     requireOverlays: async () => undefined,
     activate: async () => undefined,
     exportConnections: async () => [],

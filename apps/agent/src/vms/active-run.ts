@@ -78,17 +78,19 @@ export type ActiveRun = {
 };
 
 /** Returns the fields of a VM's status that say how its process differs from its spec. */
-export const compareWithRun = (activeRun: ActiveRun | null, spec: VmSpec, { qemu }: VmContext) => {
+export const compareWithRun = (activeRun: ActiveRun | null, spec: VmSpec, { qemu, networks }: VmContext) => {
   if (activeRun === null) return { isRestartNeeded: false };
   const { run } = activeRun;
   const pendingDiskSlots = findDifferingSlots(run.spec, spec);
   const isRestartNeeded = !isSameVmConfig(run.spec, spec) || isAwaitingKvm(qemu, run);
   const { cpus, memoryBytes } = run.spec;
+  const nics = networks.describeNics(run);
   return {
     isRestartNeeded,
     ...(isRestartNeeded && { running: { cpus, memoryBytes, ...pickVmSettings(run.spec) } }),
     ...(pendingDiskSlots && { pendingDiskSlots }),
     ...(hasOverlayNic(run.spec) && { networkBackend: run.networkBackend }),
+    ...(nics.length > 0 && { nics }),
     ...(run.bootIso && { bootIso: run.bootIso.image }),
   };
 };

@@ -11,6 +11,7 @@ import { type Column, formatKeyValues, formatTable } from '../view/table';
 import { type CommandFactory, defineCommand, parseWholeNumber, printResult } from './command';
 import { defineQueryCommand } from './declared-commands';
 import { networkExplainCommand } from './network-explain';
+import { networkSetCommand, parseAddressRange } from './network-set';
 import { defineResourceCommand } from './resource-commands';
 import { createResource, updateResource } from './resource-requests';
 
@@ -156,7 +157,10 @@ const createCommand: CommandFactory = (run) =>
       'comma-separated DNS servers, for outside names in an overlay network or for a bridge network with --cidr',
     )
     .option('--search-domains <domains>', 'comma-separated DNS search domains')
-    .option('--mtu <bytes>', 'MTU of the guests: 1280 to 1370 for an overlay network, or the MTU of the bridge')
+    .option(
+      '--mtu <bytes>',
+      'MTU of the guests: 1280 to 1370 for an overlay network (default: 1370, or the MTU of the bridge)',
+    )
     .option('--vlan <id>', 'VLAN of all NICs in a bridge network; requires a VLAN-aware bridge')
     .action(
       run(
@@ -165,7 +169,6 @@ const createCommand: CommandFactory = (run) =>
           { bridge, cidr, gateway, dns, range, searchDomains, mtu, vlan }: CreateOptions,
           [name = ''],
         ) => {
-          const [first = '', ...last] = range?.split('-') ?? [];
           const spec = {
             type: bridge === undefined ? ('overlay' as const) : ('bridge' as const),
             bridge,
@@ -175,7 +178,7 @@ const createCommand: CommandFactory = (run) =>
             searchDomains: searchDomains?.split(','),
             mtu: mtu === undefined ? undefined : parseWholeNumber('--mtu', mtu),
             vlan: vlan === undefined ? undefined : parseWholeNumber('--vlan', vlan),
-            range: range === undefined ? undefined : { first, last: last.join('-') },
+            range: range === undefined ? undefined : parseAddressRange(range),
           };
           const network = await createResource(session, networkKind, { metadata: { name }, spec });
           printResult(session, network, () => `Created network ${name}.\n${formatNetwork(network, session)}`);
@@ -242,6 +245,7 @@ export const networkCommand = defineResourceCommand(networkKind, {
     topologyCommand,
     createCommand,
     derived.label,
+    networkSetCommand,
     setRulesCommand,
     networkExplainCommand,
     derived.delete,

@@ -4,6 +4,7 @@ import type { NicRequest } from '@quorate/core/api/vm-spec';
 import { UpdateVmInputSchema, type Vm, vmKind } from '@quorate/core/api/vms';
 import { formatForward, parseForward } from '@quorate/core/compute/forward';
 import { listNicAddresses } from '@quorate/core/compute/guest-addresses';
+import { describeDataPath } from '@quorate/core/compute/nic-queues';
 import { NicModelSchema } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type Command, Option } from 'commander';
@@ -21,7 +22,7 @@ import { getResource } from './resource-requests';
 import { defineVmChangeCommand, runChange } from './vm-change';
 import { type TaskOptions, VM_ARGUMENT } from './vm-task';
 
-type NicOptions = Partial<Readonly<Record<'address' | 'mac' | 'model' | 'vlan' | 'rate', string>>> & {
+type NicOptions = Partial<Readonly<Record<'address' | 'mac' | 'model' | 'vlan' | 'rate' | 'defaultRoute', string>>> & {
   readonly forward?: readonly string[];
   readonly allowAddress?: readonly string[];
   readonly securityGroups?: string;
@@ -30,7 +31,16 @@ type NicOptions = Partial<Readonly<Record<'address' | 'mac' | 'model' | 'vlan' |
 type NicEdit = TaskOptions & { readonly name: string; readonly verb: string; readonly change: object };
 
 const SLOT_ARGUMENT = ['<slot>', 'slot of the NIC, as shown by "quorate vm nic list"'] as const;
-const INLINE_OPTIONS = ['mac', 'model', 'vlan', 'rate', 'security-groups', 'anti-spoofing', 'allow-address'];
+const INLINE_OPTIONS = [
+  'mac',
+  'model',
+  'default-route',
+  'vlan',
+  'rate',
+  'security-groups',
+  'anti-spoofing',
+  'allow-address',
+];
 
 const COLUMNS: readonly Column<Vm['status']['nics'][number]>[] = [
   { title: 'SLOT', cell: ({ slot }) => String(slot) },
@@ -39,6 +49,7 @@ const COLUMNS: readonly Column<Vm['status']['nics'][number]>[] = [
   { title: 'ALLOWED ADDRESSES', cell: ({ allowedAddresses }) => allowedAddresses?.join(' ') ?? '-' },
   { title: 'MAC', cell: ({ mac }) => mac },
   { title: 'MODEL', cell: ({ model }) => model },
+  { title: 'DEFAULT ROUTE', cell: ({ hasDefaultRoute }) => (hasDefaultRoute ? 'yes' : '-') },
   { title: 'VLAN', cell: ({ vlan }) => String(vlan ?? '-') },
   { title: 'RATE LIMIT', cell: ({ rateLimitMbps }) => (rateLimitMbps ? `${rateLimitMbps} Mbit/s` : '-') },
   {
@@ -85,10 +96,12 @@ const parseNicOptions = ({
   securityGroups,
   antiSpoofing,
   allowAddress,
+  defaultRoute,
 }: NicOptions) => ({
   address,
   ...(mac !== undefined && { mac }),
   model: model as NicRequest['model'],
+  defaultRoute: parseSwitch('--default-route', defaultRoute),
   vlan: parseNumberOrNone('--vlan', vlan),
   rateLimitMbps: parseNumberOrNone('--rate', rate),
   securityGroups: parseSwitch('--security-groups', securityGroups),
@@ -104,12 +117,19 @@ export const parseNetworkOption = (text: string): Omit<NicRequest, 'forwards'> =
   if (invalid !== undefined)
     throw new AppError('INVALID_INPUT', {
       message: `invalid option ${JSON.stringify(invalid.join('='))} in --network`,
-      hint: 'The options are mac=ADDRESS, model=MODEL, vlan=ID, rate=MBITS, allow-address=ADDRESS, security-groups=on and anti-spoofing=on, for example --network office,vlan=20.',
+      hint: 'The options are mac=ADDRESS, model=MODEL, default-route=on, vlan=ID, rate=MBITS, allow-address=ADDRESS, security-groups=on and anti-spoofing=on, for example --network office,vlan=20.',
     });
   const { 'security-groups': securityGroups, 'anti-spoofing': antiSpoofing, ...others } = Object.fromEntries(options);
   const allowAddress = options.flatMap(([key, value = '']) => (key === 'allow-address' ? value : []));
   const allowed = allowAddress.length > 0 && { allowAddress };
-  const { forwards: _, ...nic } = parseNicOptions({ ...others, securityGroups, antiSpoofing, address, ...allowed });
+  const { forwards: _, ...nic } = parseNicOptions({
+    ...others,
+    defaultRoute: others['default-route'],
+    securityGroups,
+    antiSpoofing,
+    address,
+    ...allowed,
+  });
   return { network, ...nic };
 };
 
@@ -117,6 +137,7 @@ const withNicOptions = (command: Command): Command =>
   command
     .option('--address <address>', 'fixed IP address, in a network whose addresses Quorate assigns')
     .addOption(new Option('--model <model>', 'device model').choices(NicModelSchema.options))
+    .option('--default-route <on|off>', "use this NIC for the guest's default route, or never use it")
     .option('--vlan <id>', 'VLAN tag on a VLAN-aware bridge, or "none"')
     .option('--rate <mbits>', 'limit for each direction in Mbit/s, for a NIC on a bridge, or "none"')
     .option('--security-groups <on|off>', "apply the VM's security groups to a NIC on a bridge")
@@ -150,7 +171,8 @@ const editNics = async (session: Session, { name, verb, change, wait }: NicEdit)
 const formatNics = ({ metadata: { fullName: name }, status: { nics } }: Vm, { terminal }: Session): string =>
   nics.length === 0
     ? `VM ${name} has no NICs. To add a NIC, run "quorate vm nic add ${name} NETWORK".\n`
-    : formatTable(COLUMNS, nics, terminal);
+    : formatTable(COLUMNS, nics, terminal) +
+      nics.map(({ slot, dataPath }) => (dataPath ? `NIC ${slot} has ${describeDataPath(dataPath)}.\n` : '')).join('');
 
 const listCommand: CommandFactory = (run) =>
   defineCommand('list', 'List the NICs of a VM, with their addresses.', ['quorate vm nic list web1'])

@@ -146,25 +146,30 @@ export const formatVmSnapshots = (
   );
 };
 
-const formatNicLine = ({
-  network,
-  mac,
-  address,
-  guestAddresses,
-  ipv6Address,
-  dnsName,
-  forwards,
-  model,
-  vlan,
-  rateLimitMbps,
-  securityGroups,
-  antiSpoofing,
-  allowedAddresses,
-}: VmStatus['nics'][number]): string =>
+const formatNicLine = (
+  {
+    network,
+    mac,
+    address,
+    guestAddresses,
+    ipv6Address,
+    dnsName,
+    forwards,
+    model,
+    hasDefaultRoute,
+    vlan,
+    rateLimitMbps,
+    securityGroups,
+    antiSpoofing,
+    allowedAddresses,
+  }: VmStatus['nics'][number],
+  nicCount: number,
+): string =>
   [
     `network ${network}`,
     listNicAddresses({ address, guestAddresses }).join(' ') || 'IP address not managed by Quorate',
     `MAC ${mac}`,
+    ...(hasDefaultRoute && nicCount > 1 ? ['default route'] : []),
     ...(model === 'virtio' ? [] : [model]),
     ...(vlan === undefined ? [] : [`VLAN ${vlan}`]),
     ...(rateLimitMbps === undefined ? [] : [`limited to ${rateLimitMbps} Mbit/s`]),
@@ -233,7 +238,7 @@ export const formatVm = (vm: Vm, nowMs: number): string => {
     ['vCPUs', String(spec.cpus)],
     ['Memory', formatBytes(toBytes(spec.memory))],
     ...getStorageLines(vm),
-    ...status.nics.map((nic) => [`NIC ${nic.slot}`, formatNicLine(nic)] as const),
+    ...status.nics.map((nic) => [`NIC ${nic.slot}`, formatNicLine(nic, status.nics.length)] as const),
     ...status.snapshots.map(
       ({ name, createdAt, hasMemory }) =>
         ['Snapshot', `${name}, ${formatTimeAgo(createdAt, nowMs)}${hasMemory ? ', includes memory' : ''}`] as const,

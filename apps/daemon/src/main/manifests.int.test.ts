@@ -409,14 +409,14 @@ describe.skipIf(installedQemu === null)('manifests', () => {
         disks: [{ limits: { bytesPerSecond: '10MiB' } }, { detached: true }],
         nics: [
           { network: 'default', forwards: [{ hostPort: 28_081, guestPort: 80 }] },
-          { network: 'uplink', vlan: 5, antiSpoofing: true },
+          { network: 'uplink', vlan: 5, antiSpoofing: true, defaultRoute: true },
         ],
         placement: { preferredNodeSelectors: ['a=b'] },
       }),
       toDocument('LoadBalancer', 'front', { port: 80, targetPort: 8_080, selector: 'a=b' }),
       toDocument('Image', 'edit', { url: getServerUrl(), sha256, isPublic: true }),
       toDocument('BackupPolicy', 'edit', { ...policy, retention: { newest: 1 } }),
-      toDocument('Network', 'default', { rules: { allow: ['api'] } }),
+      toDocument('Network', 'default', { rules: { allow: ['api'] }, dns: ['192.0.2.53'], mtu: 1_300 }),
       toDocument('Network', 'uplink', { type: 'bridge', bridge: 'br-missing' }),
     ];
     await admin.apply(plain, options);

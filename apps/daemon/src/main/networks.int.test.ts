@@ -92,6 +92,27 @@ describe('networks', () => {
     await remove('ci');
   });
 
+  it('have settings that change in place, and keep what a request omits', async () => {
+    const update = (name: string, spec: object) => replica.call('mutation', 'networks.update', { name, spec });
+    const settings = { dns: ['192.0.2.53'], searchDomains: ['corp.example'], mtu: 1_300 };
+    const rules = { allow: ['api'], deny: [] };
+    await update('default', { rules });
+    await update('default', settings);
+    expect(await list()).toMatchObject([{ spec: { ...settings, rules }, status: { dns: settings.dns, mtu: 1_300 } }]);
+    await expect(update('default', { mtu: 1_500 })).rejects.toThrow('must be between 1280 and 1370');
+    await expect(update('default', { gateway: '10.92.0.9' })).rejects.toThrow('apply only to bridge networks');
+    await update('default', { dns: [], searchDomains: [], mtu: null, rules: { allow: [], deny: [] } });
+    expect((await list())[0]?.spec).toEqual({ type: 'overlay', cidr: '10.92.0.0/16', dns: [] });
+
+    const range = { first: '192.168.7.100', last: '192.168.7.199' };
+    await create('lan', { type: 'bridge', bridge: 'br0', cidr: '192.168.7.0/24', range });
+    const changes = { ...settings, gateway: '192.168.7.1', range: { ...range, last: '192.168.7.250' } };
+    expect(await update('lan', changes)).toMatchObject({ spec: changes });
+    await expect(update('lan', { range: null })).rejects.toThrow('specify the range');
+    await expect(update('lan', { gateway: '192.168.8.1' })).rejects.toThrow('not a valid host address');
+    await remove('lan');
+  });
+
   it('list their VMs, and cannot be deleted while a VM uses them', async () => {
     await create('office', { type: 'bridge', bridge: 'br0' });
     const network = { name: 'office', project: 'default', type: 'bridge', bridge: 'br0', cidr: null, gateway: null };

@@ -138,6 +138,7 @@ export const EVENT_STYLES: Readonly<Record<EventType, EventStyle>> = {
   'project.changed': { icon: Sparkles, before: 'Project', after: 'was changed' },
   'project.deleted': { icon: Ban, before: 'Project', after: 'was deleted' },
   'network.created': { icon: Sparkles, before: 'Network', after: 'was created' },
+  'network.updated': { icon: Sparkles, before: 'The settings of network', after: 'were changed' },
   'network.rules-changed': { icon: Sparkles, before: 'The traffic rules of network', after: 'were changed' },
   'network.deleted': { icon: Ban, before: 'Network', after: 'was deleted' },
   'image.added': { icon: Archive, before: 'Image', after: 'was added' },

@@ -88,6 +88,16 @@ export const INFRASTRUCTURE_FORMS: readonly FormCase[] = [
     procedure: 'networks.update',
   },
   {
+    form: 'networks/NetworkSettingsDialog',
+    prepare: (replica) =>
+      mutateAndWait(replica, 'networks.create', { metadata: { name: 'frontend' }, spec: { type: 'overlay' } }),
+    path: '/networks',
+    open: byMenu('frontend', 'Edit settings…'),
+    fields: { 'DNS servers': '192.0.2.53', 'Search domains': 'corp.example' },
+    submit: 'Save settings',
+    procedure: 'networks.update',
+  },
+  {
     form: 'networks/SecurityGroupDialog',
     prepare: async (replica) => {
       const command = 'security-group create closed --selector app=db --inbound none --outbound none';

@@ -334,7 +334,12 @@ type NetworkSpecRequest struct {
 
 // NetworkSpecUpdate defines model for NetworkSpecUpdate.
 type NetworkSpecUpdate struct {
-	Rules NetworkRules `json:"rules"`
+	Dns           *[]string                       `json:"dns,omitempty"`
+	Gateway       nullable.Nullable[string]       `json:"gateway,omitempty"`
+	Mtu           nullable.Nullable[int64]        `json:"mtu,omitempty"`
+	Range         nullable.Nullable[AddressRange] `json:"range,omitempty"`
+	Rules         *NetworkRules                   `json:"rules,omitempty"`
+	SearchDomains *[]string                       `json:"searchDomains,omitempty"`
 }
 
 // NetworkStatus defines model for NetworkStatus.
@@ -368,6 +373,7 @@ type NicRequest struct {
 	Address          *string                  `json:"address,omitempty"`
 	AllowedAddresses *[]string                `json:"allowedAddresses,omitempty"`
 	AntiSpoofing     *bool                    `json:"antiSpoofing,omitempty"`
+	DefaultRoute     *bool                    `json:"defaultRoute,omitempty"`
 	Forwards         *[]ForwardRequest        `json:"forwards,omitempty"`
 	Mac              *string                  `json:"mac,omitempty"`
 	Model            *string                  `json:"model,omitempty"`
@@ -382,6 +388,7 @@ type NicUpdate struct {
 	Address          *string                  `json:"address,omitempty"`
 	AllowedAddresses *[]string                `json:"allowedAddresses,omitempty"`
 	AntiSpoofing     *bool                    `json:"antiSpoofing,omitempty"`
+	DefaultRoute     *bool                    `json:"defaultRoute,omitempty"`
 	Forwards         *[]ForwardRequest        `json:"forwards,omitempty"`
 	Mac              *string                  `json:"mac,omitempty"`
 	Model            *string                  `json:"model,omitempty"`
@@ -582,22 +589,27 @@ type VmNic struct {
 	Address          nullable.Nullable[string] `json:"address"`
 	AllowedAddresses *[]string                 `json:"allowedAddresses,omitempty"`
 	AntiSpoofing     *bool                     `json:"antiSpoofing,omitempty"`
-	DnsName          *string                   `json:"dnsName,omitempty"`
-	Forwards         []struct {
+	DataPath         *struct {
+		Queues       int64   `json:"queues"`
+		VhostProblem *string `json:"vhostProblem,omitempty"`
+	} `json:"dataPath,omitempty"`
+	DnsName  *string `json:"dnsName,omitempty"`
+	Forwards []struct {
 		ClientAddress *string `json:"clientAddress,omitempty"`
 		GuestPort     int64   `json:"guestPort"`
 		HostPort      int64   `json:"hostPort"`
 		Protocol      string  `json:"protocol"`
 	} `json:"forwards"`
-	GuestAddresses []string `json:"guestAddresses"`
-	Ipv6Address    *string  `json:"ipv6Address,omitempty"`
-	Mac            string   `json:"mac"`
-	Model          string   `json:"model"`
-	Network        string   `json:"network"`
-	RateLimitMbps  *int64   `json:"rateLimitMbps,omitempty"`
-	SecurityGroups *bool    `json:"securityGroups,omitempty"`
-	Slot           int64    `json:"slot"`
-	Vlan           *int64   `json:"vlan,omitempty"`
+	GuestAddresses  []string `json:"guestAddresses"`
+	HasDefaultRoute *bool    `json:"hasDefaultRoute,omitempty"`
+	Ipv6Address     *string  `json:"ipv6Address,omitempty"`
+	Mac             string   `json:"mac"`
+	Model           string   `json:"model"`
+	Network         string   `json:"network"`
+	RateLimitMbps   *int64   `json:"rateLimitMbps,omitempty"`
+	SecurityGroups  *bool    `json:"securityGroups,omitempty"`
+	Slot            int64    `json:"slot"`
+	Vlan            *int64   `json:"vlan,omitempty"`
 }
 
 // VmSpec defines model for VmSpec.
@@ -634,6 +646,7 @@ type VmSpec struct {
 		Address          *string   `json:"address,omitempty"`
 		AllowedAddresses *[]string `json:"allowedAddresses,omitempty"`
 		AntiSpoofing     *bool     `json:"antiSpoofing,omitempty"`
+		DefaultRoute     *bool     `json:"defaultRoute,omitempty"`
 		Forwards         *[]struct {
 			ClientAddress *string `json:"clientAddress,omitempty"`
 			GuestPort     int64   `json:"guestPort"`
@@ -749,7 +762,14 @@ type VmStatus struct {
 		Message string    `json:"message"`
 		Stack   *string   `json:"stack,omitempty"`
 	}] `json:"failure"`
-	HasGuestAgent   bool `json:"hasGuestAgent"`
+	HasGuestAgent bool `json:"hasGuestAgent"`
+	Imported      *struct {
+		BootTest *struct {
+			Message string `json:"message"`
+			Outcome string `json:"outcome"`
+		} `json:"bootTest,omitempty"`
+		IsSourceOff bool `json:"isSourceOff"`
+	} `json:"imported,omitempty"`
 	IsRestartNeeded bool `json:"isRestartNeeded"`
 	IsStale         bool `json:"isStale"`
 	LastMigration   *struct {
@@ -1120,6 +1140,7 @@ type VmsUpdateJSONBody struct {
 		Address          *string                  `json:"address,omitempty"`
 		AllowedAddresses *[]string                `json:"allowedAddresses,omitempty"`
 		AntiSpoofing     *bool                    `json:"antiSpoofing,omitempty"`
+		DefaultRoute     *bool                    `json:"defaultRoute,omitempty"`
 		Forwards         *[]ForwardRequest        `json:"forwards,omitempty"`
 		Model            *string                  `json:"model,omitempty"`
 		Network          *string                  `json:"network,omitempty"`

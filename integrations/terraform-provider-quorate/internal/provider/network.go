@@ -3,9 +3,9 @@ package provider
 import (
 	"cmp"
 	"context"
+	"reflect"
 	"slices"
 
-	"github.com/hashicorp/terraform-plugin-framework-validators/listvalidator"
 	"github.com/hashicorp/terraform-plugin-framework/resource"
 
 	"terraform-provider-quorate/internal/api"
@@ -33,9 +33,6 @@ type rangeModel struct {
 }
 
 func newNetwork() resource.Resource {
-	dns := automatic.strings("DNS servers.")
-	// Quorate reports its own resolver for an empty list, which would replace the network in every plan.
-	dns.Validators = append(dns.Validators, listvalidator.SizeAtLeast(1))
 	return &managed[networkModel]{
 		typeName: "quorate_network", noun: "network", names: resourceNames,
 		description: "An overlay network or a bridge network.",
@@ -43,7 +40,7 @@ func newNetwork() resource.Resource {
 			"bridge":         optional.string("Linux bridge on the nodes. Omit it to create an overlay network."),
 			"cidr":           automatic.string("IPv4 subnet."),
 			"gateway":        automatic.string("Default gateway. It can be set only for a bridge network."),
-			"dns":            dns,
+			"dns":            stringsOrEmpty("DNS servers in the order of preference. By default, an overlay network resolves names like its hosts."),
 			"search_domains": stringsOrEmpty("DNS search domains."),
 			"mtu":            automatic.int("MTU of the guests in bytes."),
 			"vlan":           optional.int("VLAN of all NICs in a bridge network."),
@@ -56,7 +53,7 @@ func newNetwork() resource.Resource {
 			"ipv6_cidr": readOnly.string("IPv6 subnet of an overlay network."),
 			"domain":    readOnly.string("DNS domain of an overlay network."),
 		},
-		immutable: []string{"bridge", "cidr", "gateway", "dns", "search_domains", "mtu", "vlan", "range"},
+		immutable: []string{"bridge", "cidr", "vlan"},
 		create:    createNetwork, read: readNetwork, update: updateNetwork, delete: deleteNetwork,
 	}
 }
@@ -66,7 +63,7 @@ func createNetwork(ctx context.Context, op *operation, planned networkModel) err
 		Bridge:  planned.Bridge,
 		Cidr:    planned.CIDR,
 		Gateway: planned.Gateway,
-		Dns:     omitNil(planned.DNS),
+		Dns:     new(orEmpty(planned.DNS)),
 		Mtu:     planned.MTU,
 		Vlan:    planned.VLAN,
 	}
@@ -99,6 +96,7 @@ func readNetwork(ctx context.Context, op *operation, prior networkModel) (networ
 		Bridge:        spec.Bridge,
 		CIDR:          spec.Cidr,
 		Gateway:       fromNullable(status.Gateway),
+		DNS:           orEmpty(spec.Dns),
 		SearchDomains: orEmpty(deref(spec.SearchDomains)),
 		MTU:           cmp.Or(status.Mtu, spec.Mtu),
 		VLAN:          spec.Vlan,
@@ -107,9 +105,6 @@ func readNetwork(ctx context.Context, op *operation, prior networkModel) (networ
 		IPv6CIDR:      status.Ipv6Cidr,
 		Domain:        status.Domain,
 	}
-	if servers := *cmp.Or(status.Dns, &spec.Dns); len(servers) > 0 {
-		current.DNS = servers
-	}
 	if spec.Range != nil {
 		current.Range = &rangeModel{&spec.Range.First, &spec.Range.Last}
 	}
@@ -117,13 +112,37 @@ func readNetwork(ctx context.Context, op *operation, prior networkModel) (networ
 }
 
 func updateNetwork(ctx context.Context, op *operation, prior, planned networkModel) error {
-	if !slices.Equal(prior.Allow, planned.Allow) || !slices.Equal(prior.Deny, planned.Deny) {
-		spec := api.NetworkSpecUpdate{Rules: api.NetworkRules{Allow: planned.Allow, Deny: planned.Deny}}
+	if spec := toNetworkUpdate(prior, planned); !reflect.ValueOf(spec).IsZero() {
 		if _, err := op.NetworksUpdateWithResponse(ctx, op.name, nil, api.NetworksUpdateJSONRequestBody{Spec: spec}); err != nil {
 			return err
 		}
 	}
 	return setMetadata(ctx, op.name, prior.Metadata, planned.Metadata, op.NetworksSetMetadataWithResponse)
+}
+
+// toNetworkUpdate returns only the fields that have changed.
+func toNetworkUpdate(prior, planned networkModel) (spec api.NetworkSpecUpdate) {
+	if !slices.Equal(prior.Allow, planned.Allow) || !slices.Equal(prior.Deny, planned.Deny) {
+		spec.Rules = &api.NetworkRules{Allow: planned.Allow, Deny: planned.Deny}
+	}
+	if !slices.Equal(prior.DNS, planned.DNS) {
+		spec.Dns = new(orEmpty(planned.DNS))
+	}
+	if !slices.Equal(prior.SearchDomains, planned.SearchDomains) {
+		spec.SearchDomains = new(orEmpty(planned.SearchDomains))
+	}
+	if planned.MTU != nil && *planned.MTU != deref(prior.MTU) {
+		spec.Mtu.Set(*planned.MTU)
+	}
+	if planned.Gateway != nil && *planned.Gateway != deref(prior.Gateway) {
+		spec.Gateway.Set(*planned.Gateway)
+	}
+	if planned.Range == nil && prior.Range != nil {
+		spec.Range.SetNull()
+	} else if !reflect.DeepEqual(prior.Range, planned.Range) {
+		spec.Range.Set(api.AddressRange{First: *planned.Range.First, Last: *planned.Range.Last})
+	}
+	return spec
 }
 
 func deleteNetwork(ctx context.Context, op *operation) error {

@@ -14,6 +14,7 @@ type nicModel struct {
 	Address        *string        `tfsdk:"address"`
 	MAC            *string        `tfsdk:"mac"`
 	Model          *string        `tfsdk:"model"`
+	DefaultRoute   *bool          `tfsdk:"default_route"`
 	VLAN           *int64         `tfsdk:"vlan"`
 	RateLimitMbps  *int64         `tfsdk:"rate_limit_mbps"`
 	SecurityGroups *bool          `tfsdk:"security_groups"`
@@ -38,6 +39,7 @@ func nicsAttribute() schema.Attribute {
 		"address":           automatic.string("IPv4 address. It is null if an external DHCP server assigns the address."),
 		"mac":               automatic.string("MAC address, with colons, hyphens, dots or no separators."),
 		"model":             automatic.string("Device model, such as `virtio` or `e1000e`."),
+		"default_route":     optional.bool("Whether the default route of the guest uses this NIC. If it is omitted, the route stays where it is."),
 		"vlan":              automatic.int("VLAN tag on a bridge, or 0 for none."),
 		"rate_limit_mbps":   optional.int("Limit for each direction on a bridge, in Mbit/s."),
 		"security_groups":   automatic.bool("Whether security groups apply. This is always true in an overlay network."),
@@ -114,6 +116,7 @@ func toNICRequests(nics []nicModel) *[]api.NicRequest {
 			Address:          nic.Address,
 			Mac:              nic.MAC,
 			Model:            nic.Model,
+			DefaultRoute:     nic.DefaultRoute,
 			Vlan:             toNullable(nic.VLAN),
 			RateLimitMbps:    toNullable(nic.RateLimitMbps),
 			SecurityGroups:   nic.SecurityGroups,
@@ -143,11 +146,16 @@ func toNICModels(prior []nicModel, nics []api.VmNic) []nicModel {
 			forwards = append(forwards, forwardModel{&forward.Protocol, &forward.HostPort, &forward.GuestPort, forward.ClientAddress})
 		}
 		isOverlay := nic.DnsName != nil
+		var defaultRoute *bool
+		if models[index].DefaultRoute != nil {
+			defaultRoute = new(deref(nic.HasDefaultRoute))
+		}
 		models[index] = nicModel{
 			Network:        resourceNames.toReference(models[index].Network, &nic.Network),
 			Address:        fromNullable(nic.Address),
 			MAC:            keepMACSpelling(prior, &nic.Mac),
 			Model:          &nic.Model,
+			DefaultRoute:   defaultRoute,
 			VLAN:           new(deref(nic.Vlan)),
 			RateLimitMbps:  nic.RateLimitMbps,
 			SecurityGroups: new(isOverlay || deref(nic.SecurityGroups)),

@@ -39,7 +39,7 @@ const NetworkSpecSchema = z.strictObject({
     ),
   searchDomains: NetworkConfigSchema.shape.searchDomains.describe('DNS search domains of the guests.'),
   mtu: MtuSchema.optional().describe(
-    "MTU of the guests in bytes: 1280 to 1370 (the default) in an overlay network, or at most the bridge's MTU.",
+    "MTU of the guests in bytes: 1280 to 1370 (the default) in an overlay network, or at most the bridge's MTU. A bridge network defaults to the smallest MTU that its bridge has on the nodes.",
   ),
   vlan: VlanSchema.optional().describe('VLAN of all NICs in the network. Requires a VLAN-aware bridge.'),
   range: RangeSchema.optional().describe(
@@ -51,6 +51,23 @@ const NetworkSpecSchema = z.strictObject({
 });
 export type NetworkSpec = z.output<typeof NetworkSpecSchema>;
 
+/** An omitted field keeps its value. */
+const UpdateSpecSchema = z.strictObject({
+  // Both lists are required, so that a request removes no rule by mistake.
+  rules: NetworkRulesSchema.strict().optional(),
+  dns: NetworkSpecSchema.shape.dns.unwrap().optional().describe('The complete new list of DNS servers.'),
+  searchDomains: NetworkConfigSchema.shape.searchDomains.describe('The complete new list of DNS search domains.'),
+  mtu: MtuSchema.nullable().optional().describe('MTU of the guests in bytes, or null for the default.'),
+  gateway: z
+    .ipv4()
+    .nullable()
+    .optional()
+    .describe('Default gateway of a bridge network with `cidr`, or null for none.'),
+  range: RangeSchema.nullable()
+    .optional()
+    .describe('Range of IP addresses to assign to new NICs, or null for the subnet.'),
+});
+
 export const networkKind = defineKind({
   kind: 'Network',
   plural: 'networks',
@@ -60,8 +77,7 @@ export const networkKind = defineKind({
   restoreRejection: 'has an address range that another network may now use; use "quorate network create" instead',
   example: { name: 'office', spec: { cidr: '10.20.0.0/24', rules: { allow: ['api'], deny: ['192.168.0.0/16'] } } },
   spec: NetworkSpecSchema.prefault({}),
-  // Both lists are required, so that a request removes no rule by mistake.
-  updateSpec: z.strictObject({ rules: NetworkRulesSchema.strict() }),
+  updateSpec: UpdateSpecSchema,
   // `cidr` is absent if an external DHCP server assigns the addresses, and `rules` if the network has none.
   responseSpec: z.object({ ...NetworkSpecSchema.shape, rules: NetworkRulesSchema.optional() }),
   status: {

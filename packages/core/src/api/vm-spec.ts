@@ -45,6 +45,12 @@ export const NicRequestSchema = z.strictObject({
     .optional()
     .describe('MAC address. In an edit, it also identifies an existing NIC. Default: a random address.'),
   model: NicModelSchema.optional().describe('Device model. Default: `virtio`, or `e1000e` for emulated devices.'),
+  defaultRoute: z
+    .boolean()
+    .optional()
+    .describe(
+      "Whether the guest's default route uses this NIC. Default: the NIC that has the route keeps it. A new VM prefers a NIC with a `preserve` forward, then one on a bridge with a gateway or DHCP, and then one in an overlay network.",
+    ),
   vlan: VlanSchema.nullable().optional().describe('VLAN tag, or null for none. Requires a VLAN-aware bridge.'),
   rateLimitMbps: RateLimitMbpsSchema.nullable()
     .optional()

@@ -9,6 +9,7 @@ import { DowntimeSchema } from '../compute/downtime';
 import { ForwardSchema } from '../compute/forward';
 import { VmImportStateSchema } from '../compute/import-confirmation';
 import { MigrationReportSchema } from '../compute/migration-report';
+import { NicDataPathSchema } from '../compute/nic-queues';
 import {
   CloudInitSummarySchema,
   ComputeNameSchema,
@@ -80,6 +81,10 @@ const VM_STATUS = {
       forwards: z.array(ForwardSchema),
       slot: z.number().int(),
       model: NicModelSchema,
+      /** True for the NIC that Quorate gives the default route. The guest can configure other routes. */
+      hasDefaultRoute: z.boolean().optional(),
+      /** Present for a virtio NIC of a running VM. */
+      dataPath: NicDataPathSchema.optional(),
       /** The VLAN of the NIC or of its network. */
       vlan: z.number().int().optional(),
       rateLimitMbps: z.number().int().optional(),

@@ -94,14 +94,16 @@ const CDROM: DeviceRules = {
   describeConfig: ({ iso, secondIso }) => [iso?.image, secondIso?.image],
 };
 
+/** Compares the fields of two networks that cannot be changed. */
+export const isSameNetwork = (a: NetworkConfig, b: NetworkConfig): boolean =>
+  (['name', 'type', 'bridge', 'cidr', 'vlan'] as const).every((field) => a[field] === b[field]);
+
 const NIC: DeviceRules = {
   describeConfig: ({ nics }) => nics,
   findMigrationBlocker: ({ spec, networkBackend, target }) =>
     networkBackend === undefined ? null : findBackendMismatch(spec, networkBackend, target.networkBackend),
   findPinReason: ({ nics }, { networks }) => {
-    const isSame = (entry: NetworkConfig, other: NetworkConfig) =>
-      (['name', 'type', 'bridge', 'cidr', 'vlan'] as const).every((field) => entry[field] === other[field]);
-    const nic = nics.find(({ network }) => !networks.some((known) => isSame(known, network)));
+    const nic = nics.find(({ network }) => !networks.some((known) => isSameNetwork(known, network)));
     return nic === undefined ? null : `its network ${nic.network.name} is not registered in the cluster`;
   },
 };

@@ -10,7 +10,7 @@ import { z } from 'zod';
 import { ProjectNameSchema } from '../resources/names';
 import { ForwardSchema } from './forward';
 import { NetworkRulesSchema } from './network-rules';
-import { FullNameSchema, MtuSchema, type NetworkConfig, SearchDomainSchema, VmIdSchema } from './vm';
+import { FullNameSchema, MAX_NICS, MtuSchema, type NetworkConfig, SearchDomainSchema, VmIdSchema } from './vm';
 
 /** 1500 bytes, minus 80 for WireGuard over IPv6 and 50 for VXLAN. */
 export const OVERLAY_MTU = 1_370;
@@ -78,6 +78,10 @@ const MemberSchema = z.object({
   address: z.ipv4().nullable(),
   /** The selectors also match these addresses. The NIC's own port decides which addresses the NIC may use. */
   floatingAddresses: z.array(z.ipv4()).optional(),
+  /** Present if the NIC does not have the default route of its VM. */
+  isSecondary: z.literal(true).optional(),
+  /** The DNS domains of the VM's other overlay networks, if it has any. */
+  otherDomains: z.array(SearchDomainSchema).max(MAX_NICS).optional(),
   /** The selectors of security groups and their rules that match the VM. */
   selectors: z.array(SelectorIdSchema),
   /** Set only by the agent, for its own unmanaged VM. These groups apply instead of those that select the NIC. */

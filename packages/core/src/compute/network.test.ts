@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { findDefaultRouteNic } from './default-route';
 import { createAddressIndex, DEFAULT_NETWORK, type NetworkPlan, planNics } from './network';
 import { findBridgeProblem } from './nic-options';
 
@@ -136,4 +137,47 @@ describe('the slots and options of NICs', () => {
     expect(check(1_500, true)).toContain('has an MTU of 1500');
     expect(check(9_000, true)).toBeNull();
   });
+
+  it("keep a guest that would use Ethernet's MTU off a bridge with a smaller one", () => {
+    const bridges = { bridges: ['br0'], details: [{ name: 'br0', mtu: 1_400, isVlanAware: false }] };
+    expect(findBridgeProblem({ network: OFFICE }, bridges)).toContain('--mtu 1400');
+  });
+});
+
+describe('the default route', () => {
+  const dhcp = { network: { ...OFFICE, name: 'dhcp', cidr: null, gateway: null, range: null } };
+  const storage = { network: { ...OFFICE, gateway: null } };
+  const find = (nics: ReturnType<typeof plan>) => findDefaultRouteNic(nics)?.network.name;
+
+  it('prefers a bridge with a router, unless a request decides', () => {
+    expect(find(plan([{}, storage, dhcp]))).toBe('dhcp');
+    expect(find(plan([storage, {}]))).toBe('default');
+    expect(find(plan([{ defaultRoute: true }, dhcp]))).toBe('default');
+    expect(find(plan([{}, { ...dhcp, defaultRoute: false }]))).toBe('default');
+    expect(find(plan([storage]))).toBeUndefined();
+    const forwards = WEB_FORWARDS.map((forward) => ({ ...forward, clientAddress: 'preserve' as const }));
+    expect(find(plan([dhcp, { forwards }]))).toBe('default');
+  });
+
+  it('stays with its NIC until a request moves it or removes the NIC', () => {
+    const added = plan([{}, dhcp], { currentNics: plan([{}]) });
+    expect(find(added)).toBe('default');
+    expect(find(plan([dhcp, {}], { currentNics: added }))).toBe('default');
+    expect(find(plan([dhcp], { currentNics: added }))).toBe('dhcp');
+    expect(find(plan([{ defaultRoute: false }, dhcp], { currentNics: added }))).toBe('dhcp');
+    const moved = plan([{}, { ...dhcp, defaultRoute: true }], { currentNics: added });
+    expect(moved.map(({ defaultRoute }) => defaultRoute)).toEqual([undefined, true]);
+  });
+
+  it('is rejected for two NICs, and for a network without a gateway', () => {
+    expect(() => plan([{ defaultRoute: true }, { ...dhcp, defaultRoute: true }])).toThrow('only one NIC');
+    expect(() => plan([{ ...storage, defaultRoute: true }])).toThrow('has no gateway');
+  });
+});
+
+it('lets a VM keep an address that has become a DNS server of its network', () => {
+  const currentNics = plan([{ network: OFFICE }]);
+  const dns = currentNics.map(({ address }) => String(address));
+  expect(plan([{ network: { ...OFFICE, dns } }], { currentNics })).toMatchObject([{ address: dns[0] }]);
+  expect(() => plan([{ network: { ...OFFICE, dns }, address: dns[0] }])).toThrow('not a valid VM address');
 });

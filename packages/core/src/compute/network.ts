@@ -7,6 +7,7 @@ import { AppError } from '../errors/app-error';
 import { DEFAULT_PROJECT } from '../resources/metadata';
 import { describeForProject, toFullName } from '../resources/names';
 import { listFloatingAddresses } from './allowed-addresses';
+import { planDefaultRoute } from './default-route';
 import type { Forward } from './forward';
 import { assignSlots, type NicOptionsRequest, planNicOptions } from './nic-options';
 import { getSlot, type NetworkConfig, type VmNic, type VmSpec } from './vm';
@@ -144,7 +145,10 @@ export const planNics = (input: PlanNicsInput): VmNic[] => {
         project,
       ) ??
       (assigned.some((entry) => entry.network === network.name && entry.address === address) ? 'this VM' : undefined);
-    if (requested !== null) requireAvailable(network, requested, findHolder);
+    // A VM keeps an address that has since become the network's gateway or DNS server.
+    const isKept = currentNics.some((nic) => nic.network.name === network.name && nic.address === requested);
+    if (requested !== null)
+      requireAvailable(isKept ? { ...network, gateway: null, dns: [] } : network, requested, findHolder);
     const address = requested ?? findFreeAddress(network, findHolder);
     if (address !== null) assigned.push({ network: network.name, address: ipv4ToNumber(address) });
     return address;
@@ -155,7 +159,7 @@ export const planNics = (input: PlanNicsInput): VmNic[] => {
       assigned.push({ network: network.name, address: ipv4ToNumber(address) });
   for (const { network, address } of matched) if (address !== null) assignAddress(network, address);
   const slots = assignSlots(matched.map(({ slot }) => slot));
-  return matched.map(({ network, address, forwards, mac, options }, index) => {
+  const nics = matched.map(({ network, address, forwards, mac, options }, index) => {
     const { range: _, ...config } = network;
     if (forwards.length > 0 && network.type !== 'overlay')
       throw new AppError('INVALID_INPUT', {
@@ -175,6 +179,7 @@ export const planNics = (input: PlanNicsInput): VmNic[] => {
       ...options,
     };
   });
+  return planDefaultRoute(nics, requests, currentNics);
 };
 
 const describeHolder = (holder: Holder | undefined, project: string): string | undefined => {

@@ -7,6 +7,7 @@ import { getVmSettings, type SomeVmSettings } from './vm-settings';
 /** An option that is undefined keeps the NIC's current value, and null removes it. */
 export type NicOptionsRequest = {
   readonly model?: VmNic['model'] | undefined;
+  readonly defaultRoute?: boolean | undefined;
   readonly vlan?: number | null | undefined;
   readonly rateLimitMbps?: number | null | undefined;
   readonly securityGroups?: boolean | undefined;
@@ -14,6 +15,9 @@ export type NicOptionsRequest = {
   /** An empty list removes all entries. */
   readonly allowedAddresses?: readonly string[] | undefined;
 };
+
+/** The MTU of a guest that is given no other, in bytes. */
+export const ETHERNET_MTU = 1_500;
 
 /** Returns the VLAN of a NIC, or undefined if the NIC is on the bridge's untagged network. */
 export const getVlan = ({ network, vlan }: Pick<VmNic, 'network' | 'vlan'>): number | undefined => network.vlan ?? vlan;
@@ -32,9 +36,13 @@ export const getNicModel = (vm: SomeVmSettings, { model }: Pick<VmNic, 'model'>)
 export const planNicOptions = (
   { network, ...request }: NicOptionsRequest & { readonly network: NetworkConfig },
   existing: VmNic | undefined,
-): Pick<VmNic, 'model' | 'vlan' | 'rateLimitMbps' | 'securityGroups' | 'antiSpoofing' | 'allowedAddresses'> => {
+): Pick<
+  VmNic,
+  'model' | 'defaultRoute' | 'vlan' | 'rateLimitMbps' | 'securityGroups' | 'antiSpoofing' | 'allowedAddresses'
+> => {
   const {
     model = existing?.model,
+    defaultRoute = existing?.defaultRoute,
     vlan = existing?.network.name === network.name ? existing.vlan : undefined,
     rateLimitMbps = network.type === 'bridge' ? existing?.rateLimitMbps : undefined,
     securityGroups = existing?.securityGroups,
@@ -59,6 +67,7 @@ export const planNicOptions = (
   validateAllowedAddresses(allowedAddresses, network);
   return {
     ...(model && { model }),
+    ...(defaultRoute !== undefined && { defaultRoute }),
     ...(vlan && network.vlan === undefined && { vlan }),
     ...(rateLimitMbps && { rateLimitMbps }),
     ...(network.type === 'bridge' && securityGroups && { securityGroups }),
@@ -84,6 +93,7 @@ export const toClonedNicRequest = (nic: VmNic, index: number) => {
     forwards: [],
     slot: getSlot(nic, index),
     model,
+    defaultRoute: nic.defaultRoute,
     vlan,
     rateLimitMbps,
     securityGroups,
@@ -103,13 +113,13 @@ export const findBridgeProblem = (
   nic: Pick<VmNic, 'network' | 'vlan'>,
   { bridges, details }: NodeBridges,
 ): string | null => {
-  const { bridge, mtu, name } = nic.network;
+  const { bridge, mtu = ETHERNET_MTU, name } = nic.network;
   if (bridge === null) return null;
   if (!bridges.includes(bridge)) return `has no bridge named ${bridge}`;
   const found = details.find((entry) => entry.name === bridge);
   if (getVlan(nic) !== undefined && !found?.isVlanAware)
     return `cannot use VLAN ${getVlan(nic)}, because its bridge ${bridge} is not VLAN-aware (vlan_filtering is off)`;
-  if (mtu !== undefined && found !== undefined && found.mtu < mtu)
-    return `has an MTU of ${found.mtu} on bridge ${bridge}, but network ${name} requires ${mtu}`;
+  if (found !== undefined && found.mtu < mtu)
+    return `has an MTU of ${found.mtu} on bridge ${bridge}, but network ${name} requires ${mtu} (to lower it, run "quorate network set ${name} --mtu ${found.mtu}")`;
   return null;
 };

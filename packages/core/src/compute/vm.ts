@@ -9,6 +9,7 @@ import { ForwardSchema } from './forward';
 import { GuestAgentReportSchema } from './guest-addresses';
 import { VmImportStateSchema } from './import-confirmation';
 import { NetworkBackendSchema } from './network-backend';
+import { NicDataPathSchema } from './nic-queues';
 import { PlacementRulesSchema } from './placement-rules';
 import { VM_SETTING_FIELDS } from './vm-settings';
 
@@ -142,6 +143,8 @@ export const VmNicSchema = z.object({
   vlan: VlanSchema.optional(),
   /** The limit for each direction, in megabits per second. Only for a NIC on a bridge. */
   rateLimitMbps: RateLimitMbpsSchema.optional(),
+  /** True or false overrides the automatic choice. Read it with `findDefaultRouteNic`. */
+  defaultRoute: z.boolean().optional(),
   /** These two filters are optional on a bridge. An overlay network always applies both. */
   securityGroups: z.literal(true).optional(),
   antiSpoofing: z.literal(true).optional(),
@@ -406,6 +409,11 @@ export const VmStatusSchema = z.object({
   bootIso: BoundedTextSchema.optional(),
   /** Absent if the VM has no process or no NIC in an overlay network. */
   networkBackend: NetworkBackendSchema.optional(),
+  /** The virtio NICs of the process. Absent if there are none. */
+  nics: z
+    .array(NicDataPathSchema.extend({ mac: VmNicSchema.shape.mac }))
+    .max(MAX_NICS)
+    .optional(),
   /** Absent if the node has not tried to apply a change to this VM. */
   change: ChangeResultSchema.optional(),
   /** Absent unless the QEMU guest agent in the VM responds. */

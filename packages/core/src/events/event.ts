@@ -58,6 +58,7 @@ export const EVENT_TYPES = [
   'network.created',
   'network.deleted',
   'network.rules-changed',
+  'network.updated',
   'vm.created',
   'vm.started',
   'vm.stopped',

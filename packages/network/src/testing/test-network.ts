@@ -179,11 +179,13 @@ const bundleService = async (dir: string): Promise<string> => {
   return outfile;
 };
 
-/** Gives a namespace its own /run and /etc/resolv.conf. The latter can be a link into /run. */
+/** Gives a namespace its own /run, /etc/hosts and /etc/resolv.conf. The last can be a link into /run. */
 const isolateFiles = async (namespace: TestNamespace, dir: string, resolvConf: string): Promise<void> => {
   await mkdir(dir);
   await writeFile(join(dir, 'resolv.conf'), resolvConf);
-  await namespace.sh(`mount -n -t tmpfs run /run; file=$(readlink -f /etc/resolv.conf || readlink -m /etc/resolv.conf)
+  await writeFile(join(dir, 'hosts'), '127.0.0.1 localhost\n');
+  await namespace.sh(`mount -n --bind ${dir}/hosts /etc/hosts
+    mount -n -t tmpfs run /run; file=$(readlink -f /etc/resolv.conf || readlink -m /etc/resolv.conf)
     [ -e $file ] || { mkdir -p $(dirname $file); : >$file; }; mount -n --bind ${dir}/resolv.conf $file`);
 };
 

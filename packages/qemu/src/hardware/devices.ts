@@ -187,8 +187,13 @@ export const buildSeedArguments = (seed: Volume, getPath: GetPath): string[] => 
   ...deviceOption({ driver: 'virtio-blk-pci', drive: 'seed', bus: 'seed-port', serial: 'quorate-seed' }),
 ];
 
-/** Returns the device of a NIC whose network backend is `net<slot>`. */
-export const buildNicDevice = (vm: SomeVmSettings, nic: VmNic, slot: number): Properties => {
+/** Returns the device of a NIC whose network backend is `net<slot>`, and has `queues` queue pairs. */
+export const buildNicDevice = (
+  vm: SomeVmSettings,
+  nic: VmNic & { readonly slot: number },
+  queues: number,
+): Properties => {
+  const { slot } = nic;
   const bootindex = getBootIndex(vm, 'network', slot);
   const model = getNicModel(vm, nic);
   return {
@@ -199,6 +204,10 @@ export const buildNicDevice = (vm: SomeVmSettings, nic: VmNic, slot: number): Pr
     netdev: `net${slot}`,
     mac: nic.mac,
     host_mtu: model === 'virtio' ? getGuestMtu(nic.network) : undefined,
+    // vhost-net lacks this feature, so a guest that uses it could not migrate to a node that has vhost-net.
+    queue_reset: model === 'virtio' ? false : undefined,
+    // Each pair has two interrupts. The control queue and configuration changes have one each.
+    ...(queues > 1 && { mq: true, vectors: 2 * queues + 2 }),
     // A boot ROM is part of the migrated state, and its size can differ between hosts. Only network boot needs it.
     ...(bootindex === undefined ? { romfile: '' } : { bootindex }),
   };

@@ -1,4 +1,5 @@
 // Tests changes to the NICs of running VMs, with real QEMU processes that have dropped their privileges if possible.
+
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { copyFileSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -14,6 +15,7 @@ import { openQmp } from '@quorate/qemu/qmp';
 import { connectSocket } from '@quorate/qemu/sockets';
 import { createTestLauncher, installedQemu, TEST_SEARCH_PATH } from '@quorate/qemu/testing/installed';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { addNetdevWithDescriptors } from '../../networks/add-netdev';
 import { startNetworkService } from '../../networks/service';
 import { isTunOpenToAllUsers } from '../../networks/taps';
 import { linkInMemory } from '../../testing/link-in-memory';
@@ -49,13 +51,14 @@ const BRIDGED_NIC: VmNic = {
 const toForwards = (...ports: number[]): Forward[] =>
   ports.map((hostPort) => ({ protocol: 'tcp', hostPort, guestPort: 80 }));
 
-/** Creates a network namespace with the bridge br0, and a script in `dir` that runs `ip` there. */
+/** Creates a network namespace with the bridge br0, and scripts in `dir` that run `ip` and `perl` there. */
 const createBridgedHost = async (dir: string): Promise<string[]> => {
   const holder = spawn('unshare', ['--net', 'sh', '-c', 'echo; exec cat']);
   onTestFinished(() => void holder.kill());
   await once(holder.stdout, 'data');
   const enter = ['nsenter', `--target=${holder.pid}`, '--net'];
   writeFileSync(join(dir, 'ip'), `#!/bin/sh\nPATH='${PATH}'\nexec ${enter.join(' ')} ip "$@"\n`, { mode: 0o755 });
+  writeFileSync(join(dir, 'perl'), `#!/bin/sh\nPATH='${PATH}'\nexec ${enter.join(' ')} perl "$@"\n`, { mode: 0o755 });
   const input = 'link add br0 up type bridge\naddress add 192.168.7.1/24 dev br0\n';
   execFileSync(join(dir, 'ip'), ['-batch', '-'], { input });
   return enter;
@@ -94,8 +97,8 @@ const setUp = async ({ hasBridge = false, ...overrides }: Partial<Launcher> & { 
     const qmp = openQmp(await connectSocket(join(vm.dir, FILES.spareMonitor)));
     return String(await qmp.run('human-monitor-command', { 'command-line': command }).finally(qmp.close));
   };
-  const bootLinux = async (nics: VmNic[]) => {
-    const vm = node.createVm({ memoryBytes: 2 ** 28, nics });
+  const bootLinux = async (nics: VmNic[], cpus = 1) => {
+    const vm = node.createVm({ memoryBytes: 2 ** 28, cpus, nics });
     copyFileSync(LINUX_IMAGE, vm.disk);
     await node.call(vmCalls.start, vm);
     const terminal = await node.serial(vm);
@@ -103,8 +106,9 @@ const setUp = async ({ hasBridge = false, ...overrides }: Partial<Launcher> & { 
     await terminal.type('root\n', '# ');
     return { ...vm, terminal };
   };
-  const listLinks = () => execFileSync(join(dir, 'ip'), ['link', 'show'], { encoding: 'utf8' });
-  return { node, launcher, setNics, monitor, bootLinux, listLinks };
+  const ip = (line: string) => execFileSync(join(dir, 'ip'), line.split(' '), { encoding: 'utf8' });
+  const listLinks = () => ip('link show');
+  return { dir, node, launcher, setNics, monitor, bootLinux, ip, listLinks };
 };
 const APPLIED = { isRestartNeeded: false, error: undefined };
 const RESTART_NEEDED = { isRestartNeeded: true, error: undefined };
@@ -158,6 +162,40 @@ describe.skipIf(installedQemu === null)('the NICs of a running VM', () => {
     }
   });
 
+  it.runIf(canHotPlugTaps)('are not attached to a bridge with a port that cannot carry their packets', async () => {
+    const { node, setNics, ip } = await setUp({ hasBridge: true });
+    const vm = await node.boot();
+    ip('link add uplink mtu 1400 master br0 type veth');
+    ip('link set br0 mtu 9000');
+    expect((await setNics(vm, [BRIDGED_NIC])).error).toContain('has an MTU of 1400, but the network requires 1500');
+    const withMtu = (mtu: number) => [{ ...BRIDGED_NIC, network: { ...BRIDGED_NIC.network, mtu } }];
+    expect(await setNics(vm, withMtu(1_400))).toEqual(APPLIED);
+    expect(await setNics(vm, withMtu(1_300))).toEqual(RESTART_NEEDED);
+  });
+
+  it.runIf(canHotPlugTaps)(
+    'can get the queues of their TAP device from the agent',
+    { tags: ['extended'] },
+    async () => {
+      const { dir, node, monitor, ip } = await setUp({ hasBridge: true });
+      const vm = { ...(await node.boot()), signal: new AbortController().signal };
+      const add = (id: string, ifname: string, queues: number) =>
+        addNetdevWithDescriptors(
+          vm,
+          { type: 'tap', id, ifname, queues, vhost: false },
+          { searchPath: dir, commandPrefix: [] },
+        );
+      ip('tuntap add dev many mode tap multi_queue');
+      ip('tuntap add dev single mode tap');
+      await expect(add('net0', 'missing', 2)).rejects.toThrow('there is no device missing');
+      await expect(add('not an ID', 'many', 4)).rejects.toMatchObject({ code: 'QEMU_FAILED' });
+      await add('net0', 'many', 3);
+      await add('net1', 'single', 1);
+      expect(ip('-details link show many')).toMatch(/numqueues 3 /);
+      expect((await monitor(vm, 'info network')).match(/^net\d: index=\d/gm)).toHaveLength(4);
+    },
+  );
+
   it('wait for a restart if the sandbox of the process does not allow their network', async () => {
     const { node, setNics } = await setUp({ getNetworkAccess: () => 'tap' });
     expect(await setNics(await node.boot(), [natNic(0)])).toEqual(RESTART_NEEDED);
@@ -208,6 +246,24 @@ describe.skipIf(installedQemu === null || !existsSync(LINUX_IMAGE))(
       await node.call(vmCalls.define, { ...vm, spec: { ...vm.spec, nics, snapshots: [snapshot] } });
       await node.call(vmCalls.revert, { ...vm, name: 'added', hasMemory: true });
       await expect.poll(fetchPage, POLL).toBe('page\n');
+    });
+
+    it.skipIf(!canHotPlugTaps)('have a queue for each vCPU of the process, also after a revert', async () => {
+      const { node, setNics, bootLinux, ip } = await setUp({ hasBridge: true });
+      const vm = await bootLinux([BRIDGED_NIC], 2);
+      const nics = [BRIDGED_NIC, { ...BRIDGED_NIC, mac: '52:54:00:00:02:02' }];
+      expect(await setNics({ spec: { ...vm.spec, cpus: 3 } }, nics)).toEqual(RESTART_NEEDED);
+      expect(await setNics(vm, nics)).toEqual(APPLIED);
+      await vm.terminal.type(`${waitForNic('eth1')}; ip address add 192.168.7.2/24 dev eth1\n`, '# ');
+      await vm.terminal.type('echo queues-$(ls -d /sys/class/net/eth*/queues/rx-* | wc -l)\n', 'queues-4');
+      await node.restart();
+      expect((await node.status(vm))?.nics).toMatchObject(nics.map(({ mac }) => ({ mac, queues: 2 })));
+
+      const snapshot = await node.call(vmCalls.snapshot, { ...vm, name: 'queues', hasMemory: true });
+      await node.call(vmCalls.define, { ...vm, spec: { ...vm.spec, nics, snapshots: [snapshot] } });
+      await node.call(vmCalls.revert, { ...vm, name: 'queues', hasMemory: true });
+      await (await node.serial(vm)).type('ping -c 1 -w 30 192.168.7.1\n', '1 packets received');
+      expect(ip('-details link show').match(/numqueues 2 /g)).toHaveLength(2);
     });
 
     it.skipIf(!canHotPlugTaps)('are attached to a bridge, but never with a tag that the bridge ignores', async () => {

@@ -2,16 +2,18 @@
  * The NICs of a VM. The network service connects them, and this file decides what to change in a running process. See
  * "Changing the NICs of a running VM" in ../../networks/DESIGN.md.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import type { Forward } from '@quorate/core/compute/forward';
 import { findBackendMismatch, hasOverlayNic } from '@quorate/core/compute/network-backend';
 import { getNicModel } from '@quorate/core/compute/nic-options';
+import { getGuestMtu } from '@quorate/core/compute/overlay';
 import { getNicAddresses, type VmSpec } from '@quorate/core/compute/vm';
 import { buildNicDevice, nicDeviceId } from '@quorate/qemu/hardware/devices';
 import { removeDevice } from '@quorate/qemu/hot-plug';
 import type { Qmp } from '@quorate/qemu/qmp';
 import type { NicHotPlug, RunningVm } from '../../networks/hot-plug';
-import { listSlottedNics, type SlottedNic } from '../../networks/nic-plan';
+import { countQueues, listSlottedNics, type SlottedNic } from '../../networks/nic-plan';
 import { TUN_DEVICE, VHOST_DEVICE } from '../../networks/taps';
 import type { ActiveRun } from '../active-run';
 import type { Device, DeviceVm } from './device';
@@ -181,7 +183,7 @@ const detachNics = async (session: Session, waitMs: number): Promise<void> => {
   }
 };
 
-/** Changes the NICs that stay. Their model and their IP address change only with a restart. */
+/** Changes the NICs that stay. Their model, MTU and IP address change only with a restart. */
 const updateNics = async (session: Session): Promise<void> => {
   const { hotPlug, record, running } = session;
   for (const actual of listActual(session)) {
@@ -192,6 +194,7 @@ const updateNics = async (session: Session): Promise<void> => {
     let nic = {
       ...wanted,
       model: (isSameModel ? wanted : actual).model,
+      network: (getGuestMtu(actual.network) === getGuestMtu(wanted.network) ? wanted : actual).network,
       address: actual.address,
       forwards: actual.forwards,
     };
@@ -214,7 +217,8 @@ const attachNics = async (session: Session): Promise<void> => {
     await record(nic.slot, { ...nic, isDetaching: true });
     try {
       await hotPlug.connect(running(), nic);
-      await running().qmp.run('device_add', buildNicDevice(running().spec, nic, nic.slot));
+      const { spec, networkBackend, qmp } = running();
+      await qmp.run('device_add', buildNicDevice(spec, nic, countQueues(spec, nic, networkBackend)));
     } catch (error) {
       await detachNics(session, 0).catch(() => undefined);
       throw error;

@@ -5,7 +5,7 @@ import { getOverlayNames } from '@quorate/core/compute/overlay';
 import { AppError } from '@quorate/core/errors/app-error';
 import { getNetworkSpec, type NetworkWithRules, omitEmptyRules } from '../../modules/compute/definitions/network';
 import { getAddressing } from '../../modules/compute/networks/describe';
-import { planNetwork } from '../../modules/compute/networks/plan-network';
+import { planNetwork, planNetworkSettings } from '../../modules/compute/networks/plan-network';
 import { describeTopology, type ReportingNode } from '../../modules/compute/networks/topology';
 import type { ApiServices } from '../../platform/rpc/services';
 import { buildResource, createFakeResources } from './fake-resources';
@@ -65,7 +65,13 @@ export const fakeNetworks = (hasSampleData = false): ApiServices['networks'] => 
     describe: ({ name, project, spec }, current) =>
       current === undefined
         ? describe({ ...planNetwork({ ...spec, name, project }, listNetworks().map(toSubnet)), rules: spec.rules })
-        : { spec: { ...current.spec, rules: omitEmptyRules(spec.rules) }, status: current.status },
+        : describe(
+            {
+              ...planNetworkSettings(planNetwork({ ...current.spec, name, project }, []), spec),
+              rules: omitEmptyRules(spec.rules ?? current.spec.rules),
+            },
+            current.status.vms,
+          ),
   });
   return {
     ...networks.service,

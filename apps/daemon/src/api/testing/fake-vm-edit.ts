@@ -2,6 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import type { Network } from '@quorate/core/api/networks';
 import type { UpdateVmInput, Vm } from '@quorate/core/api/vms';
+import { findDefaultRouteNic } from '@quorate/core/compute/default-route';
 import { createAddressIndex, type NetworkPlan, planNics } from '@quorate/core/compute/network';
 import { getSlot } from '@quorate/core/compute/vm';
 import { pickVmSettings } from '@quorate/core/compute/vm-settings';
@@ -83,6 +84,7 @@ const editNics = async (
     );
   const currentNics = (await resolveNetworks(nics)).map((nic) => ({
     ...nic,
+    defaultRoute: nic.hasDefaultRoute || undefined,
     securityGroups: nic.securityGroups || undefined,
     antiSpoofing: nic.antiSpoofing || undefined,
   }));
@@ -103,6 +105,7 @@ const editNics = async (
     network: nic.network.name,
     slot: getSlot(nic, index),
     model: nic.model ?? 'virtio',
+    hasDefaultRoute: nic === findDefaultRouteNic(planned),
     guestAddresses: [],
   }));
 };

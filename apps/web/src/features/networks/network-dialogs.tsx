@@ -175,7 +175,7 @@ export const CreateNetworkDialog = ({ onClose }: { readonly onClose: () => void 
           control={control}
           name="mtu"
           label="MTU"
-          placeholder={type === 'overlay' ? String(OVERLAY_MTU) : '1500'}
+          placeholder={type === 'overlay' ? String(OVERLAY_MTU) : 'Same as the bridge'}
           mono
         />
         {type === 'bridge' && <FormText control={control} name="vlan" label="VLAN tag" placeholder="None" mono />}

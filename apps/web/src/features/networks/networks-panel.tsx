@@ -30,14 +30,17 @@ import {
 } from './network-components';
 import { NetworkDetails } from './network-details';
 import { CreateNetworkDialog, RulesDialog } from './network-dialogs';
+import { NetworkSettingsDialog } from './network-settings-dialog';
 import { formatFirstNames } from './plan-drawing';
+
+type NetworkDialog = OpenDialog<Network> | { readonly action: 'configure'; readonly item: Network };
 
 /** Lists the networks. Below the list, it draws the network that `?name=` selects, or the first one. */
 export const NetworksPanel = ({ extraActions }: { readonly extraActions: ReactNode }) => {
   const query = useNetworks();
   const search = useSearch();
   const [params] = useQueryParams();
-  const [dialog, setDialog] = useOpenDialog<OpenDialog<Network>>({ action: 'create' });
+  const [dialog, setDialog] = useOpenDialog<NetworkDialog>({ action: 'create' });
   const onClose = (): void => setDialog(null);
   const networks = (query.data?.items ?? []).filter(({ metadata, spec }) =>
     matchesResource(search, metadata, [spec.type, spec.cidr ?? '']),
@@ -107,6 +110,7 @@ export const NetworksPanel = ({ extraActions }: { readonly extraActions: ReactNo
           <CreateNetworkDialog onClose={onClose} />
         </CreateInProject>
       )}
+      {dialog?.action === 'configure' && <NetworkSettingsDialog network={dialog.item} onClose={onClose} />}
       {dialog?.action === 'edit' && <RulesDialog network={dialog.item} onClose={onClose} />}
       {dialog?.action === 'delete' && (
         <DeleteDialog kind="networks" name={dialog.item.metadata.fullName} onClose={onClose}>
@@ -136,7 +140,7 @@ const NetworkType = ({ network }: { readonly network: Network }) => {
   );
 };
 
-type NetworkMenuProps = { readonly network: Network; readonly onOpen: (dialog: OpenDialog<Network>) => void };
+type NetworkMenuProps = { readonly network: Network; readonly onOpen: (dialog: NetworkDialog) => void };
 
 const NetworkMenu = ({ network, onOpen }: NetworkMenuProps) => {
   const { disabledReasonFor } = usePageContext();
@@ -151,6 +155,11 @@ const NetworkMenu = ({ network, onOpen }: NetworkMenuProps) => {
       <ActionMenu
         name={name}
         actions={[
+          {
+            label: 'Edit settings…',
+            disabledReason: disabledReasonFor('admin'),
+            onSelect: () => onOpen({ action: 'configure', item: network }),
+          },
           {
             label: 'Edit rules…',
             disabledReason:

@@ -41,6 +41,8 @@ export type NicDraft = {
   readonly mac: string;
   /** An empty string selects the default model. */
   readonly model: NonNullable<NicRequest['model']> | '';
+  /** An empty string leaves the choice to the cluster. */
+  readonly defaultRoute: 'on' | 'off' | '';
   readonly vlan: string;
   readonly rateLimitMbps: string;
   /** The two filters are optional only on a bridge. */
@@ -51,7 +53,7 @@ export type NicDraft = {
   /** Absent for a new NIC. */
   readonly existing?: Pick<
     Vm['status']['nics'][number],
-    'mac' | 'model' | 'securityGroups' | 'antiSpoofing' | 'allowedAddresses'
+    'mac' | 'model' | 'hasDefaultRoute' | 'securityGroups' | 'antiSpoofing' | 'allowedAddresses'
   >;
 };
 export const NEW_NIC: NicDraft = {
@@ -60,6 +62,7 @@ export const NEW_NIC: NicDraft = {
   address: '',
   mac: '',
   model: '',
+  defaultRoute: '',
   vlan: '',
   rateLimitMbps: '',
   securityGroups: false,
@@ -207,6 +210,7 @@ export const toNicDrafts = ({ status: { nics } }: Vm): NicDraft[] =>
       forwards,
       mac,
       model,
+      hasDefaultRoute,
       vlan,
       rateLimitMbps,
       securityGroups = false,
@@ -218,12 +222,13 @@ export const toNicDrafts = ({ status: { nics } }: Vm): NicDraft[] =>
       address: '',
       mac: '',
       model,
+      defaultRoute: hasDefaultRoute ? 'on' : '',
       vlan: String(vlan ?? ''),
       rateLimitMbps: String(rateLimitMbps ?? ''),
       securityGroups,
       antiSpoofing,
       allowedAddresses: allowedAddresses?.join(', ') ?? '',
-      existing: { mac, model, securityGroups, antiSpoofing, allowedAddresses },
+      existing: { mac, model, hasDefaultRoute, securityGroups, antiSpoofing, allowedAddresses },
     }),
   );
 
@@ -235,6 +240,7 @@ export const toNicRequests = (nics: readonly NicDraft[]): NicRequest[] =>
       address,
       mac,
       model,
+      defaultRoute,
       vlan,
       rateLimitMbps,
       securityGroups,
@@ -251,6 +257,9 @@ export const toNicRequests = (nics: readonly NicDraft[]): NicRequest[] =>
         address: toOptional(address),
         mac: existing?.mac ?? toOptional(mac.toLowerCase()),
         model: model === '' || model === existing?.model ? undefined : model,
+        defaultRoute: ['', existing?.hasDefaultRoute && 'on'].includes(defaultRoute)
+          ? undefined
+          : defaultRoute === 'on',
         vlan: vlan.trim() === '' ? none : toNumber(vlan),
         rateLimitMbps: rateLimitMbps.trim() === '' ? none : toNumber(rateLimitMbps),
         securityGroups: securityGroups === Boolean(existing?.securityGroups) ? undefined : securityGroups,

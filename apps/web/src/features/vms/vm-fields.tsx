@@ -157,6 +157,7 @@ export const NicFields = () => {
               label="Model"
               options={nic.existing?.model ? NIC_MODELS : [{ value: '', label: 'Default' }, ...NIC_MODELS]}
             />
+            {nics.length > 1 && <DefaultRouteField index={index} />}
             {!nic.existing && <AddressFields index={index} network={findResource(networks, nic.network)} />}
             {isOverlay(nic.network) ? <ForwardsField index={index} /> : <BridgeFields index={index} />}
             {assignsAddresses(findResource(networks, nic.network)) && <AllowedAddressesField index={index} />}
@@ -205,6 +206,28 @@ const AllowedAddressesField = ({ index }: { readonly index: number }) => {
         }
       />
     </div>
+  );
+};
+
+const DEFAULT_ROUTE_OPTIONS = [
+  { value: '', label: 'Automatic' },
+  { value: 'on', label: 'Through this NIC' },
+  { value: 'off', label: 'Not through this NIC' },
+] as const;
+
+const DefaultRouteField = ({ index }: { readonly index: number }) => {
+  const { control, setValue, watch } = useVmForm<'nics'>();
+  return (
+    <FormSelect
+      control={control}
+      name={`nics.${index}.defaultRoute`}
+      label="Default route"
+      options={DEFAULT_ROUTE_OPTIONS}
+      onValue={(value) => {
+        for (const [other, { defaultRoute }] of watch('nics').entries())
+          if (value === 'on' && defaultRoute === 'on' && other !== index) setValue(`nics.${other}.defaultRoute`, '');
+      }}
+    />
   );
 };
 

@@ -4,6 +4,7 @@
 
 import type { Vm } from '@quorate/core/api/vms';
 import { listNicAddresses } from '@quorate/core/compute/guest-addresses';
+import { describeDataPath } from '@quorate/core/compute/nic-queues';
 import { MAX_NICS, type VmSnapshot } from '@quorate/core/compute/vm';
 import { Camera, Network, Plus, Trash2, Undo2 } from 'lucide-react';
 import { useState } from 'react';
@@ -40,11 +41,12 @@ export const HardwarePanels = ({ vm, actions }: VmPanelProps) => (
   </>
 );
 
-const NetworkCell = ({ network, vlan, securityGroups, antiSpoofing }: Nic) => (
+const NetworkCell = ({ network, hasDefaultRoute, vlan, securityGroups, antiSpoofing }: Nic) => (
   <>
     <PageLink href={networkPath(network)} className={LINK_CLASSES}>
       {network}
     </PageLink>
+    {hasDefaultRoute && <span className="block text-xs whitespace-nowrap text-soft">default route</span>}
     {vlan !== undefined && <span className="block text-xs whitespace-nowrap text-soft">VLAN {vlan}</span>}
     {securityGroups && <span className="block text-xs text-soft">security groups enabled</span>}
     {antiSpoofing && <span className="block text-xs text-soft">anti-spoofing enabled</span>}
@@ -74,9 +76,10 @@ const listNicColumns = (node: string): readonly Column<Nic>[] => [
   { header: 'MAC', cell: ({ mac }) => <span className="font-mono text-xs">{mac}</span> },
   {
     header: 'Model',
-    cell: ({ model, rateLimitMbps }) => (
+    cell: ({ model, dataPath, rateLimitMbps }) => (
       <>
         {model}
+        {dataPath && <span className="block max-w-56 text-xs text-soft">{describeDataPath(dataPath)}</span>}
         {rateLimitMbps !== undefined && (
           <span className="block text-xs text-soft">limited to {rateLimitMbps} Mbit/s</span>
         )}

@@ -1,6 +1,6 @@
 /**
- * Stores network records, by name. Only a network's rules can change, because each attached VM has a copy of the rest.
- * A project's default network has a record only after its rules have been changed.
+ * Stores network records, by name. A network's type, bridge, subnet and VLAN never change. A project's default network
+ * has a record only after its rules or settings have been changed.
  */
 
 import { type NetworkSpec, networkKind } from '@quorate/core/api/networks';
@@ -66,7 +66,15 @@ export const createNetworksStore = (resources: Resources) => {
   const getBuiltIn = (project: string): NetworkWithRules => {
     const network = getDefaultNetwork(project);
     const isUnreadable = store.cache.unreadable().includes(network.name);
-    return { ...network, rules: isUnreadable ? DENY_ALL : store.cache.get(network.name)?.value.rules };
+    const {
+      rules,
+      dns,
+      searchDomains,
+      mtu,
+      range = null,
+    }: Partial<NetworkRecord> = store.cache.get(network.name)?.value ?? {};
+    const settings = { ...(dns && { dns }), ...(searchDomains && { searchDomains }), ...(mtu && { mtu }), range };
+    return { ...network, ...settings, rules: isUnreadable ? DENY_ALL : rules };
   };
   const listProjects = (): string[] => [
     ...new Set([DEFAULT_PROJECT, ...projects.cache.all().map(({ name }) => name), ...projects.cache.unreadable()]),

@@ -11,7 +11,7 @@ import { compileSelector } from '@quorate/core/resources/label-selector';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { toFullName } from '@quorate/core/resources/names';
 import { memoizeByObject } from '@quorate/kit/memoize';
-import { getNetworkView, type NetworkedVm, type PlannedNetwork } from './plan-state';
+import { describeRouting, getNetworkView, type NetworkedVm, type PlannedNetwork } from './plan-state';
 import type { Subject } from './subjects';
 
 /** The part of a network's state that a write affects. */
@@ -54,6 +54,7 @@ export const listVmChanges = ({ before, after }: Write<NetworkedVm>, getCluster:
       nic.address,
       usesSecurityGroups(nic),
       resolveAllowedAddresses(nic, spec),
+      describeRouting(nic, spec.nics),
     ]);
   if (!differs((vm) => [describeNics(vm), vm.metadata.labels, vm.value.spec.isolated])) return [];
   const cluster = getCluster();

@@ -1,6 +1,6 @@
-/** Validates a request to create a network and fills in its defaults. */
+/** Validates a request to create or change a network, and fills in its defaults. */
 
-import type { NetworkSpec } from '@quorate/core/api/networks';
+import type { NetworkSpec, UpdateNetworkInput } from '@quorate/core/api/networks';
 import {
   getNatAddresses,
   ipv4ToNumber,
@@ -14,6 +14,7 @@ import { OVERLAY_MTU } from '@quorate/core/compute/network-state';
 import { AppError } from '@quorate/core/errors/app-error';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { getLocalName } from '@quorate/core/resources/names';
+import { getNetworkSpec } from '../definitions/network';
 import type { ReportingNode } from './topology';
 
 /** `name` is the full name. */
@@ -88,6 +89,16 @@ export const planNetwork = (
       hint: 'Choose a different subnet.',
     });
   return plan;
+};
+
+/** Returns a network with the settings of an update. Throws `INVALID_INPUT`. */
+export const planNetworkSettings = (current: NetworkPlan, changes: UpdateNetworkInput['spec']): NetworkPlan => {
+  const { name, project } = current;
+  const spec = getNetworkSpec(current);
+  const { dns = spec.dns, searchDomains = spec.searchDomains } = changes;
+  const { mtu = spec.mtu, gateway = spec.gateway, range = spec.range } = changes;
+  const removable = { mtu: mtu ?? undefined, gateway: gateway ?? undefined, range: range ?? undefined };
+  return planNetwork({ ...spec, name, project, dns, searchDomains, ...removable }, []);
 };
 
 const requireUsableName = ({ name, project, type }: NetworkRequest, others: readonly Subnet[]): void => {

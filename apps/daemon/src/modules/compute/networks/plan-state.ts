@@ -2,8 +2,10 @@
  * Computes the state of each network from the resources. All nodes of a network share the result, and a network is
  * computed again only if its own input has changed.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import { resolveAllowedAddresses } from '@quorate/core/compute/allowed-addresses';
+import { findDefaultRouteNic } from '@quorate/core/compute/default-route';
 import { type BalancerResource, findAddressHolder, resolveBalancer } from '@quorate/core/compute/load-balancer';
 import { type NetworkRules, NO_RULES } from '@quorate/core/compute/network-rules';
 import {
@@ -211,6 +213,21 @@ const planNetwork = (id: string, network: Network, input: StateInput & { readonl
 const isMember = ({ network, address }: VmNic, { name, type, cidr }: NetworkConfig): boolean =>
   network.name === name && (type === 'bridge' || (network.cidr === cidr && address !== null));
 
+/** Returns what the DHCP and DNS server of an overlay network must know about the other NICs of a VM. */
+export const describeRouting = (
+  nic: VmNic,
+  nics: readonly VmNic[],
+): Pick<MemberEntry, 'isSecondary' | 'otherDomains'> => {
+  if (nic.network.type !== 'overlay') return {};
+  const otherDomains = nics
+    .filter(({ network }) => network.type === 'overlay' && network.name !== nic.network.name)
+    .map(({ network }) => getNetworkDomain(network.name));
+  return {
+    ...(nic !== findDefaultRouteNic(nics) && { isSecondary: true }),
+    ...(otherDomains.length > 0 && { otherDomains }),
+  };
+};
+
 /** The entries of an unchanged VM stay the same objects, so they are neither formatted nor compared again. */
 const getMembers = memoizeByObject((selectors: Selectors) =>
   memoizeByObject((vm: NetworkedVm) => {
@@ -221,6 +238,7 @@ const getMembers = memoizeByObject((selectors: Selectors) =>
     return value.spec.nics.map((nic) => {
       const { mac, address } = nic;
       const entry: MemberEntry = { type: 'member', vm: name, ...ids, mac, address, selectors: matched };
+      Object.assign(entry, describeRouting(nic, value.spec.nics));
       const { floatingAddresses } = resolveAllowedAddresses(nic, value.spec);
       return { nic, entry: floatingAddresses === undefined ? entry : { ...entry, floatingAddresses } };
     });

@@ -1,4 +1,4 @@
-// Tests the recovery from an unreadable network record, against real etcd.
+// Tests the default MTU of a bridge network and the recovery from an unreadable record, against real etcd.
 
 import { randomUUID } from 'node:crypto';
 import { networkKind } from '@quorate/core/api/networks';
@@ -45,15 +45,28 @@ const open = async (name: string) => {
     canUpdateBuiltIn: true,
     listBuiltIn: () => [{ ...DEFAULT_NETWORK, ...getBuiltInFields(networkKind, 'default') }],
   });
-  const service = createNetworkMutations(context, { writer, get: vi.fn(), listNodes: () => [] });
+  const readBridgeReports = async () => [{ node: 'n1', details: [{ name: 'br0', mtu: 1_400, isVlanAware: false }] }];
+  const service = createNetworkMutations(context, { writer, get: vi.fn(), listNodes: () => [], readBridgeReports });
   const setRules = () => service.update({ name, spec: { rules: NO_RULES } }, mutation);
   const readRules = async () => {
     const store = createNetworksStore(resources);
     await store.read(mutation.signal);
     return store.getRules().get(name);
   };
-  return { setRules, readRules, remove: () => service.delete({ name }, mutation) };
+  return { resources, service, setRules, readRules, remove: () => service.delete({ name }, mutation) };
 };
+
+it('gives a bridge network the MTU of its bridge, unless a request sets another', async () => {
+  const { resources, service } = await open('back');
+  const readMtu = async () => (await createNetworksStore(resources).read(mutation.signal)).get('lan')?.value.mtu;
+  const input = networkKind.createSchema.parse({ metadata: { name: 'lan' }, spec: { type: 'bridge', bridge: 'br0' } });
+  await service.create(input, mutation);
+  expect(await readMtu()).toBe(1_400);
+  await service.update({ name: 'lan', spec: { mtu: 1_300 } }, mutation);
+  expect(await readMtu()).toBe(1_300);
+  await service.update({ name: 'lan', spec: { mtu: null } }, mutation);
+  expect(await readMtu()).toBe(1_400);
+});
 
 describe('an unreadable network record', () => {
   it('is reset by a deletion if it belongs to a default network, although a VM is attached', async () => {

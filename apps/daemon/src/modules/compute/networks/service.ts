@@ -5,7 +5,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
-import { type NetworkTopology, networkKind } from '@quorate/core/api/networks';
+import { type NetworkTopology, networkKind, type UpdateNetworkInput } from '@quorate/core/api/networks';
 import type { NicRequest } from '@quorate/core/api/vm-spec';
 import { getDefaultNetwork, type NetworkPlan, planNics } from '@quorate/core/compute/network';
 import { networkCalls } from '@quorate/core/compute/network-calls';
@@ -37,10 +37,11 @@ import {
 import { createNodeQueryCache } from '../nodes/query-cache';
 import { createBasicResourceService, type ResourceService } from '../resources/service';
 import { builtInError, getBuiltInFields, notFoundError, type ResourceWriter } from '../resources/writer';
+import { type BridgeReports, requireMtuFits, withBridgeMtu } from './bridge-mtu';
 import { describeNetwork, listAttachedVms, toNetworkPlan } from './describe';
 import { type FilterSources, type FilterUpdatesContext, startFilterUpdates } from './filter-updates';
 import { type OverlayDeps, startOverlayControl } from './overlay-control';
-import { listHostRoutes, planNetwork } from './plan-network';
+import { listHostRoutes, planNetwork, planNetworkSettings } from './plan-network';
 import type { StateUpdatesContext } from './state-updates';
 import type { ReportingNode } from './topology';
 
@@ -56,7 +57,7 @@ type NicsRequest = Omit<Parameters<typeof planNics>[0], 'newMac' | 'requests'> &
 
 /** Creates the network service, and starts sending the filters and the network state to the nodes. */
 export const startNetworksService = (context: NetworksContext, sources: FilterSources & OverlayDeps) => {
-  const { getBridges, fetchAllBridges } = createBridgeQueries(context, sources);
+  const { getBridges, fetchAllBridges, readBridgeReports } = createBridgeQueries(context, sources);
   const { readProtectedEndpoints, getFilterError } = startFilterUpdates(context, sources);
   const { listNodes, getTopology, ...nodeQueries } = startOverlayControl(context, { ...sources, getFilterError });
   const { enforcement } = nodeQueries;
@@ -88,7 +89,7 @@ export const startNetworksService = (context: NetworksContext, sources: FilterSo
 
   return {
     ...service,
-    ...createNetworkMutations(context, { writer, get: service.get, listNodes }),
+    ...createNetworkMutations(context, { writer, get: service.get, listNodes, readBridgeReports }),
     /** Returns a network with its nodes and load balancers. Throws `NOT_FOUND`. */
     topology: async (name: string, signal: AbortSignal): Promise<NetworkTopology> =>
       getTopology(await service.get(name, signal), signal),
@@ -119,7 +120,7 @@ export const startNetworksService = (context: NetworksContext, sources: FilterSo
       ]);
       const balancers = withHeldBalancers(recorded, hold);
       const { project } = vm;
-      const networks = [getDefaultNetwork(project), ...all];
+      const networks = [...all, getDefaultNetwork(project)];
       const findType = (name: string) => store.cache.get(name)?.value.type;
       const named = requests.map((nic) => ({ ...nic, network: resolveNetworkName(nic.network, project, findType) }));
       const resolved = named.map((nic) => ({ ...nic, network: toNetworkPlan(requireNetwork(nic.network, networks)) }));
@@ -146,12 +147,13 @@ type Service = ResourceService<typeof networkKind>;
 type MutationDeps = Pick<Service, 'get'> & {
   readonly writer: ResourceWriter<NetworkRecord>;
   readonly listNodes: () => readonly ReportingNode[];
+  readonly readBridgeReports: (network: NetworkPlan) => Promise<BridgeReports>;
 };
 
 /** Creates the API operations that change networks. Each plan reads the allocation guard before the other networks. */
 export const createNetworkMutations = (
   { events, resources }: NetworksContext,
-  { writer, get, listNodes }: MutationDeps,
+  { writer, get, listNodes, readBridgeReports }: MutationDeps,
 ): Pick<Service, 'create' | 'update' | 'delete'> => {
   const store = createNetworksStore(resources);
   const vms = createVmsStore(resources);
@@ -159,13 +161,26 @@ export const createNetworkMutations = (
     compares: guard.compares,
     then: [...guard.then, await events.toPut(event, signal)],
   });
+  const changeSettings = async (
+    current: NetworkRecord,
+    changes: UpdateNetworkInput['spec'],
+    inventory: VmInventory,
+  ) => {
+    const requested = planNetworkSettings(current, changes);
+    const reports = changes.mtu === undefined ? [] : await readBridgeReports(requested);
+    const plan = withBridgeMtu(requested, reports);
+    requireMtuFits(plan, reports, listAttachedVms(current.name, inventory.vms));
+    const { dns: _dns, searchDomains: _searchDomains, mtu: _mtu, ...kept } = current;
+    return { ...kept, ...plan };
+  };
   return {
     create: async ({ metadata, spec }, mutation) => {
       const { signal } = mutation;
       const { name } = await writer.create(metadata, mutation, async (fields) => {
         const { allocationGuard } = await vms.inventory(signal);
         const request = { ...spec, name: fields.name, project: fields.project };
-        const plan = planNetwork(request, await store.all(signal), listHostRoutes(listNodes()));
+        const requested = planNetwork(request, await store.all(signal), listHostRoutes(listNodes()));
+        const plan = withBridgeMtu(requested, await readBridgeReports(requested));
         // Without the deny rules of the default network, a developer could avoid those rules by creating a network.
         const deny = plan.type === 'overlay' ? (store.getBuiltIn(fields.project).rules?.deny ?? []) : [];
         const rules = omitEmptyRules(spec.rules ?? { allow: [], deny });
@@ -179,13 +194,17 @@ export const createNetworkMutations = (
       const { actor, signal } = mutation;
       if ((await store.read(signal)).unreadable().includes(input.name)) throw unreadableError(input.name);
       await writer.update(input, mutation, async ({ name, value, metadata }) => {
-        requireOverlay(value);
+        const { rules, ...settings } = input.spec;
+        if (rules !== undefined) requireOverlay(value);
         if (isDefaultNetwork(name) && !isDeepStrictEqual(getLabelFields(value.metadata), getLabelFields(metadata)))
           throw builtInError(networkKind, name);
-        const { allocationGuard } = await vms.inventory(signal);
-        const event = toEvent('network.rules-changed', value, `Changed by ${actor.name}`);
-        const record = { ...value, rules: omitEmptyRules(input.spec.rules) };
-        return { record, ...(await withEvent(allocationGuard, event, signal)) };
+        const inventory = await vms.inventory(signal);
+        const hasSettings = Object.values(settings).some((setting) => setting !== undefined);
+        const changed = hasSettings ? await changeSettings(value, settings, inventory) : value;
+        const type = hasSettings ? 'network.updated' : 'network.rules-changed';
+        const event = toEvent(type, value, `Changed by ${actor.name}`);
+        const record = { ...changed, rules: omitEmptyRules(rules ?? value.rules) };
+        return { record, ...(await withEvent(inventory.allocationGuard, event, signal)) };
       });
       return get(input.name, signal);
     },
@@ -272,7 +291,14 @@ const createBridgeQueries = ({ clock, signal: serviceSignal }: NetworksContext, 
     return bridges;
   };
 
-  return { getBridges, fetchAllBridges };
+  /** Asks all nodes for their bridges. The result is empty for an overlay network. */
+  const readBridgeReports = async ({ bridge }: NetworkPlan): Promise<BridgeReports> => {
+    if (bridge === null) return [];
+    const responses = await readBridges(0);
+    return [...links.connectedNodes()].map((node) => ({ node, details: responses.get(node)?.details ?? [] }));
+  };
+
+  return { getBridges, fetchAllBridges, readBridgeReports };
 };
 
 const requireOverlay = (network: NetworkPlan): void => {

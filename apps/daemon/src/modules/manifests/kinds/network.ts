@@ -1,4 +1,5 @@
-/** The manifest handler for networks. Only the rules and the metadata of a network can change. */
+/** The manifest handler for networks. The type, bridge, subnet and VLAN of a network cannot change. */
+import type { FieldChange } from '@quorate/core/api/manifests';
 import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
 import { NO_RULES } from '@quorate/core/compute/network-rules';
 import { compareValues } from '@quorate/core/manifests/compare';
@@ -11,17 +12,26 @@ import {
   omitEmptyRules,
 } from '../../compute/definitions/network';
 import { planNetwork } from '../../compute/networks/plan-network';
-import { fieldError, type KindHandler, requireMutable, type Step } from '../kind-handler';
+import { fieldError, type KindHandler, requireMutable, type Step, type Target } from '../kind-handler';
 import { atField } from './references';
 import { createStandardHandler } from './standard';
 
 const standard = createStandardHandler(networkResource);
 
-const setRules = (name: string, rules = NO_RULES): Step => ({
-  procedure: 'networks.update',
-  input: { name, spec: { rules } },
-  path: ['spec', 'rules'],
-});
+/** Returns the request that applies the changes. Throws `INVALID_INPUT` for an immutable field or invalid settings. */
+const planUpdate = (
+  network: Pick<Target<'Network'>, 'name' | 'project' | 'spec'>,
+  changes: readonly FieldChange[],
+): Step[] => {
+  const { name, project, spec } = network;
+  const { rules = NO_RULES, dns, searchDomains = [], mtu = null, gateway = null, range = null } = spec;
+  const mutable = { rules, dns, searchDomains, mtu, gateway, range };
+  requireMutable(changes, Object.keys(mutable));
+  atField(['spec'], () => planNetwork({ name, project, ...spec }, []));
+  const changed = Object.entries(mutable).filter(([field]) => changes.some(({ path }) => path[1] === field));
+  if (changed.length === 0) return [];
+  return [{ procedure: 'networks.update', input: { name, spec: Object.fromEntries(changed) }, path: ['spec'] }];
+};
 
 export const networkHandler: KindHandler<'Network'> = {
   ...standard,
@@ -35,7 +45,8 @@ export const networkHandler: KindHandler<'Network'> = {
       .map((network) => {
         const { name, project } = network;
         const spec = getNetworkSpec(network);
-        return { name, project, ...getLabelFields(), spec, isBuiltIn: true, isImplicit: spec.rules === undefined };
+        const isImplicit = compareValues(getNetworkSpec(DEFAULT_NETWORK), spec, ['spec']).length === 0;
+        return { name, project, ...getLabelFields(), spec, isBuiltIn: true, isImplicit };
       });
     return [...builtIn, ...stored.filter(({ name }) => !isDefaultNetwork(name))];
   },
@@ -46,7 +57,8 @@ export const networkHandler: KindHandler<'Network'> = {
     if (rules !== undefined) throw fieldError(['spec', 'rules'], 'is valid only in an overlay network');
     if (project !== DEFAULT_PROJECT)
       throw fieldError(['metadata', 'project'], 'must be "default", because bridge networks belong to the cluster');
-    return { ...spec, searchDomains, rules };
+    // The default is the MTU of the bridge, which was determined when the network was created.
+    return { ...spec, searchDomains, rules, mtu: spec.mtu ?? current?.spec.mtu };
   },
   // An automatic subnet must not take a subnet that another document requests.
   getPriority: ({ spec }) => (spec.cidr === undefined ? 0 : 1),
@@ -55,14 +67,10 @@ export const networkHandler: KindHandler<'Network'> = {
     if (isDefaultNetwork(name)) {
       // The same manifest creates the project, and with it this network.
       const builtIn = getNetworkSpec(DEFAULT_NETWORK);
-      requireMutable(compareValues(builtIn, { ...spec, cidr: spec.cidr ?? builtIn.cidr }, ['spec']), ['rules']);
-      return spec.rules === undefined ? [] : [setRules(name, spec.rules)];
+      return planUpdate(network, compareValues(builtIn, { ...spec, cidr: spec.cidr ?? builtIn.cidr }, ['spec']));
     }
     atField(['spec'], () => planNetwork({ name, project, ...spec }, []));
     return standard.create(network, context);
   },
-  update: ({ name, spec, changes }) => {
-    requireMutable(changes, ['rules']);
-    return [setRules(name, spec.rules)];
-  },
+  update: (network) => planUpdate(network, network.changes),
 };

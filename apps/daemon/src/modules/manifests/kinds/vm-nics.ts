@@ -48,6 +48,17 @@ const resolveForwards = ({ forwards = [] }: NicSpec, current: NicSpec | undefine
     ? [...forwards, ...(current?.forwards?.filter(isSshForward) ?? [])]
     : forwards;
 
+const requireOneDefaultRoute = (requests: readonly NicSpec[]): void => {
+  const [, second] = requests.flatMap(({ defaultRoute }, index) => (defaultRoute ? [index] : []));
+  if (second !== undefined) throw fieldError(['spec', 'nics', second, 'defaultRoute'], 'can be true for only one NIC');
+};
+
+/** A NIC keeps its setting, but loses the default route if another NIC requests it. */
+const resolveDefaultRoute = (request: NicSpec, existing: NicSpec | undefined, requests: readonly NicSpec[]) => {
+  const isMoved = existing?.defaultRoute && requests.some(({ defaultRoute }) => defaultRoute);
+  return request.defaultRoute ?? (isMoved ? undefined : existing?.defaultRoute);
+};
+
 /** Returns the NICs that the VM will have. Like `vms.update`, it pairs NICs by MAC address and then by network. */
 export const resolveNics = ({ project, spec, current }: Target<'VM'>, context: PlanContext): NicSpec[] => {
   if (spec.nics === undefined && current?.spec.nics !== undefined) return current.spec.nics;
@@ -58,6 +69,7 @@ export const resolveNics = ({ project, spec, current }: Target<'VM'>, context: P
     const index = unmatched.findIndex((nic) => nic.network === network);
     return index < 0 ? undefined : unmatched.splice(index, 1)[0];
   };
+  requireOneDefaultRoute(requests);
   return requests.map((request, index) => {
     const path = ['spec', 'nics', index];
     const networkName = atField([...path, 'network'], () => toFullNetworkName(request.network, project, context));
@@ -78,6 +90,7 @@ export const resolveNics = ({ project, spec, current }: Target<'VM'>, context: P
       mac: request.mac ?? existing?.mac,
       forwards: forwards.length > 0 ? forwards : undefined,
       model: request.model ?? existing?.model,
+      defaultRoute: resolveDefaultRoute(request, existing, requests),
       vlan: options?.vlan,
       rateLimitMbps: options?.rateLimitMbps,
       securityGroups: isBridge ? (request.securityGroups ?? kept?.securityGroups) : undefined,

@@ -1,6 +1,9 @@
 /** Plans the NICs of an edited VM, from a complete list of NICs or from a change of one NIC. */
+
 import type { NicRequest } from '@quorate/core/api/vm-spec';
 import type { UpdateVmInput } from '@quorate/core/api/vms';
+import type { Warning } from '@quorate/core/api/warnings';
+import { findDefaultRouteNic, preservesClients } from '@quorate/core/compute/default-route';
 import { findBridgeProblem, getVlan } from '@quorate/core/compute/nic-options';
 import { getSlot, MAX_NICS, type VmNic, type VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -37,6 +40,28 @@ export const planEditedNics = async (
       hint: 'Configure the bridge on that node, or migrate the VM to another node first.',
     });
   return nics;
+};
+
+/** Warns if the default route of a running guest moves, or if an edit leaves a NIC that cannot reply to other subnets. */
+export const getDefaultRouteWarnings = ({ spec, desired }: VmRecord, nics: readonly VmNic[]): Warning[] => {
+  const warn = (message: string) => [{ code: 'DEFAULT_ROUTE', message }];
+  const [before, after] = [spec.nics, nics].map(findDefaultRouteNic);
+  if (nics === spec.nics || before === undefined || after === undefined) return [];
+  if (before.mac !== after.mac && desired === 'running')
+    return warn(
+      `The default route of VM ${spec.name} moves to network ${after.network.name}. The guest may have no default route, or the old one, until you run "quorate vm reboot ${spec.name}".`,
+    );
+  const isNewOnLan = (nic: VmNic): boolean =>
+    nic.network.type === 'bridge' &&
+    findDefaultRouteNic([nic]) === nic &&
+    !spec.nics.some(({ mac }) => mac === nic.mac);
+  const affected = nics.find(
+    (nic) => nic !== after && (preservesClients(nic) || (after.network.type === 'overlay' && isNewOnLan(nic))),
+  );
+  if (affected === undefined) return [];
+  return warn(
+    `The default route of VM ${spec.name} is in network ${after.network.name}, so clients in other subnets get no replies through network ${affected.network.name}. To move the route, run "quorate vm nic set ${spec.name} ${getSlot(affected, nics.indexOf(affected))} --default-route on".`,
+  );
 };
 
 /** Returns the complete list of NICs that an edit requests, or null if the edit does not concern the NICs. */

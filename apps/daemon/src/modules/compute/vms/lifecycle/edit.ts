@@ -30,7 +30,7 @@ import { type ChangeHooks, type ChangePlan, createChangeFactory } from './change
 import { getCustomNetworkWarnings } from './cloud-init';
 import { getCpuWarnings } from './cpu-warnings';
 import { requireDisk } from './disks';
-import { planEditedNics } from './edit-nics';
+import { getDefaultRouteWarnings, planEditedNics } from './edit-nics';
 import { provideFirmwareForEdit, removeFirmwareOfEdit } from './firmware';
 import { planEditedSettings } from './hardware';
 import { resolveIsos, withInsertedIsos } from './isos';
@@ -107,6 +107,7 @@ const planEdit = async (
     needsJob: typeof iso === 'string' || typeof secondIso === 'string' || listMissingFirmwareKinds(spec).length > 0,
     warnings: [
       ...(nics === current.nics ? [] : getCustomNetworkWarnings(spec)),
+      ...getDefaultRouteWarnings(record, nics),
       ...(cpus === current.cpus ? [] : getCpuWarnings(updated, nodes)),
     ],
     allocationGuard: inventory.allocationGuard,

@@ -26,6 +26,7 @@ import {
 import { storeStatus, type TaskContext } from '../state/tasks';
 import { type ChangeHooks, type ChangePlan, createChangeFactory } from './changes';
 import { provideIso, resolveIsos } from './isos';
+import { withCurrentNetworks } from './network-settings';
 import { requireRebootable } from './reboot';
 
 const SHUTDOWN_TIMEOUT_MS = 120_000;
@@ -59,9 +60,10 @@ export const createPowerOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
   const defineOperation = createOperationFactory(deps);
   const defineChange = createChangeFactory(deps, hooks);
   return {
-    start: defineChange('vm.start', async (record, { bootIso }: StartVmInput, signal) => {
-      requireNotLost(record);
-      requireSourceIsOff(record.spec);
+    start: defineChange('vm.start', async (stored, { bootIso }: StartVmInput, signal) => {
+      requireNotLost(stored);
+      requireSourceIsOff(stored.spec);
+      const record = await withCurrentNetworks(deps, stored, signal);
       const bootOnce = bootIso === undefined ? {} : await planBootFromIso(deps, { record, bootIso }, signal);
       const starting: VmRecord = {
         ...record,
@@ -79,7 +81,7 @@ export const createPowerOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
     stop: defineChange('vm.stop', planStop),
     reboot: defineOperation('vm.reboot', async (record, { wait = SHUTDOWN_TIMEOUT_MS }: RebootVmInput, signal) => {
       await requireRebootable(deps, record, signal);
-      return { payload: { waitMs: wait } };
+      return { record: await withCurrentNetworks(deps, record, signal), payload: { waitMs: wait } };
     }),
     reset: defineOperation<Named>('vm.reset'),
     pause: defineOperation<Named>('vm.pause'),

@@ -8,6 +8,7 @@
 
 import { BACKUP_DAMAGE_TEXTS, type RestoreVmBackupInput } from '@quorate/core/api/vm-backups';
 import type { Warning } from '@quorate/core/api/warnings';
+import { planDefaultRoute } from '@quorate/core/compute/default-route';
 import type { ProjectSpec } from '@quorate/core/compute/project';
 import { isAllowed } from '@quorate/core/compute/project-limits';
 import { getSlot, MAX_NICS, type PoolLocation, type VmNic } from '@quorate/core/compute/vm';
@@ -22,7 +23,7 @@ import type { VmsDeps } from '../state/deps';
 import { LOCATE_TIMEOUT_MS } from '../state/locator';
 
 /** The options of a backed-up NIC that a request can replace or remove. */
-const NIC_OPTIONS = ['model', 'vlan', 'rateLimitMbps', 'securityGroups', 'antiSpoofing'] as const;
+const NIC_OPTIONS = ['model', 'defaultRoute', 'vlan', 'rateLimitMbps', 'securityGroups', 'antiSpoofing'] as const;
 
 type Template = Awaited<ReturnType<VmsDeps['backups']['getVmTemplate']>>;
 /** `project` is the project of the new VM, which can differ from that of the backup. */
@@ -85,7 +86,7 @@ const planRestoredNics = async (deps: VmsDeps, restore: Restore, keepsIdentity: 
     });
   const usedSlots = originals.slice(0, planned.length).map((nic, index) => getSlot(nic, index));
   const freeSlots = Array.from({ length: MAX_NICS }, (_, slot) => slot).filter((slot) => !usedSlots.includes(slot));
-  return planned.map((nic, index) => {
+  const nics = planned.map((nic, index): VmNic => {
     const original = originals[index];
     if (original === undefined) return { ...nic, slot: freeSlots.shift() };
     const { mac, address: _address, forwards: _forwards, allowedAddresses: _allowed, ...options } = original;
@@ -106,6 +107,7 @@ const planRestoredNics = async (deps: VmsDeps, restore: Restore, keepsIdentity: 
       mac: keepsMac ? mac : nic.mac,
     };
   });
+  return planDefaultRoute(nics, input.nics ?? [], []);
 };
 
 /** Returns the name of a disk's original pool, unless the project or the VM's node cannot use that pool any longer. */

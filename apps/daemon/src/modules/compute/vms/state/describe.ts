@@ -110,6 +110,7 @@ const describeNic = (nic: VmNic): Spec['nics'][number] => ({
   mac: nic.mac,
   forwards: nic.forwards.length > 0 ? nic.forwards : undefined,
   model: nic.model,
+  defaultRoute: nic.defaultRoute,
   vlan: nic.vlan,
   rateLimitMbps: nic.rateLimitMbps,
   securityGroups: nic.network.type === 'bridge' ? (nic.securityGroups ?? false) : undefined,

@@ -6,6 +6,7 @@
 import { API_VERSION } from '@quorate/core/api/resources';
 import { filterBySearch } from '@quorate/core/api/search';
 import { type ListVmsInput, type ListVmsOutput, type Vm, vmKind } from '@quorate/core/api/vms';
+import { findDefaultRouteNic } from '@quorate/core/compute/default-route';
 import { getNicModel, getVlan } from '@quorate/core/compute/nic-options';
 import { getOverlayNames } from '@quorate/core/compute/overlay';
 import { findRuleViolations } from '@quorate/core/compute/placement';
@@ -221,6 +222,8 @@ export const toVm = async (deps: VmsDeps, vm: VmResource, signal: AbortSignal): 
         network: nic.network.name,
         slot: getSlot(nic, index),
         model: getNicModel(spec, nic),
+        hasDefaultRoute: nic === findDefaultRouteNic(spec.nics),
+        dataPath: getReport(deps, vm)?.nics?.find(({ mac }) => mac === nic.mac),
         vlan: getVlan(nic),
         guestAddresses: getGuestAddresses(deps, vm, nic.mac),
       })),

@@ -1,0 +1,42 @@
+/** Compares the MTU of a bridge network with that of its bridge on the nodes. Pure. */
+import type { NetworkPlan } from '@quorate/core/compute/network';
+import { ETHERNET_MTU, type NodeBridges } from '@quorate/core/compute/nic-options';
+import { MtuSchema } from '@quorate/core/compute/vm';
+import { AppError } from '@quorate/core/errors/app-error';
+
+export type BridgeReports = readonly { readonly node: string; readonly details: NodeBridges['details'] }[];
+
+/** All NIC models support this MTU. */
+const MAX_INHERITED_MTU = 9_000;
+
+const listMtus = ({ bridge }: NetworkPlan, reports: BridgeReports) =>
+  reports.flatMap(({ node, details }) =>
+    details.filter(({ name }) => name === bridge).map(({ mtu }) => ({ node, mtu })),
+  );
+
+/**
+ * Gives a bridge network without an MTU the smallest MTU that its bridge has on any node, so that its VMs can run on
+ * all of them. A VLAN does not inherit jumbo frames, because the bridge may have them only for another VLAN.
+ */
+export const withBridgeMtu = (network: NetworkPlan, reports: BridgeReports): NetworkPlan => {
+  const mtus = listMtus(network, reports).map(({ mtu }) => mtu);
+  if (network.mtu !== undefined || mtus.length === 0) return network;
+  const mtu = Math.min(...mtus, network.vlan === undefined ? MAX_INHERITED_MTU : ETHERNET_MTU);
+  return mtu === ETHERNET_MTU || !MtuSchema.safeParse(mtu).success ? network : { ...network, mtu };
+};
+
+/** Throws `INVALID_INPUT` if a VM of the network could no longer start on its node. */
+export const requireMtuFits = (
+  network: NetworkPlan,
+  reports: BridgeReports,
+  vms: readonly { readonly name: string; readonly node: string }[],
+): void => {
+  for (const { node, mtu } of listMtus(network, reports)) {
+    const vm = vms.find((entry) => entry.node === node);
+    if (vm === undefined || mtu >= (network.mtu ?? ETHERNET_MTU)) continue;
+    throw new AppError('INVALID_INPUT', {
+      message: `VM ${vm.name} could not start, because bridge ${network.bridge} has an MTU of only ${mtu} on node ${node}`,
+      hint: 'Raise the MTU of the bridge and its ports first.',
+    });
+  }
+};
