@@ -74,7 +74,7 @@ export const startAgent = async (
   const getServiceFacts = await startServices(
     { ...context, handle, serve, callReplica, channels, getHost, isRemoved },
     config,
-    proxySettings,
+    { proxySettings, hostServiceDir },
   );
   const getStorageFacts = await watchStorageMemory(context, hostServiceDir);
   let everyMs = config.heartbeat;

@@ -43,7 +43,7 @@ import { startVmService, type VmService } from './vms/service';
 export const startServices = async (
   context: AgentContext,
   config: Config['node'],
-  proxySettings: ProxySettings,
+  { proxySettings, hostServiceDir }: { readonly proxySettings: ProxySettings; readonly hostServiceDir: string | null },
 ): Promise<() => Partial<NodeFacts>> => {
   const installed = await probeQemu(context.searchPath, context.signal);
   const { qemu, getFailure: getKvmFailure } = await startAccelerator(context, { installed, setting: config.accel });
@@ -89,6 +89,7 @@ export const startServices = async (
     updateSeed: seeds.update,
     readIgnitionConfig: seeds.readIgnitionConfig,
     recordMetrics: recorder.record,
+    hostServiceDir,
     powerOnWaitMs: config.power_on_wait,
     networks,
   });

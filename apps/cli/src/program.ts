@@ -29,6 +29,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, CommandLoader>>>> 
     image: async () => (await import('./commands/image')).imageCommand,
     pool: async () => (await import('./commands/pool')).poolCommand,
     storage: async () => (await import('./commands/storage')).storageCommand,
+    device: async () => (await import('./commands/device')).deviceCommand,
     network: async () => (await import('./commands/network')).networkCommand,
     'security-group': async () => (await import('./commands/security-group')).securityGroupCommand,
     project: async () => (await import('./commands/project')).projectCommand,

@@ -147,6 +147,7 @@ export const ALL_PAGES: readonly PageSpec[] = [
   { name: 'host', path: '/hosts?name=quorate-0', heading: /^quorate-0$/, title: /^quorate-0 · / },
   { name: 'host-vms', path: '/hosts?name=quorate-0&tab=vms', heading: /^quorate-0$/, title: /^quorate-0 · / },
   { name: 'host-system', path: '/hosts?name=quorate-0&tab=system', heading: /^quorate-0$/, title: /^quorate-0 · / },
+  { name: 'devices', path: '/hosts?tab=devices', heading: /^Hosts: Devices$/, title: /^Devices · / },
   { name: 'host-disks', path: '/hosts?name=quorate-0&tab=disks', heading: /^quorate-0$/, title: /^quorate-0 · / },
   { name: 'host-replica', path: '/hosts?name=quorate-1&tab=replica', heading: /^quorate-1$/, title: /^quorate-1 · / },
   {

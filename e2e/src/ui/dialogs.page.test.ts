@@ -62,6 +62,7 @@ const DIALOGS: readonly DialogSpec[] = [
     expectedText: 'Leadership is transferred to another voter.',
   },
   { name: 'host-update', path: '/hosts', button: 'Update all hosts…', expectedText: 'Accept the downtime of 1 VM' },
+  { name: 'device-edit', path: '/hosts?tab=devices', menu: ['ssd', 'Edit…'], expectedText: 'Projects that may use' },
   { name: 'ha-suspend', path: '/hosts', button: 'Suspend HA…', expectedText: 'Losing quorum stops no VM' },
   { name: 'alert-channel', path: '/alerts', button: 'Edit pager…', expectedText: 'Quiet hours' },
   { name: 'cluster-settings', path: '/settings', button: 'Edit Virtual IP', expectedText: 'Edit Virtual IP' },

@@ -22,7 +22,7 @@ test.describe('the hosts', () => {
   test('have a page whose tabs keep their URL', async ({ page, problems }) => {
     await resetAndGoTo(page, '/hosts');
     await page.getByRole('link', { name: 'quorate-0', exact: true }).click();
-    await expect(tabs(page)).toHaveText(['Summary', 'VMs', 'Replica', 'System', 'Disks', 'Network', 'Logs']);
+    await expect(tabs(page)).toHaveText(['Summary', 'VMs', 'Replica', 'System', 'Disks', 'Devices', 'Network', 'Logs']);
     await expect(page.getByRole('region', { name: 'If this host fails' })).toBeVisible();
     await tabs(page).getByText('VMs').click();
     await expect(page.getByRole('table', { name: 'VMs on quorate-0' }).getByRole('rowheader').first()).toBeVisible();
@@ -34,7 +34,7 @@ test.describe('the hosts', () => {
 
   test('show the log of a host that is only a node', async ({ page }) => {
     await resetAndGoTo(page, '/hosts?name=rack-4&tab=logs');
-    await expect(tabs(page)).toHaveText(['Summary', 'VMs', 'System', 'Disks', 'Network', 'Logs']);
+    await expect(tabs(page)).toHaveText(['Summary', 'VMs', 'System', 'Disks', 'Devices', 'Network', 'Logs']);
     await expect(page.getByRole('list', { name: 'Log of rack-4' })).toContainText('name=rack-4');
   });
 

@@ -18,7 +18,7 @@ export type NetworkAccess = (typeof NETWORK_ACCESS_LEVELS)[number];
 type Sandbox = {
   readonly network?: NetworkAccess;
   readonly writablePaths?: readonly string[];
-  /** Files in /dev. */
+  /** Files in /dev, or device classes such as `char-usb_device`. */
   readonly hostDevices?: readonly string[];
 };
 

@@ -45,9 +45,9 @@ const setUp = () => {
     start,
     calls: () => (existsSync(log) ? readFileSync(log, 'utf8').split('\n').slice(0, -1) : []),
     readArguments: () => readFileSync(`${log}.arguments`, 'utf8'),
-    startVm: () =>
+    startVm: (changes: Partial<VmSpec> = {}) =>
       launcher.launch({
-        spec,
+        spec: { ...spec, ...changes },
         name: 'quorate-vm-web',
         dir,
         command: ['qemu'],
@@ -66,6 +66,19 @@ it("orders a VM after Ceph's units, so that the VM stops first when the host shu
   host.start.abort(new Error('stopping'));
   await expect(starting).rejects.toThrow('stopping');
   expect(host.readArguments()).toMatch(/--property=After=[^=]* quorate-ceph\.target /);
+});
+
+it.each([
+  ['pci', /MemoryMax=(\d+) --property=LimitMEMLOCK=\1 /, /AF_NETLINK/],
+  ['usb', /RestrictAddressFamilies=AF_NETLINK/, /LimitMEMLOCK/],
+] as const)('widens the sandbox only as far as a %s device requires', async (type, expected, unexpected) => {
+  const host = setUp();
+  const starting = host.startVm({ devices: [{ name: 'card', type, id: '10de:2204' }] });
+  await expect.poll(host.calls).toHaveLength(1);
+  host.start.abort(new Error('stopping'));
+  await expect(starting).rejects.toThrow('stopping');
+  expect(host.readArguments()).toMatch(expected);
+  expect(host.readArguments()).not.toMatch(unexpected);
 });
 
 describe('a start that waits for systemd', () => {

@@ -7,6 +7,7 @@ import { randomBytes } from 'node:crypto';
 import { chmodSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { listOpenedVolumes } from '@quorate/core/compute/devices';
+import { hasPassthrough } from '@quorate/core/compute/passthrough';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { withTimeout } from '@quorate/kit/abort';
@@ -256,8 +257,13 @@ const NETWORK_PROPERTIES = {
 const sumStorageMemoryBytes = (spec: VmSpec): number =>
   listOpenedVolumes(spec).reduce((bytes, volume) => bytes + getBlockDriver(volume).memoryBytesPerVolume, 0);
 
+const getMaxMemoryBytes = (spec: VmSpec): number =>
+  Math.ceil(spec.memoryBytes * (1 + QEMU_OVERHEAD.memoryShare)) + QEMU_OVERHEAD.bytes + sumStorageMemoryBytes(spec);
+
 const resourceLimits = (spec: VmSpec): string[] => [
-  `MemoryMax=${Math.ceil(spec.memoryBytes * (1 + QEMU_OVERHEAD.memoryShare)) + QEMU_OVERHEAD.bytes + sumStorageMemoryBytes(spec)}`,
+  `MemoryMax=${getMaxMemoryBytes(spec)}`,
+  // VFIO pins all of the guest's memory, and QEMU lacks the capability to exceed this limit.
+  ...(hasPassthrough(spec, 'pci') ? [`LimitMEMLOCK=${getMaxMemoryBytes(spec)}`] : []),
   `CPUQuota=${(spec.cpus + QEMU_OVERHEAD.cpus) * 100}%`,
   `TasksMax=${spec.cpus + QEMU_OVERHEAD.tasks}`,
   // No absolute I/O limit suits every disk. Equal weights divide a busy disk evenly between the VMs.
@@ -288,6 +294,8 @@ const buildVmUnit = (launch: LaunchOptions, { version, unit, users }: Host): Uni
       // CAP_NET_BIND_SERVICE allows forwarding privileged ports. QEMU loses all capabilities when it changes its user.
       'CapabilityBoundingSet=CAP_SETUID CAP_SETGID CAP_NET_BIND_SERVICE',
       ...NETWORK_PROPERTIES[network],
+      // libusb does not start without a socket for udev's events. systemd adds this family to those above.
+      ...(hasPassthrough(spec, 'usb') ? ['RestrictAddressFamilies=AF_NETLINK'] : []),
       ...resourceLimits(spec),
       'ProtectProc=invisible',
       // The agent must be able to use the sockets that the VM's user creates. Other users cannot enter the directory.

@@ -36,7 +36,10 @@ export const openPoolNode = async (pool: PoolLocation, getConnection?: () => Cep
     killQemusUnder(context.dir);
   });
   if (getConnection !== undefined) links.handle(cephConnectionRequest, async () => getConnection());
-  await startServices(context, ConfigSchema.shape.node.parse({ accel: 'tcg' }), DIRECT);
+  await startServices(context, ConfigSchema.shape.node.parse({ accel: 'tcg' }), {
+    proxySettings: DIRECT,
+    hostServiceDir: null,
+  });
   const pools = createPoolService({ ...context, handle: () => undefined, serve: () => undefined });
   const driver = pools.getDriver(pool);
   const call = <I extends z.ZodType, O extends z.ZodType>(definition: NodeCall<I, O>, input: z.input<I>) =>

@@ -73,6 +73,8 @@ export type VmDeps = {
   /** If this is missing, the VMs have no metrics history. */
   readonly recordMetrics?: MetricsRecorder['record'];
   readonly launcher: Launcher;
+  /** The run directory of the host service. Without it, VMs cannot have PCI or USB devices. */
+  readonly hostServiceDir?: string | null;
   /** The setting `node.power_on_wait`, in milliseconds. Default: five minutes. */
   readonly powerOnWaitMs?: number;
 };

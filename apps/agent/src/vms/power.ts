@@ -5,6 +5,7 @@ import { dirname, join } from 'node:path';
 import { needsClientRecords } from '@quorate/core/compute/devices';
 import { bootMemoryBytes } from '@quorate/core/compute/guest-memory';
 import { requireSourceIsOff } from '@quorate/core/compute/import-confirmation';
+import { hasPassthrough } from '@quorate/core/compute/passthrough';
 import type { ProcessState, VmIso, VmSpec } from '@quorate/core/compute/vm';
 import { findDisk } from '@quorate/core/compute/vm-disks';
 import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error';
@@ -37,6 +38,8 @@ import { takeStoredBitmaps } from './stored-bitmaps';
 const LAUNCH_TIMEOUT_MS = 60_000;
 /** The power button is pressed repeatedly, because a guest that is still booting ignores it. */
 const PRESS_EVERY_MS = 2_000;
+/** For a PCI device, QEMU allocates and pins all of the guest's memory before it responds. */
+const PIN_MS_PER_GIB = 2_000;
 /** QEMU retries a failed disk request in the background, and reports only another failure. */
 const DISK_RETRY_WAIT_MS = 1_000;
 
@@ -145,7 +148,7 @@ export const launch = async (
       const request = { spec, name: run.name, dir, command, sandbox, others, signal };
       const qemuProcess = await launchQemu(context.launcher, request);
       isLaunched = true;
-      const monitor = qemuProcess === null ? null : await waitForFirstResponse(vm.attach(qemuProcess, run), signal);
+      const monitor = qemuProcess && (await waitForFirstResponse(vm.attach(qemuProcess, run), spec, signal));
       if (monitor === null) throw new AppError('QEMU_FAILED', { message: 'QEMU has exited' });
       return monitor;
     });
@@ -169,8 +172,13 @@ export const launch = async (
 /**
  * Waits for QEMU's first response. A connected socket is not enough, because QEMU listens before it opens the disks.
  */
-const waitForFirstResponse = async (connected: Promise<Qmp | null>, callerSignal: AbortSignal): Promise<Qmp | null> => {
-  const signal = withTimeout(callerSignal, LAUNCH_TIMEOUT_MS);
+const waitForFirstResponse = async (
+  connected: Promise<Qmp | null>,
+  spec: VmSpec,
+  callerSignal: AbortSignal,
+): Promise<Qmp | null> => {
+  const pinMs = hasPassthrough(spec, 'pci') ? Math.ceil(spec.memoryBytes / 2 ** 30) * PIN_MS_PER_GIB : 0;
+  const signal = withTimeout(callerSignal, LAUNCH_TIMEOUT_MS + pinMs);
   const qmp = await raceAbort(connected, signal);
   await qmp?.run('query-status', {}, { signal, timeoutMs: null });
   return qmp;

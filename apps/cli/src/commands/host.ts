@@ -7,6 +7,7 @@ import { formatKeyValues, formatTable, sanitizeLine } from '../view/table';
 import { hostShutdownCommand } from './cluster-shutdown';
 import { defineCommandGroup } from './command';
 import { defineListCommand, defineShowCommand, WATCH_OPTION } from './declared-commands';
+import { hostDeviceCommand } from './device';
 import { hostDiskCommand } from './host-disk';
 import { hostNetworkCommand } from './host-network';
 import { hostOperationCommands } from './host-operations';
@@ -81,6 +82,7 @@ export const hostCommand = defineCommandGroup('host', 'Manage the operating syst
   showCommand,
   ...hostOperationCommands,
   hostDiskCommand,
+  hostDeviceCommand,
   hostShutdownCommand,
   hostNetworkCommand,
   ...hostReplaceCommands,

@@ -28,6 +28,7 @@ type HardwareOptions = SettingOptions & {
   readonly cpus?: string;
   readonly memory?: string;
   readonly ha?: boolean;
+  readonly device?: readonly string[];
 };
 type NetworkOptions = { readonly network?: readonly string[]; readonly forward?: readonly string[] };
 
@@ -51,11 +52,20 @@ const withHardwareOptions = (command: Command): Command =>
       collect,
     )
     .option(
+      '--device <name[,boot]>',
+      'PCI or USB device from "quorate device list", with ,boot to boot from it; repeat for all devices of the VM, or use "none"',
+      collect,
+    )
+    .option(
       '--ha',
       'enable high availability, which restarts the VM on another node if its node fails; requires a shared storage pool',
     );
 
-const parseHardwareOptions = ({ cpus, memory, ha, ...others }: HardwareOptions) => ({
+const parseDevice = (text: string) =>
+  text.endsWith(',boot') ? { name: text.slice(0, -',boot'.length), boot: true } : { name: text };
+
+const parseHardwareOptions = ({ cpus, memory, ha, device, ...others }: HardwareOptions) => ({
+  devices: device?.filter((text) => text !== 'none').map(parseDevice),
   cpus: parseOptional(cpus, (text) => parseWholeNumber('--cpus', text)),
   memory: parseOptional(memory, (text) => toSize(parseSize('--memory', text))),
   ...parseSettingOptions(others),

@@ -1,5 +1,7 @@
 /** Formats the disks of a VM. */
+
 import type { Vm } from '@quorate/core/api/vms';
+import { describeVmDevices } from '@quorate/core/descriptions/devices';
 import {
   describeDiskLimits,
   describeDiskState,
@@ -35,10 +37,11 @@ const formatDiskLine = (disk: ListedDisk): string =>
     .filter(Boolean)
     .join(', ');
 
-/** Returns the lines of `quorate vm show` about disks and CD drives. */
+/** Returns the lines of `quorate vm show` about disks, CD drives and devices. */
 export const getStorageLines = (vm: Vm) => [
   ...listVmDisks(vm).map((disk) => [`Disk ${disk.slot}`, formatDiskLine(disk)] as const),
   ['ISO image', vm.spec.iso ?? null] as const,
   ['Second ISO image', vm.spec.secondIso ?? null] as const,
+  ['Devices', describeVmDevices(vm.spec.devices)] as const,
   ['Booted from', vm.status.bootIso ? `ISO image ${vm.status.bootIso}, until the VM is stopped` : null] as const,
 ];

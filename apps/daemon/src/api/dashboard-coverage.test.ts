@@ -36,7 +36,16 @@ const WITHOUT_ACTION: Readonly<Record<string, string>> = {
 
 /** The calls with a computed key, such as `api.vms[action].mutate`, and the values of that key, by file. */
 const COMPUTED_KEYS: Readonly<Record<string, readonly string[]>> = {
-  'components/labels-dialog.tsx': ['nodes', 'pools', 'projects', 'networks', 'images', 'vms', 'vmBackupPolicies'],
+  'components/labels-dialog.tsx': [
+    'devices',
+    'nodes',
+    'pools',
+    'projects',
+    'networks',
+    'images',
+    'vms',
+    'vmBackupPolicies',
+  ],
   'features/jobs/job-action-dialog.tsx': ['remove'],
   'features/jobs/queue-dialogs.tsx': ['pause', 'resume'],
   'features/networks/network-components.tsx': ['networks', 'securityGroups', 'loadBalancers'],

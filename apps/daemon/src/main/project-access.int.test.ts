@@ -219,6 +219,8 @@ describe.skipIf(installedQemu === null)('project isolation', { timeout: 180_000 
       seedProject(replica, 'zebra', SECRET),
       seedProject(replica, 'default', SECRET),
     ]);
+    for (const [name, projects] of Object.entries({ gpu: ['shop', 'zebra'], [SECRET]: ['zebra'] }))
+      await mutate('devices.create', toCreateInput(name, { type: 'pci', mappings: [], projects }));
     viewer = await createMemberToken(replica, 'viewer', { shop: 'viewer' });
   }, 100_000);
   afterAll(async () => {
@@ -233,7 +235,7 @@ describe.skipIf(installedQemu === null)('project isolation', { timeout: 180_000 
 
   it("answers every read with the caller's own resources only", async () => {
     const withoutNames = [
-      'imageCatalogs.list',
+      ...['devices.list', 'devices.watch', 'imageCatalogs.list'],
       'projects.list',
       'projects.get',
       'projects.watch',
@@ -470,6 +472,7 @@ describe.skipIf(installedQemu === null)('project isolation', { timeout: 180_000 
     for (const { project, name } of [zebra, shop]) {
       const description = `edited in ${project}`;
       await mutate('projects.setMetadata', { name: project, description });
+      await mutate('devices.setMetadata', { name: project === 'shop' ? 'gpu' : SECRET, description });
       for (const { router, plural } of PROJECT_KINDS)
         await mutate(`${router}.setMetadata`, { name: toFullName(name, project, plural), description });
     }

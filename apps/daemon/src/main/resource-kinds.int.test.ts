@@ -35,6 +35,7 @@ describe.skipIf(installedQemu === null)('every kind of resource', { timeout: 60_
     await waitForReadyNodes(1);
     await seedBridge(replica);
     await mutate('pools.create', toCreateInput('fast', { path: replica.poolsDir, nodes: ['n1'] }));
+    await mutate('devices.create', toCreateInput('gpu', { type: 'pci', mappings: [], projects: ['default'] }));
     await Promise.all(['default', 'shop'].map((project) => seedProject(replica, project, 'app')));
     manifests = await createManifestClient(replica, { name: 'admin', role: 'admin' });
   }, 100_000);

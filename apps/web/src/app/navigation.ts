@@ -80,6 +80,7 @@ const GROUPS: readonly (readonly NavEntry[])[] = [
       icon: Server,
       views: [
         { href: '/hosts', label: 'Hosts' },
+        { href: '/hosts?tab=devices', label: 'Devices' },
         { href: '/replicas', label: 'Replicas', startsGroup: true },
         { href: '/join', label: 'Add replica' },
         { href: '/simulator', label: 'Failure simulator' },

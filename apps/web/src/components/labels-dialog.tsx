@@ -11,7 +11,15 @@ import { toLabelChanges, toLabelText, validateLabelText } from './form/label-dra
 import { useApiForm } from './form/use-api-form';
 
 /** The routers of the kinds whose labels this dialog edits. The other kinds have labels in their own dialogs. */
-export type LabeledKind = 'nodes' | 'pools' | 'projects' | 'networks' | 'images' | 'vms' | 'vmBackupPolicies';
+export type LabeledKind =
+  | 'devices'
+  | 'nodes'
+  | 'pools'
+  | 'projects'
+  | 'networks'
+  | 'images'
+  | 'vms'
+  | 'vmBackupPolicies';
 
 type LabelsDialogProps = {
   readonly kind: LabeledKind;

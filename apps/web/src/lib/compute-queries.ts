@@ -97,6 +97,9 @@ export const useSecurityGroups = () => {
   return useQuery(trpc.securityGroups.list.queryOptions({}, { ...useProjectOptions(), refetchInterval: POLL_MS }));
 };
 
+/** Polls the named PCI and USB devices. A project's member sees those that are granted to the project. */
+export const useDevices = () => useQuery(useTRPC().devices.list.queryOptions({}, { refetchInterval: POLL_MS }));
+
 /** Polls the list of load balancers. */
 export const useLoadBalancers = () => {
   const trpc = useTRPC();
@@ -159,6 +162,8 @@ export const useRefreshCompute = (): (() => void) => {
       trpc.nodes.pathFilter(),
       trpc.ha.pathFilter(),
       trpc.pools.pathFilter(),
+      trpc.devices.pathFilter(),
+      trpc.hostDevices.pathFilter(),
       trpc.images.pathFilter(),
       trpc.imageCatalogs.pathFilter(),
       trpc.networks.pathFilter(),

@@ -571,6 +571,18 @@ type VmChange struct {
 	Warnings   *[]Warning                `json:"warnings,omitempty"`
 }
 
+// VmDevice defines model for VmDevice.
+type VmDevice struct {
+	Boot *bool  `json:"boot,omitempty"`
+	Name string `json:"name"`
+}
+
+// VmDeviceRequest defines model for VmDeviceRequest.
+type VmDeviceRequest struct {
+	Boot *bool  `json:"boot,omitempty"`
+	Name string `json:"name"`
+}
+
 // VmDisk defines model for VmDisk.
 type VmDisk struct {
 	Bus       string                    `json:"bus"`
@@ -619,9 +631,10 @@ type VmSpec struct {
 	CloudInit *struct {
 		User string `json:"user"`
 	} `json:"cloudInit,omitempty"`
-	CpuModel           *string `json:"cpuModel,omitempty"`
-	Cpus               int64   `json:"cpus"`
-	DeletionProtection *bool   `json:"deletionProtection,omitempty"`
+	CpuModel           *string     `json:"cpuModel,omitempty"`
+	Cpus               int64       `json:"cpus"`
+	DeletionProtection *bool       `json:"deletionProtection,omitempty"`
+	Devices            *[]VmDevice `json:"devices,omitempty"`
 	Disks              []struct {
 		Bus      *string `json:"bus,omitempty"`
 		Detached *bool   `json:"detached,omitempty"`
@@ -681,38 +694,39 @@ type VmSpec struct {
 
 // VmSpecRequest defines model for VmSpecRequest.
 type VmSpecRequest struct {
-	Arch               *string           `json:"arch,omitempty"`
-	BootOrder          *[]string         `json:"bootOrder,omitempty"`
-	CloudInit          *CloudInitRequest `json:"cloudInit,omitempty"`
-	CpuModel           *string           `json:"cpuModel,omitempty"`
-	Cpus               *int64            `json:"cpus,omitempty"`
-	DeletionProtection *bool             `json:"deletionProtection,omitempty"`
-	DiskSize           *string           `json:"diskSize,omitempty"`
-	Disks              *[]DiskRequest    `json:"disks,omitempty"`
-	Emulate            *bool             `json:"emulate,omitempty"`
-	Firmware           *string           `json:"firmware,omitempty"`
-	ForwardSsh         *bool             `json:"forwardSsh,omitempty"`
-	Ha                 *bool             `json:"ha,omitempty"`
-	HardwareVersion    *int64            `json:"hardwareVersion,omitempty"`
-	Image              *string           `json:"image,omitempty"`
-	Iso                *string           `json:"iso,omitempty"`
-	Isolated           *bool             `json:"isolated,omitempty"`
-	Memory             *string           `json:"memory,omitempty"`
-	Nics               *[]NicRequest     `json:"nics,omitempty"`
-	Node               *string           `json:"node,omitempty"`
-	OnPanic            *string           `json:"onPanic,omitempty"`
-	Placement          *PlacementRequest `json:"placement,omitempty"`
-	Pool               *string           `json:"pool,omitempty"`
-	PowerState         *string           `json:"powerState,omitempty"`
-	Profile            *string           `json:"profile,omitempty"`
-	SecondIso          *string           `json:"secondIso,omitempty"`
-	SecureBoot         *bool             `json:"secureBoot,omitempty"`
-	SmbiosUuid         *string           `json:"smbiosUuid,omitempty"`
-	Spread             *[]string         `json:"spread,omitempty"`
-	StartDelay         *int64            `json:"startDelay,omitempty"`
-	StartOrder         *int64            `json:"startOrder,omitempty"`
-	Tpm                *bool             `json:"tpm,omitempty"`
-	WaitForGuestAgent  *bool             `json:"waitForGuestAgent,omitempty"`
+	Arch               *string            `json:"arch,omitempty"`
+	BootOrder          *[]string          `json:"bootOrder,omitempty"`
+	CloudInit          *CloudInitRequest  `json:"cloudInit,omitempty"`
+	CpuModel           *string            `json:"cpuModel,omitempty"`
+	Cpus               *int64             `json:"cpus,omitempty"`
+	DeletionProtection *bool              `json:"deletionProtection,omitempty"`
+	Devices            *[]VmDeviceRequest `json:"devices,omitempty"`
+	DiskSize           *string            `json:"diskSize,omitempty"`
+	Disks              *[]DiskRequest     `json:"disks,omitempty"`
+	Emulate            *bool              `json:"emulate,omitempty"`
+	Firmware           *string            `json:"firmware,omitempty"`
+	ForwardSsh         *bool              `json:"forwardSsh,omitempty"`
+	Ha                 *bool              `json:"ha,omitempty"`
+	HardwareVersion    *int64             `json:"hardwareVersion,omitempty"`
+	Image              *string            `json:"image,omitempty"`
+	Iso                *string            `json:"iso,omitempty"`
+	Isolated           *bool              `json:"isolated,omitempty"`
+	Memory             *string            `json:"memory,omitempty"`
+	Nics               *[]NicRequest      `json:"nics,omitempty"`
+	Node               *string            `json:"node,omitempty"`
+	OnPanic            *string            `json:"onPanic,omitempty"`
+	Placement          *PlacementRequest  `json:"placement,omitempty"`
+	Pool               *string            `json:"pool,omitempty"`
+	PowerState         *string            `json:"powerState,omitempty"`
+	Profile            *string            `json:"profile,omitempty"`
+	SecondIso          *string            `json:"secondIso,omitempty"`
+	SecureBoot         *bool              `json:"secureBoot,omitempty"`
+	SmbiosUuid         *string            `json:"smbiosUuid,omitempty"`
+	Spread             *[]string          `json:"spread,omitempty"`
+	StartDelay         *int64             `json:"startDelay,omitempty"`
+	StartOrder         *int64             `json:"startOrder,omitempty"`
+	Tpm                *bool              `json:"tpm,omitempty"`
+	WaitForGuestAgent  *bool              `json:"waitForGuestAgent,omitempty"`
 }
 
 // VmSpecUpdate defines model for VmSpecUpdate.
@@ -722,6 +736,7 @@ type VmSpecUpdate struct {
 	CpuModel           *string                   `json:"cpuModel,omitempty"`
 	Cpus               *int64                    `json:"cpus,omitempty"`
 	DeletionProtection *bool                     `json:"deletionProtection,omitempty"`
+	Devices            *[]VmDeviceRequest        `json:"devices,omitempty"`
 	Emulate            *bool                     `json:"emulate,omitempty"`
 	Firmware           *string                   `json:"firmware,omitempty"`
 	Ha                 *bool                     `json:"ha,omitempty"`

@@ -40,6 +40,7 @@ func createVM(ctx context.Context, op *operation, planned vmModel) error {
 		Tpm:                planned.TPM,
 		Disks:              &disks,
 		Nics:               toNICRequests(planned.NICs),
+		Devices:            toDeviceRequests(planned.Devices),
 		Iso:                planned.ISO,
 		SecondIso:          planned.SecondISO,
 		PowerState:         planned.PowerState,
@@ -125,6 +126,7 @@ func readVM(ctx context.Context, op *operation, prior vmModel) (vmModel, error) 
 	}
 	current.Disks = toDiskModels(prior.Disks, vm.Status.Disks)
 	current.NICs = toNICModels(prior.NICs, vm.Status.Nics)
+	current.Devices = toDeviceModels(deref(vm.Spec.Devices))
 	current.ISO = imageNames.toReference(prior.ISO, vm.Spec.Iso)
 	current.SecondISO = imageNames.toReference(prior.SecondISO, vm.Spec.SecondIso)
 	current.HA = &vm.Spec.Ha

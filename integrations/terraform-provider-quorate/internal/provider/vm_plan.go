@@ -111,6 +111,8 @@ func checkVMUpdate(ctx context.Context, op *operation, prior, planned vmModel) e
 			op.warn("The VM will be restarted", "VM %s must restart for its changes to take effect.", op.name)
 		case ifChanged(prior.HA, planned.HA) != nil:
 			return errors.New(`changing "ha" requires "allow_restart = true" or power_state = "stopped"`)
+		case planned.Devices != nil && losesDevice(prior, planned):
+			return errors.New(`removing a device requires "allow_restart = true" or power_state = "stopped"`)
 		default:
 			op.warnAboutRestart()
 		}
@@ -157,6 +159,7 @@ func needsRestart(prior, planned vmModel) bool {
 		}
 	}
 	return deref(prior.RestartNeeded) || ifChanged(prior.HA, planned.HA) != nil ||
+		ifChanged(toDeviceRequests(prior.Devices), toDeviceRequests(planned.Devices)) != nil ||
 		!reflect.DeepEqual(prior.Hardware, planned.Hardware) || !isZero(cloudInitChange(prior, planned))
 }
 

@@ -12,6 +12,7 @@ type vmModel struct {
 	Hardware
 	Disks              map[string]diskModel `tfsdk:"disks"`
 	NICs               []nicModel           `tfsdk:"nics"`
+	Devices            []deviceModel        `tfsdk:"devices"`
 	ISO                *string              `tfsdk:"iso"`
 	SecondISO          *string              `tfsdk:"second_iso"`
 	CloudInit          *cloudInitModel      `tfsdk:"cloud_init"`
@@ -81,6 +82,7 @@ func vmAttributes() attributes {
 		"tpm":              automatic.bool("Whether the VM has a TPM 2.0 device."),
 		"disks":            disksAttribute(),
 		"nics":             nicsAttribute(),
+		"devices":          objectsOrEmpty("PCI and USB devices. A VM with a device stays on its node, and cannot have HA.", deviceAttributes),
 		"iso":              optional.string("ISO image in the CD drive."),
 		"second_iso":       optional.string("ISO image in the second CD drive."),
 		"cloud_init": optional.object("Settings for cloud-init. They cannot be imported or checked for drift.", attributes{

@@ -49,8 +49,9 @@ func (u vmUpdate) stopIfRequired(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// Quorate changes HA and adds the first cloud-init seed only while the VM is stopped.
-	if vm.Spec.Ha != *u.planned.HA || (vm.Status.CloudInit == nil && !isZero(cloudInitChange(u.prior, u.planned))) {
+	// Quorate changes HA, removes a device and adds the first cloud-init seed only while the VM is stopped.
+	isFirstSeed := vm.Status.CloudInit == nil && !isZero(cloudInitChange(u.prior, u.planned))
+	if vm.Spec.Ha != *u.planned.HA || isFirstSeed || losesDevice(u.prior, u.planned) {
 		return u.stop(ctx)
 	}
 	return nil
@@ -95,6 +96,7 @@ func (u vmUpdate) edit(ctx context.Context) error {
 		SecureBoot:         ifChanged(prior.SecureBoot, planned.SecureBoot),
 		Tpm:                ifChanged(prior.TPM, planned.TPM),
 		Nics:               ifChanged(toNICUpdates(prior.NICs), toNICUpdates(planned.NICs)),
+		Devices:            ifChanged(toDeviceRequests(prior.Devices), toDeviceRequests(planned.Devices)),
 		Iso:                nullableIfChanged(prior.ISO, planned.ISO),
 		SecondIso:          nullableIfChanged(prior.SecondISO, planned.SecondISO),
 		Ha:                 ifChanged(prior.HA, planned.HA),

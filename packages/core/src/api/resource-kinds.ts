@@ -1,4 +1,5 @@
 /** The table of all kinds of resources. Manifests, stored records, a project's contents and clients derive from it. */
+import { deviceKind } from './devices';
 import { imageKind } from './images';
 import { loadBalancerKind } from './load-balancers';
 import { networkKind } from './networks';
@@ -18,6 +19,7 @@ export const RESOURCE_KINDS = {
   nodes: nodeKind,
   pools: poolKind,
   projects: projectKind,
+  devices: deviceKind,
   networks: networkKind,
   securityGroups: securityGroupKind,
   images: imageKind,

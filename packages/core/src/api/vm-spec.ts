@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { AllowedAddressesSchema } from '../compute/allowed-addresses';
 import { ForwardSchema } from '../compute/forward';
+import { MAX_VM_DEVICES } from '../compute/passthrough';
 import { MAX_SPREAD_VMS, PlacementRulesInputSchema, PlacementRulesSchema } from '../compute/placement-rules';
 import {
   ComputeNameSchema,
@@ -91,6 +92,11 @@ const NicSchema = NicRequestSchema.extend({
 });
 export type NicSpec = z.output<typeof NicSchema>;
 
+const DeviceRequestSchema = z.strictObject({
+  name: ComputeNameSchema.describe("Name of a device that is granted to the VM's project."),
+  boot: z.boolean().optional().describe('Try to boot from the device before the boot order. Default: false.'),
+});
+
 const CloudInitSpecSchema = CloudInitSchema.extend(
   SetCloudInitInputSchema.pick({ sshKeys: true, userData: true, networkConfig: true }).shape,
 );
@@ -131,6 +137,13 @@ export const VmRequestSpecSchema = z
       .optional()
       .describe(
         'Forward a free node port to port 22 when the VM is created. `quorate ssh` does not need it. Default: false.',
+      ),
+    devices: z
+      .array(DeviceRequestSchema)
+      .max(MAX_VM_DEVICES)
+      .optional()
+      .describe(
+        'All PCI and USB devices. Repeat a name to get several. A VM with a device stays on its node. Default: none.',
       ),
     cloudInit: CloudInitSpecSchema.optional().describe('cloud-init settings. An omitted setting keeps its value.'),
     node: MemberNameSchema.optional().describe(
@@ -191,6 +204,8 @@ export const VmResponseSpecSchema = z.object({
   nics: z.array(
     z.object({ ...NicSchema.shape, mac: z.string().optional(), forwards: z.array(ForwardSchema).optional() }),
   ),
+  /** Absent if the VM has none. */
+  devices: z.array(z.object({ ...DeviceRequestSchema.shape, name: z.string() })).optional(),
   /** `user` is the guest's default user. Absent if that user is unknown. */
   cloudInit: z.object({ user: z.string() }).optional(),
   /** `placement` has only the lists that are not empty. Both fields are absent if they would be empty. */

@@ -256,6 +256,9 @@ export const UpdateVmInputSchema = vmKind.updateSchema.extend({
         .describe(
           'The complete new list of NICs. A NIC that stays on the same network keeps its slot, addresses and options.',
         ),
+      devices: field.devices.describe(
+        'The complete new list of PCI and USB devices. Adding one needs a restart, and removing one a stopped VM.',
+      ),
       ha: field.ha.describe('Enable or disable high availability (HA). The VM must be stopped.'),
       ...VM_SETTING_FIELDS,
       placement: field.placement.describe(

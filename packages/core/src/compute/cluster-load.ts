@@ -4,6 +4,7 @@
  */
 import type { Labels } from '../resources/metadata';
 import { type Capability, getRequiredCapabilities } from './capabilities';
+import type { DeviceRequest } from './device-assignment';
 import { type CompiledRules, compileRules, hasAntiAffinity } from './placement-rules';
 import type { VmNic, VmSpec } from './vm';
 
@@ -22,6 +23,8 @@ export type PlacementVm = {
   /** The names of the storage pools that a node must have. */
   readonly pools: readonly string[];
   readonly nics: readonly VmNic[];
+  /** A stopped VM also reserves its devices. Default: none. */
+  readonly devices?: readonly DeviceRequest[] | undefined;
   /** The capabilities that a node must have. Default: none. */
   readonly capabilities?: readonly Capability[] | undefined;
 };
@@ -45,7 +48,7 @@ export type ClusterLoad = {
 
 /** Converts a VM's spec. `isRunning` means that the VM is running or about to start. */
 export const toPlacementVm = (
-  { id, name, project, memoryBytes, cpus, placement, disks, nics, ...settings }: VmSpec,
+  { id, name, project, memoryBytes, cpus, placement, disks, nics, devices, ...settings }: VmSpec,
   { labels, isRunning }: { readonly labels: Labels; readonly isRunning: boolean },
 ): PlacementVm => ({
   id,
@@ -57,6 +60,7 @@ export const toPlacementVm = (
   rules: compileRules(placement),
   pools: disks.map(({ volume }) => volume.pool.name),
   nics,
+  devices,
   capabilities: getRequiredCapabilities(settings),
 });
 

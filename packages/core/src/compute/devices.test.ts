@@ -54,6 +54,7 @@ const CASES = {
   },
   cdrom: { add: { secondIso: { image: 'installer', volume: volume('iso') } }, opened: ['iso'] },
   nic: { add: { nics: [NIC] } },
+  passthrough: { add: { devices: [{ name: 'stick', type: 'usb', id: '10c4:ea60' }] } },
 } satisfies Record<DeviceType, DeviceCase>;
 
 describe.each(Object.entries<DeviceCase>(CASES))('the device type %s', (_, device) => {

@@ -4,12 +4,13 @@
  */
 import { FIRMWARE_VARS_SLOT, FIRMWARE_VOLUME_SUFFIXES } from './firmware';
 import { findBackendMismatch, type NetworkBackend } from './network-backend';
+import { nameDevices } from './passthrough';
 import { getPoolCapabilities } from './pool-types';
 import { getSlot, type NetworkConfig, type VmDisk, type VmSpec, type Volume } from './vm';
 import { getDiskLayout, getInsertedIsos } from './vm-disks';
 import { type GuestArchitecture, getVmSettings, type SomeVmSettings, type VmSettings } from './vm-settings';
 
-export type DeviceType = 'disk' | 'uefi' | 'tpm' | 'seed' | 'cdrom' | 'nic';
+export type DeviceType = 'disk' | 'uefi' | 'tpm' | 'seed' | 'cdrom' | 'nic' | 'passthrough';
 /** The capabilities that a node needs only for some devices. */
 export type DeviceCapability = `uefi-${GuestArchitecture}` | 'secure-boot' | 'tpm';
 
@@ -108,6 +109,13 @@ const NIC: DeviceRules = {
   },
 };
 
+const PASSTHROUGH: DeviceRules = {
+  describeConfig: ({ devices = [] }) => devices.map(({ id, address, serial, boot }) => [id, address, serial, boot]),
+  findMigrationBlocker: ({ spec: { devices } }) =>
+    devices?.length ? `the state of ${nameDevices(devices)} cannot be saved` : null,
+  findPinReason: ({ devices }) => (devices?.length ? `it has ${nameDevices(devices)} of that node` : null),
+};
+
 /** The rules of all types, in the order in which a migration copies their volumes. */
 export const DEVICE_RULES: readonly DeviceRules[] = Object.values({
   disk: DISK,
@@ -116,6 +124,7 @@ export const DEVICE_RULES: readonly DeviceRules[] = Object.values({
   seed: SEED,
   cdrom: CDROM,
   nic: NIC,
+  passthrough: PASSTHROUGH,
 } satisfies Record<DeviceType, DeviceRules>);
 
 /** Returns the first reason that `find` gives for a type of device, or null. */

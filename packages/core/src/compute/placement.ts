@@ -9,6 +9,7 @@ import type { Labels } from '../resources/metadata';
 import { compareNatural } from '../text/natural-order';
 import { type CapableNode, findMissingCapabilities, hasCapability } from './capabilities';
 import type { ClusterLoad, NodeLoad, PlacementVm } from './cluster-load';
+import { assignDevices, type DeviceDefinitions } from './device-assignment';
 import { findDeviceReason } from './devices';
 import { findForwardConflict } from './network';
 import { getUsableMemoryBytes, type NodeFacts, type NodeState } from './node';
@@ -39,6 +40,8 @@ export type PlacementCluster = {
   readonly overcommit: { readonly memory: number; readonly cpu: number };
   /** A VM that one of these groups selects requires a node that can enforce them. Default: none. */
   readonly securityGroups?: readonly GroupDefinition[];
+  /** The named PCI and USB devices. Default: none. */
+  readonly devices?: DeviceDefinitions;
   /** An additional check. Returns why the node cannot run the VM, as a sentence, or null. */
   readonly checkNode?: (vm: PlacementVm, node: string) => string | null;
 };
@@ -89,6 +92,12 @@ const findFirewallProblem = (vm: PlacementVm, node: PlacementNode, { securityGro
     ? findMissingCapabilities(node, ['firewall'])
     : null;
 
+const findDeviceProblem = (vm: PlacementVm, name: string, { devices, load }: PlacementCluster): string | null => {
+  if (!vm.devices?.length) return null;
+  const result = assignDevices(vm, { name, definitions: devices ?? new Map(), vms: load.on(name).vms.values() });
+  return 'problem' in result ? result.problem : null;
+};
+
 const findKvmProblem = (vm: PlacementVm, { accel, kvmFailure }: PlacementNode): NodeEvaluation['kvmProblem'] => {
   if (vm.capabilities?.some((capability) => capability.startsWith('emulate-'))) return null;
   if (accel === 'tcg') return 'emulated';
@@ -125,6 +134,7 @@ export const evaluateNode = (vm: PlacementVm, node: PlacementNode, cluster: Plac
   if (vm.memoryBytes > 0 || existing === undefined) reject(findFirewallProblem(vm, node, cluster));
   rejections.push(...checkPools(vm, node, cluster));
   reject(cluster.checkNode?.(vm, name) ?? null);
+  if (vm.memoryBytes > 0 || existing === undefined) reject(findDeviceProblem(vm, name, cluster));
   if (vm.nics.some(({ forwards }) => forwards.length > 0)) {
     const neighbors = [...load.vms.values()].filter((other) => other !== existing);
     reject(findForwardConflict({ project: vm.project, node: name, nics: vm.nics }, neighbors));

@@ -10,6 +10,7 @@ import { GuestAgentReportSchema } from './guest-addresses';
 import { VmImportStateSchema } from './import-confirmation';
 import { NetworkBackendSchema } from './network-backend';
 import { NicDataPathSchema } from './nic-queues';
+import { MAX_VM_DEVICES, VmDeviceSchema } from './passthrough';
 import { PlacementRulesSchema } from './placement-rules';
 import { VM_SETTING_FIELDS } from './vm-settings';
 
@@ -248,6 +249,8 @@ export const VmSpecSchema = z.object({
   seed: VolumeSchema.nullable(),
   cloudInit: CloudInitSummarySchema.optional(),
   nics: z.array(VmNicSchema).max(MAX_NICS),
+  /** The PCI and USB devices of the VM's node that the VM has reserved. Absent if there are none. */
+  devices: z.array(VmDeviceSchema).max(MAX_VM_DEVICES).optional(),
   /**
    * High availability: the VM runs only while it holds an HA claim, and restarts on another node if its node is lost.
    */

@@ -9,6 +9,7 @@
 
 import { clusterErrors } from './cluster-codes';
 import { computeErrors } from './compute-codes';
+import { deviceErrors } from './device-codes';
 import { diskErrors } from './disk-codes';
 import type { ErrorDefinition } from './error-definition';
 import { hostErrors } from './host-codes';
@@ -343,6 +344,7 @@ export const errorTable = {
 
   ...computeErrors,
   ...hostErrors,
+  ...deviceErrors,
   ...diskErrors,
 
   // --- availability and general failures

@@ -49,6 +49,7 @@ export type HostFacts = {
     readonly isFailing: boolean;
     readonly reasons: readonly string[];
   }[];
+  HOST_DEVICE_MISSING: readonly { readonly host: string; readonly device: string; readonly reason: string }[];
   HOST_MIRROR_DEGRADED: readonly { readonly host: string; readonly pool: string; readonly state: string }[];
   HOST_NFS_NOT_MOUNTED: readonly { readonly host: string; readonly pool: string; readonly source: string }[];
   HOST_CLUSTER_SHUTDOWN: readonly { readonly requestedBy: string; readonly isEmergency: boolean }[];

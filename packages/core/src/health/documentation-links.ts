@@ -53,6 +53,7 @@ export const healthCheckDocumentationLinks = {
   VM_UNMANAGED: 'guides/virtual-machines#unmanaged-vms',
   HOST_OPERATION_FAILED: 'guides/hosts#if-an-operation-fails',
   HOST_DISK_FAILING: 'guides/host-disks#health-checks-and-metrics',
+  HOST_DEVICE_MISSING: 'guides/passthrough#if-a-device-is-missing',
   HOST_MIRROR_DEGRADED: 'guides/host-disks#replace-a-disk-of-a-mirror',
   HOST_NFS_NOT_MOUNTED: 'guides/host-disks#mount-an-nfs-export',
   HOST_CLUSTER_SHUTDOWN: 'guides/cluster-shutdown#shut-down-the-cluster',

@@ -25,6 +25,14 @@ export const hostMessages = {
     remedy: `Run "quorate host disk list ${disks[0]?.host}" to see what uses the disk. Replace it in its mirror with "quorate host disk replace", or move its VMs to another pool.`,
     subject: null,
   }),
+  HOST_DEVICE_MISSING: (devices) => ({
+    severity: 'warning',
+    title: `A PCI or USB device is missing on ${nameHosts(devices)}.`,
+    impact: 'A VM that has the device cannot start. A running VM gets a USB device again when it is reconnected.',
+    evidence: describeFirst(devices, ({ host, device, reason }) => `${host}, device ${device}: ${reason}`),
+    remedy: `Run "quorate host device list ${devices[0]?.host}". Connect the hardware, or change the mapping with "quorate device set ${devices[0]?.device}".`,
+    subject: null,
+  }),
   HOST_MIRROR_DEGRADED: (mirrors) => ({
     severity: mirrors.every(({ state }) => state === 'rebuilding') ? 'warning' : 'critical',
     title: `A mirror has no redundancy on ${nameHosts(mirrors)}.`,

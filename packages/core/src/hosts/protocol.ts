@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { nodeCall } from '../compute/link';
 import { hostCall } from './call';
 import { CephMembershipSchema, cephCalls } from './ceph';
+import { DeviceIdentitySchema, deviceCalls, MAX_HOST_DEVICES } from './devices';
 import { DisksReportSchema, diskCalls } from './disks';
 import { HostNetworkReportSchema, networkCalls } from './network/report';
 import { HostSystemSchema, systemCalls } from './system';
@@ -15,6 +16,8 @@ import { HostUpdatesSchema, updateCalls } from './updates';
 export const HostReportSchema = z.object({
   /** Absent unless the host runs replicated storage. */
   ceph: CephMembershipSchema.optional(),
+  /** The PCI and USB hardware. */
+  devices: z.array(DeviceIdentitySchema).max(MAX_HOST_DEVICES).optional(),
   disks: DisksReportSchema,
   network: HostNetworkReportSchema,
   system: HostSystemSchema,
@@ -25,6 +28,7 @@ export type HostReport = z.infer<typeof HostReportSchema>;
 export const HOST_CALLS = {
   observe: hostCall(z.strictObject({}), HostReportSchema, 60_000),
   ...cephCalls,
+  ...deviceCalls,
   ...diskCalls,
   ...networkCalls,
   ...systemCalls,

@@ -25,6 +25,7 @@ export const CHANGE_KINDS = [
   'project',
   'node',
   'pool',
+  'device',
   'image',
   'vm-backup-policy',
   'backup-policy',

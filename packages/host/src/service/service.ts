@@ -7,6 +7,9 @@ import { acquireLock } from '@quorate/kit/file-lock';
 import { createCeph } from './ceph/service';
 import { createSystemdRuntime } from './ceph/systemd';
 import type { HostContext, HostHandlers } from './context';
+import { createKernelWriter } from './devices/kernel';
+import { startDevices } from './devices/service';
+import { findOpenFiles } from './disks/inspect';
 import { createDisks } from './disks/service';
 import { startNetwork } from './network/topic';
 import { serveHostCalls } from './socket';
@@ -44,15 +47,19 @@ const startTopics = async (context: HostContext): Promise<HostHandlers> => {
   const updates = await startUpdates(context);
   const listLinks = async () => (await network.observe()).links;
   const ceph = createCeph(createSystemdRuntime({ eraseDisk: disks.eraseDisk, listLinks }), context.signal);
+  const findDiskUses = disks.findNeededDisks;
+  const devices = startDevices(context, { ...createKernelWriter(context), findOpenFiles, findDiskUses, listLinks });
   return {
     observe: async () => ({
       ...(await ceph.observe().then((membership) => membership && { ceph: membership })),
+      devices: await devices.observe(),
       disks: await disks.observe(),
       network: await network.observe(),
       system: await system.observe(),
       updates: await updates.observe(),
     }),
     ...ceph.handlers,
+    ...devices.handlers,
     ...disks.handlers,
     ...network.handlers,
     ...system.handlers,

@@ -45,7 +45,7 @@ export type PreparedDevices = {
   /** The VM's own volumes that QEMU opens. The process is recorded as their client, so that it can be fenced. */
   readonly writableVolumes?: readonly Volume[];
   readonly readOnlyVolumes?: readonly Volume[];
-  /** The files in /dev that the sandbox must allow, also for a later hot-plug. */
+  /** The files in /dev, or systemd's device classes, that the sandbox must allow, also for a later hot-plug. */
   readonly hostDevices?: readonly string[];
 };
 

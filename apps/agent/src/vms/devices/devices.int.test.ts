@@ -69,7 +69,8 @@ const CASES = {
     sandbox: ['none', 1],
     isSupported: hasSwtpm,
   },
-} satisfies Record<DeviceType, DeviceCase>;
+  // Passthrough needs hardware and cannot save its memory, so it has its own tests.
+} satisfies Record<Exclude<DeviceType, 'passthrough'>, DeviceCase>;
 
 const launcher = await createTestLauncher();
 

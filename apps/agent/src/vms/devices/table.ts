@@ -10,6 +10,7 @@ import { CDROM_DEVICE } from './cdrom';
 import type { Device, DeviceSnapshots, DeviceVm, PreparedDevices, Start } from './device';
 import { DISK_DEVICE } from './disk';
 import { NIC_DEVICE } from './nic';
+import { PASSTHROUGH_DEVICE } from './passthrough';
 import { SEED_DEVICE } from './seed';
 import { TPM_DEVICE } from './tpm';
 import { UEFI_DEVICE } from './uefi';
@@ -27,6 +28,7 @@ export const DEVICES: readonly Device[] = Object.values({
   nic: NIC_DEVICE,
   uefi: UEFI_DEVICE,
   tpm: TPM_DEVICE,
+  passthrough: PASSTHROUGH_DEVICE,
 } satisfies Record<DeviceType, Device>);
 
 export const DEVICE_SNAPSHOTS: readonly DeviceSnapshots[] = DEVICES.flatMap(({ snapshots }) => snapshots ?? []);

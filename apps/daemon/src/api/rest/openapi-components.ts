@@ -45,6 +45,7 @@ const OTHER_SCHEMAS: NamedSchemas = {
     PlacementRequest: PlacementRulesInputSchema,
     PublishedPortRequest: LoadBalancerSpecSchema.shape.published.unwrap().unwrap(),
     SecurityRuleRequest: SecurityRuleSchema,
+    VmDeviceRequest: VmRequestSpecSchema.shape.devices.unwrap().element,
   },
   output: {
     AddressRange: networkKind.responseSpec.shape.range.unwrap(),
@@ -58,6 +59,7 @@ const OTHER_SCHEMAS: NamedSchemas = {
     RulePeer: SecurityRuleSchema.shape.peer,
     SecurityRule: SecurityRuleSchema,
     VmChange: VmChangeSchema,
+    VmDevice: vmKind.responseSpec.shape.devices.unwrap().element,
     VmDisk: VmDiskInfoSchema,
     VmNic: vmKind.status.nics.element,
     VmTask: VmTaskSchema,

@@ -7,6 +7,7 @@ import { exampleHostReport } from '@quorate/core/hosts/example-report';
 import type { PackageUpdate } from '@quorate/core/hosts/updates';
 import type { ApiServices } from '../../platform/rpc/services';
 import { fakeClusterShutdown } from './fake-cluster-shutdown';
+import { fakeDeviceServices } from './fake-devices';
 import { fakeHostDisks } from './fake-host-disks';
 import { fakeHostNetworks } from './fake-host-networks';
 import { fakeHostReplacements } from './fake-host-replacements';
@@ -79,6 +80,7 @@ const fakeHostOperations = (): ApiServices['hostOperations'] => {
 export const fakeHostServices = () =>
   ({
     hostOperations: fakeHostOperations(),
+    ...fakeDeviceServices(),
     hostDisks: fakeHostDisks(),
     clusterShutdown: fakeClusterShutdown(),
     hostNetworks: fakeHostNetworks(),

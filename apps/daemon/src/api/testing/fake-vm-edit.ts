@@ -42,7 +42,7 @@ export const editVm = async (vm: Vm, input: UpdateVmInput, getNetwork: GetNetwor
   const { metadata, spec } = vm;
   const { labels = metadata.labels, description = metadata.description } = input.metadata ?? {};
   const { cpus = spec.cpus, memory = spec.memory, ha = spec.ha, spread = spec.spread } = input.spec;
-  const { iso = spec.iso, secondIso = spec.secondIso } = input.spec;
+  const { iso = spec.iso, secondIso = spec.secondIso, devices = spec.devices } = input.spec;
   const running = vm.status.running ?? { cpus: spec.cpus, memoryBytes: toBytes(spec.memory), ...pickVmSettings(spec) };
   return withChanges(
     { ...vm, metadata: { ...metadata, labels, description } },
@@ -54,6 +54,7 @@ export const editVm = async (vm: Vm, input: UpdateVmInput, getNetwork: GetNetwor
         ha,
         iso: iso ?? undefined,
         secondIso: secondIso ?? undefined,
+        devices: devices?.length ? devices : undefined,
         placement: omitEmptyLists({ ...spec.placement, ...input.spec.placement }),
         spread: spread?.length ? spread : undefined,
       },

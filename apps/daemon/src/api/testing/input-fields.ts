@@ -30,6 +30,8 @@ const NEUTRAL_FIELDS = [
   ...['metadata.createdBy', 'metadata.isBuiltIn'],
   // The cluster's resources. The project's limits decide which pools it may use.
   ...['node', 'safety.get.host', 'pool', 'requiredNodeSelectors', 'preferredNodeSelectors'],
+  // A device belongs to the cluster, and its grants decide which projects may use it.
+  'devices.name',
   // These are evaluated within one VM or one project.
   ...['snapshot', 'selector', 'requiredAntiAffinity', 'preferredAntiAffinity', 'peer.name'],
   // Paths in the file systems of the named backup.

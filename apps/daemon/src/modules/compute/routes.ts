@@ -3,6 +3,7 @@ import { vmBackupPoliciesRouter } from './backup-policies/router';
 import { fileRestoreRouter } from './backups/file-restore-router';
 import { vmBackupRepositoriesRouter, vmBackupsRouter } from './backups/router';
 import { imageCatalogsRouter } from './catalogs/router';
+import { devicesRouter } from './devices/router';
 import { haRouter } from './ha-suspension/router';
 import { historyRouter } from './history/router';
 import { loadBalancersRouter } from './load-balancers/router';
@@ -21,6 +22,7 @@ import { vmsRouter } from './vms/router';
 /** The tRPC routers of the compute module, by the name under which the API serves them. */
 export const computeRoutes = {
   pools: poolsRouter,
+  devices: devicesRouter,
   images: imagesRouter,
   imageCatalogs: imageCatalogsRouter,
   vms: vmsRouter,

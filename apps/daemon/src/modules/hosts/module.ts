@@ -8,6 +8,8 @@ import { createHostCalls, relayHostCall } from './definitions/calls';
 import { joinHosts, type ListClusterHosts } from './definitions/cluster-hosts';
 import { createHostLock } from './definitions/lock';
 import { createStorageGuards, type StorageGuards } from './definitions/storage-guards';
+import { startDeviceHealth } from './devices/health';
+import { createDevicesServices } from './devices/service';
 import { startHostDisks } from './disks/service';
 import { startInventory } from './inventory/service';
 import { createHostNetworksService } from './network/service';
@@ -21,7 +23,11 @@ import type { StorageContext } from './storage/deps';
 import { type HostStorage, startHostStorage } from './storage/service';
 
 type HostsContext = ContextOf<
-  typeof createHostCalls | typeof createHostLock | typeof startHostDisks | typeof startInventory
+  | typeof createHostCalls
+  | typeof createHostLock
+  | typeof startDeviceHealth
+  | typeof startHostDisks
+  | typeof startInventory
 > &
   OperationsContext &
   ShutdownContext &
@@ -58,6 +64,7 @@ export const startHostsModule = (context: HostsContext, { cluster, compute, queu
   const storage = startHostStorage(context, { ...disksDeps, links, lock, queue });
   const storageGuards = createStorageGuards({ listHosts, readRecords, storage });
   const disks = startHostDisks(context, { ...disksDeps, storageGuards });
+  startDeviceHealth(context, disksDeps);
   const shared = { calls, compute, inventory, listHosts, storageGuards };
   const operationsDeps = { ...context, ...shared, duties: cluster.duties, lock, storage };
   const networks = createHostNetworksService({
@@ -77,6 +84,7 @@ export const startHostsModule = (context: HostsContext, { cluster, compute, queu
     metricsText: async () => (await disks.metricsText()) + (await storage.metricsText()),
     storageGuards: { ...storageGuards, readPool: storage.readPool },
     services: {
+      ...createDevicesServices(context, disksDeps),
       hostDisks: disks.api,
       hostNetworks: networks.api,
       hostReplacements: replacements.api,

@@ -1,3 +1,4 @@
+import { hostDevicesRouter } from './devices/router';
 import { hostDisksRouter } from './disks/router';
 import { hostsRouter } from './inventory/router';
 import { hostNetworksRouter } from './network/router';
@@ -8,6 +9,7 @@ import { storageRouter } from './storage/router';
 
 /** The hosts module's tRPC routers, keyed by their name in the API. */
 export const hostsRoutes = {
+  hostDevices: hostDevicesRouter,
   hostDisks: hostDisksRouter,
   hostNetworks: hostNetworksRouter,
   hostReplacements: hostReplacementsRouter,

@@ -5,6 +5,7 @@ import { acmeCertificateHandler } from './kinds/acme-certificate';
 import { alertChannelHandler } from './kinds/alert-channel';
 import { backupPolicyHandler } from './kinds/backup-policy';
 import { clusterSettingsHandler } from './kinds/cluster-settings';
+import { deviceHandler } from './kinds/device';
 import { imageHandler } from './kinds/image';
 import { imageCatalogHandler } from './kinds/image-catalog';
 import { loadBalancerHandler } from './kinds/load-balancer';
@@ -22,6 +23,7 @@ const HANDLERS: { readonly [Kind in ManifestKind]?: KindHandler<Kind> } = {
   Node: nodeHandler,
   StoragePool: storagePoolHandler,
   Project: projectHandler,
+  Device: deviceHandler,
   ImageCatalog: imageCatalogHandler,
   SSHKey: sshKeyHandler,
   AlertChannel: alertChannelHandler,

@@ -101,6 +101,7 @@ export const restTags = {
   hosts: 'cluster',
   nodes: 'vms',
   'storage pools': 'vms',
+  devices: 'vms',
   images: 'vms',
   networks: 'vms',
   vms: 'vms',

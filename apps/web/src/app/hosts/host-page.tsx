@@ -6,6 +6,7 @@ import { usePageContext } from '../../components/page-context';
 import { ReplicaHostsPanel } from '../../features/diagnostics/hosts-panel';
 import { LogPanel } from '../../features/diagnostics/log-panel';
 import { DisksPanel } from '../../features/hosts/disks-panel';
+import { HardwarePanel } from '../../features/hosts/hardware-panel';
 import { HostNetworkPanel } from '../../features/hosts/network-panel';
 import { OperationPanel } from '../../features/hosts/operation-panel';
 import { ReplacementPanels } from '../../features/hosts/replacement-panel';
@@ -23,6 +24,7 @@ import { usePreload } from '../../lib/lazy-component';
 const listSystemTabs = (name: string) => [
   { tab: 'system', label: 'System', content: <SystemPanel name={name} /> },
   { tab: 'disks', label: 'Disks', content: <DisksPanel name={name} /> },
+  { tab: 'devices', label: 'Devices', content: <HardwarePanel name={name} /> },
   { tab: 'network', label: 'Network', content: <HostNetworkPanel name={name} /> },
 ];
 

@@ -3,6 +3,7 @@
 import { useSearchParams } from 'next/navigation';
 import { usePageContext } from '../../components/page-context';
 import { ClusterShutdownAction } from '../../features/hosts/cluster-shutdown';
+import { DevicesPanel } from '../../features/hosts/devices-panel';
 import { OperationPanel } from '../../features/hosts/operation-panel';
 import { ReplacementPanels } from '../../features/hosts/replacement-panel';
 import { UpdatesPanel } from '../../features/hosts/updates-panel';
@@ -12,9 +13,16 @@ import { useReplicaMenu } from '../../features/replicas/host-replica';
 import { AppFrame } from '../app-frame';
 import { HostPage } from './host-page';
 
-/** The list of hosts, or one host if the URL has `?name=`. */
+/** The list of hosts or of devices, or one host if the URL has `?name=`. */
 export const HostsRoute = () => {
-  const name = useSearchParams().get('name');
+  const params = useSearchParams();
+  const name = params.get('name');
+  if (!name && params.get('tab') === 'devices')
+    return (
+      <AppFrame title="Devices" description="A device is PCI or USB hardware that VMs can request by name.">
+        {() => <DevicesPanel />}
+      </AppFrame>
+    );
   return name ? (
     <AppFrame title={name} ownHeading>
       {() => <HostPage key={name} name={name} />}

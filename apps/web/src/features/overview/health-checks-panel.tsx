@@ -29,6 +29,7 @@ const FIX_LINKS: Partial<Record<HealthCheckCode, { readonly label: string; reado
   VM_UNMANAGED: { label: 'View nodes', href: '/hosts' },
   HOST_OPERATION_FAILED: { label: 'View hosts', href: '/hosts' },
   HOST_DISK_FAILING: { label: 'View hosts', href: '/hosts' },
+  HOST_DEVICE_MISSING: { label: 'View hosts', href: '/hosts' },
   HOST_MIRROR_DEGRADED: { label: 'View hosts', href: '/hosts' },
   HOST_CLUSTER_SHUTDOWN: { label: 'View progress', href: '/hosts' },
   HOST_NETWORK_DEGRADED: { label: 'View hosts', href: '/hosts' },

@@ -25,6 +25,7 @@ type ChangeListProps = {
 const KIND_LABELS = {
   'security-group': 'Security group',
   network: 'Network',
+  device: 'Device',
   'load-balancer': 'Load balancer',
   user: 'User',
   'sign-in': 'Sign-in methods of',

@@ -129,13 +129,16 @@ export const findDefaultPool = <P extends HaContext['pools'][number]>(
  * Returns the draft with the HA setting that the default pool implies, unless the user has chosen one. The request then
  * states the setting, so that the VM gets what the form shows.
  */
-export const withHaDefault = <Draft extends Pick<VmDraft, 'node' | 'ha' | 'pool' | 'disks'>>(
+export const withHaDefault = <Draft extends Pick<VmDraft, 'node' | 'ha' | 'pool' | 'disks' | 'devices'>>(
   draft: Draft,
   pools: HaContext['pools'],
 ): Draft => {
   const pool = draft.ha === null && draft.pool === '' ? findDefaultPool(draft, pools) : undefined;
   if (pool === undefined) return draft;
-  return { ...draft, ha: pool.spec.shared && findHaProblem(draft, { pools, isAdmin: false }) === null };
+  return {
+    ...draft,
+    ha: !draft.devices?.length && pool.spec.shared && findHaProblem(draft, { pools, isAdmin: false }) === null,
+  };
 };
 
 const listNames = (resources: readonly Pick<Selecting<SecurityGroup>, 'metadata'>[]): string =>

@@ -60,6 +60,10 @@ export const toCreateCommand = (input: CreateVmInput, project: string | null): s
     ...option('disk', spec.diskSize),
     ...option('pool', spec.pool),
     ...option('data-disk', spec.disks?.slice(1).map(formatDisk)),
+    ...option(
+      'device',
+      spec.devices?.map((device) => device.name),
+    ),
     ...option('network', nics.length === 0 ? 'none' : nics.map(formatNic)),
     ...option('forward', forwards[0]),
     ...(spec.forwardSsh ? ['--forward-ssh'] : []),

@@ -44,7 +44,14 @@ import { BackupPolicyDialog } from './backup-policy-dialogs';
 import { CloudInitFileFields } from './cloud-init-dialog';
 import { findHaProblem, withHaDefault } from './create-vm-effects';
 import { ProtectionSection } from './create-vm-protection';
-import { AccessSection, DisksSection, LabelsSection, PlacementSection, Section } from './create-vm-sections';
+import {
+  AccessSection,
+  DevicesSection,
+  DisksSection,
+  LabelsSection,
+  PlacementSection,
+  Section,
+} from './create-vm-sections';
 import { CreateVmSummary } from './create-vm-summary';
 import { ImageSection, SizeSection } from './create-vm-tiles';
 import { type LabeledChoice, listImageChoices } from './image-choices';
@@ -220,6 +227,7 @@ const CreateVmForm = (props: FormProps) => {
           <ImageSection choices={choices} />
           <SizeSection />
           <DisksSection choices={choices} />
+          <DevicesSection />
           <Section title="Networking">
             <NicFields />
           </Section>

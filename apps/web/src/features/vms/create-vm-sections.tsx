@@ -2,13 +2,15 @@
 
 // The sections of the Create VM page that follow the operating system and the size.
 
+import { PASSTHROUGH_LIMITS } from '@quorate/core/compute/device-assignment';
 import { MAX_DISKS } from '@quorate/core/compute/vm';
 import { Plus, X } from 'lucide-react';
 import type { ReactNode } from 'react';
 import { useFieldArray, useFormContext } from 'react-hook-form';
 import { DocumentLink } from '../../components/document-link';
-import { FormCheckbox, FormSelect, FormText, FormTextArea } from '../../components/form/fields';
-import { useAllowedPools, useSavedSshKeys } from '../../lib/compute-queries';
+import { FormCheckbox, FormCheckboxList, FormSelect, FormText, FormTextArea } from '../../components/form/fields';
+import { useAllowedPools, useDevices, useSavedSshKeys } from '../../lib/compute-queries';
+import { useProject } from '../../lib/project-context';
 import { Button } from '../../ui/button';
 import { IconButton } from '../../ui/icon-button';
 import { Panel } from '../../ui/panel';
@@ -106,6 +108,24 @@ export const DisksSection = ({ choices }: { readonly choices: readonly LabeledCh
           Add disk
         </Button>
       </div>
+    </Section>
+  );
+};
+
+/** The PCI and USB devices that the project may use. The section is hidden if there are none. */
+export const DevicesSection = () => {
+  const { control, watch } = useFormContext<VmDraft>();
+  const project = useProject() ?? 'default';
+  const selected = watch('devices') ?? [];
+  // A selection stays visible after a change of the project, so that the user can clear it.
+  const options = (useDevices().data?.items ?? [])
+    .filter(({ metadata, spec }) => spec.projects.includes(project) || selected.includes(metadata.name))
+    .map(({ metadata: { name }, status }) => ({ value: name, label: `${name} (${status.available} available)` }));
+  if (options.length === 0) return null;
+  return (
+    <Section title="PCI and USB devices">
+      <FormCheckboxList control={control} name="devices" options={options} />
+      {selected.length > 0 && <p className="text-xs text-soft">{PASSTHROUGH_LIMITS}</p>}
     </Section>
   );
 };

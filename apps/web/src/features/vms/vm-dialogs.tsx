@@ -269,7 +269,8 @@ export const SnapshotDialog = ({ vm, onClose }: Props) => {
       onClose={onClose}
     >
       <NameField control={control} name="snapshot" />
-      {!isOff(vm) && (
+      {vm.spec.devices && <p>The VM has devices of its host, so neither their data nor its memory can be included.</p>}
+      {!isOff(vm) && !vm.spec.devices && (
         <FormCheckbox control={control} name="memory">
           Include the memory
         </FormCheckbox>

@@ -93,6 +93,8 @@ export type VmDraft = SettingDrafts &
     readonly pool: string;
     readonly nics: NicDraft[];
     readonly disks: DiskDraft[];
+    /** The names of the PCI and USB devices. */
+    readonly devices?: string[];
     /** One `key=value` pair per line. */
     readonly labels: string;
     readonly description: string;
@@ -304,6 +306,7 @@ export const toCreateVmInput = (draft: VmDraft, image: ImageChoice | undefined):
     ...(draft.disks.length > 0 && { disks: [{}, ...draft.disks.map(toDiskRequest)] }),
     nics,
     ...(draft.forwardSsh && supportsCloudInit(image) && { forwardSsh: true }),
+    ...(draft.devices?.length ? { devices: draft.devices.map((device) => ({ name: device })) } : {}),
     ...toPlacementRequest(draft.placement),
     ...(spread.length > 0 && { spread }),
     ...(ha !== null && { ha }),

@@ -20,6 +20,7 @@ import { type Column, DataTable } from '../../ui/data-table';
 import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
 import { getBlockedReason } from './describe-vm';
+import { VmDevicesPanel } from './vm-devices-panel';
 import { SnapshotDialog } from './vm-dialogs';
 import { CdDrivesPanel, DisksPanel } from './vm-disks-panel';
 import { EditNicsButton } from './vm-network-panel';
@@ -27,7 +28,7 @@ import { SizeFacts, type VmPanelProps } from './vm-values';
 
 type Nic = Vm['status']['nics'][number];
 
-/** The Hardware tab, which shows the VM's size and lists its disks, NICs and CD drives. */
+/** The Hardware tab, which shows the VM's size and lists its disks, NICs, CD drives and devices. */
 export const HardwarePanels = ({ vm, actions }: VmPanelProps) => (
   <>
     <Panel title="CPU and memory">
@@ -38,6 +39,7 @@ export const HardwarePanels = ({ vm, actions }: VmPanelProps) => (
     <DisksPanel vm={vm} />
     <NicsPanel vm={vm} actions={actions} />
     <CdDrivesPanel vm={vm} />
+    <VmDevicesPanel vm={vm} />
   </>
 );
 
@@ -208,6 +210,7 @@ const SnapshotActionDialog = ({
   const name = vm.metadata.fullName;
   const [expectedId] = useState(vm.metadata.id);
   const isRevert = action === 'revert';
+  const withMemory = vm.spec.devices ? 'boots, because it has devices now' : 'resumes from the saved memory state';
   return (
     <ConfirmDialog
       title={isRevert ? `Revert ${name} to snapshot ${snapshot.name}?` : `Delete snapshot ${snapshot.name}?`}
@@ -223,7 +226,7 @@ const SnapshotActionDialog = ({
     >
       <p>
         {isRevert
-          ? `All changes made since this snapshot are lost, unless another snapshot contains them. After the revert, the VM ${snapshot.hasMemory ? 'resumes from the saved memory state' : 'is stopped'}. Disks that were added since the snapshot become unused and keep their data.`
+          ? `All changes made since this snapshot are lost, unless another snapshot contains them. After the revert, the VM ${snapshot.hasMemory ? withMemory : 'is stopped'}. Disks that were added since the snapshot become unused and keep their data.`
           : "The VM's current state does not change, but you can no longer revert to this snapshot."}
       </p>
     </ConfirmDialog>

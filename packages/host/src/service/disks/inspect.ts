@@ -107,17 +107,24 @@ const findSignatureUse = async (
 const isOutdatedCopy = async (path: string): Promise<boolean> =>
   /^\s*Array State : [AR]{2} /m.test(await run('mdadm', ['--examine', path], { timeoutMs: READ_TIMEOUT_MS }));
 
-/** Finds the uses of devices that need no exclusive claim, by device path. QEMU, for example, opens a disk without one. */
-export const findOtherUses = async (): Promise<ReadonlyMap<string, DiskUse>> => {
-  const uses = new Map<string, DiskUse>();
+/** Returns a clause such as "is opened by qemu (process 7)" for each file in /dev that another process has open. */
+export const findOpenFiles = async (): Promise<ReadonlyMap<string, string>> => {
+  const uses = new Map<string, string>();
   for (const pid of (await readdir('/proc')).filter((entry) => /^\d+$/.test(entry) && entry !== `${process.pid}`)) {
     const descriptors = await readdir(`/proc/${pid}/fd`).catch(() => []);
     const files = await Promise.all(descriptors.map((fd) => readlink(`/proc/${pid}/fd/${fd}`).catch(() => '')));
     const devices = files.filter((file) => file.startsWith('/dev/'));
     const program = devices.length === 0 ? '' : (await readFile(`/proc/${pid}/comm`, 'utf8').catch(() => '')).trim();
     if (program === '' || PROBING_PROGRAM.test(program)) continue;
-    for (const path of devices) uses.set(path, { kind: 'open', message: `is opened by ${program} (process ${pid})` });
+    for (const path of devices) uses.set(path, `is opened by ${program} (process ${pid})`);
   }
+  return uses;
+};
+
+/** Finds the uses of devices that need no exclusive claim, by device path. QEMU, for example, opens a disk without one. */
+export const findOtherUses = async (): Promise<ReadonlyMap<string, DiskUse>> => {
+  const uses = new Map<string, DiskUse>();
+  for (const [path, message] of await findOpenFiles()) uses.set(path, { kind: 'open', message });
   for (const name of (await readdir('/sys/block')).filter((entry) => entry.startsWith('loop'))) {
     const backingFile = await readFile(`/sys/block/${name}/loop/backing_file`, 'utf8').catch(() => '');
     uses.set(backingFile.trim(), { kind: 'member', message: `is part of /dev/${name} (loop)` });

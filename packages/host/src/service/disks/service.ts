@@ -31,6 +31,7 @@ import {
   startMount,
   stopMount,
 } from './mounts';
+import { findNeededDisks } from './needed-disks';
 import { inspectOldStorage, readStorageFacts, type StorageFacts } from './old-storage';
 import { listMissingPackages, requirePackages } from './programs';
 import { createSmartReader } from './smart';
@@ -114,6 +115,9 @@ export const createDisks = ({ stateDir, signal }: Pick<HostContext, 'stateDir' |
         withErasedDisks({ ...request, listDisks: listBlockDisks, owned: await listOwnedStorage(store) });
       return exclusively(erase, signal);
     },
+    /** See `findNeededDisks`. The lock keeps a pool that is being created from looking unused. */
+    findNeededDisks: (paths: readonly string[]) =>
+      exclusively(async () => findNeededDisks(paths, await listOwnedStorage(store)), signal),
     /** Never throws, so that a failing disk does not hide the other topics of the report. */
     observe: (): Promise<DisksReport> =>
       observe().catch((error: Error) => ({ problem: error.message.slice(0, 200), disks: [], mounts: [] })),

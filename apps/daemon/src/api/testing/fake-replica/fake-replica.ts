@@ -12,6 +12,7 @@ import type { ApiServices } from '../../../platform/rpc/services';
 import { createPublicServer } from '../../http-server';
 import { fakeAlerts } from '../fake-alerts';
 import { fakeConsoles } from '../fake-consoles';
+import { fakeDeviceServices } from '../fake-devices';
 import { fakeDuties } from '../fake-duties';
 import { fakeFiles } from '../fake-files';
 import { fakeHa } from '../fake-ha';
@@ -132,6 +133,7 @@ export const startFakeReplica = async (options: FakeReplicaOptions): Promise<Fak
     history: fakeHistory(status, vms),
     kv: fakeKv(hasSampleData, cluster.requireQuorum),
     files: fakeFiles(hasSampleData),
+    ...fakeDeviceServices(hasSampleData),
     loadBalancers: fakeLoadBalancers(hasSampleData),
     networks,
     images: fakeImages(hasSampleData),

@@ -43,6 +43,7 @@ const ServersSchema = z.object({
   ceph: z.object({ monitors: z.array(z.string()) }).nullish(),
   s3: z.object({ endpoint: z.string().nullish(), bucket: z.string().nullish() }).nullish(),
 });
+const DeviceSchema = z.object({ spec: z.looseObject({ projects: z.array(z.string()) }) });
 const SpecSchema = z.object({ spec: z.unknown() });
 /** The fields that say nothing about the effect of a record. */
 const BOOKKEEPING = /^(metadata|id|createdAt\w*|createdBy|updatedAt\w*|updatedBy)\b/;
@@ -87,6 +88,16 @@ export const describeResources = (data: DataSets): RecordChange[] => [
       current && target
         ? describeFields(current.spec, target.spec)
         : [{ text: JSON.stringify((current ?? target)?.spec) }],
+  }),
+  ...describeKind(data, {
+    storedKind: 'compute/devices',
+    kind: 'device',
+    schema: DeviceSchema,
+    compare: (current, target) => {
+      const added = (target?.spec.projects ?? []).filter((project) => !current?.spec.projects.includes(project));
+      const grants = added.map((project) => ({ text: `Project ${project} may use the device.`, opensAccess: true }));
+      return [...grants, ...describeFields(current?.spec ?? {}, target?.spec ?? {})];
+    },
   }),
   // These kinds have secrets or URLs with passwords, so only the names of their fields are shown.
   ...describeFieldNames(data, 'compute/pools', 'pool'),

@@ -2,6 +2,7 @@
  * The part of a backup's manifest that describes the VM's disks and NICs. It is derived from the schemas of the spec,
  * so a new field of a disk or NIC is backed up and restored without a change here.
  */
+import { MAX_VM_DEVICES, VmDeviceSchema } from '@quorate/core/compute/passthrough';
 import {
   ComputeNameSchema,
   MAX_DISKS,
@@ -26,6 +27,11 @@ export const BackupDevicesSchema = z.looseObject({
   /** The pool of each disk, in the same order. */
   pools: z.array(ComputeNameSchema).max(MAX_DISKS).optional(),
   ha: z.boolean(),
+  /** The names of the PCI and USB devices, which a restore reports and never assigns. */
+  passthrough: z
+    .array(VmDeviceSchema.pick({ name: true }))
+    .max(MAX_VM_DEVICES)
+    .optional(),
   /** What Quorate knows about the accounts in the guest. */
   guest: GuestSchema.loose(),
 });
@@ -37,6 +43,7 @@ export const toBackupDevices = ({ disks, nics, ha, ...spec }: VmSpec): BackupDev
   nics: nics.map((nic) => NicOptionsSchema.parse(nic)),
   pools: disks.map(({ volume }) => volume.pool.name),
   ha,
+  ...(spec.devices && { passthrough: spec.devices.map(({ name }) => ({ name })) }),
   guest: GuestSchema.parse(spec),
 });
 

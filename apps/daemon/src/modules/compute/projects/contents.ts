@@ -7,16 +7,18 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { Compare } from '@quorate/etcd/api';
 import type { Resources } from '../../../platform/resources/resource-store';
 import { keysForKind, keysForResource } from '../../../platform/store/keys';
+import { readDeviceDefinitions } from '../definitions/device';
 import { isDefaultNetwork } from '../definitions/network';
 import { createProjectsStore } from '../definitions/project';
 import { RESOURCE_DEFINITIONS } from '../definitions/resources';
+import { createVmsStore } from '../definitions/vm';
 import { getVmBackupIndex } from '../definitions/vm-backup-index';
 import { formatNames } from '../pools/deps';
 
 const FILES = keysForKind('files/names');
 
 /**
- * Checks that a project has no VM backups, no image uploads, and no resources other than its default network.
+ * Checks that a project has no VM backups, no image uploads, no device grants, and no resources other than its default network.
  *
  * @returns Comparisons that fail if any of these was created after the check.
  * @throws AppError `IN_USE`, with the names of what the project contains.
@@ -63,5 +65,18 @@ export const requireEmpty = async (resources: Resources, project: string, signal
       hint: `Delete these resources first. Only an empty project can be deleted.${ownBackups.length > 0 ? ` ${backupsHint}` : ''}`,
     });
   const keys = [...kinds.map(({ kind }) => keysForResource(kind.plural)), keysForKind('compute/vm-backups'), FILES];
-  return keys.map(({ prefix }) => ({ kind: 'none-created-after', prefix, revision }));
+  const created = keys.map(({ prefix }): Compare => ({ kind: 'none-created-after', prefix, revision }));
+  return [...created, ...(await requireNoGrants(resources, project, signal))];
+};
+
+/** A later project with the same name would inherit a grant. Every change of a device updates the allocation guard. */
+const requireNoGrants = async (resources: Resources, project: string, signal: AbortSignal) => {
+  const { allocationGuard } = await createVmsStore(resources).inventory(signal);
+  const definitions = await readDeviceDefinitions(resources, signal);
+  const granted = [...definitions].flatMap(([name, { projects }]) => (projects.includes(project) ? [name] : []));
+  if (granted.length === 0) return allocationGuard.compares;
+  throw new AppError('IN_USE', {
+    message: `project ${project} still has grants for devices (${formatNames(granted)})`,
+    hint: `Revoke each grant first, for example with "quorate device revoke ${granted[0]} ${project}".`,
+  });
 };

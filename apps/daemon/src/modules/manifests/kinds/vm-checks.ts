@@ -1,8 +1,10 @@
 /** Runs the checks of the VM service that need no node, so that a plan reports their errors before anything changes. */
+
 import { isCatalogImageName } from '@quorate/core/api/image-catalogs';
 import { TINY_IMAGE, toImageDefaults } from '@quorate/core/api/images';
 import type { DiskSpec } from '@quorate/core/api/vm-spec';
 import { BUILT_IN_CATALOGS } from '@quorate/core/catalog/built-in-catalogs';
+import { requireUsableDevices } from '@quorate/core/compute/device-assignment';
 import { chooseVmSettings, validateVmSettings } from '@quorate/core/compute/hardware-rules';
 import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
 import { getPoolCapabilities } from '@quorate/core/compute/pool-types';
@@ -61,6 +63,7 @@ export const validateVm = async (target: Target<'VM'>, context: PlanContext): Pr
   atField(['spec'], () => validateVmSettings(settings));
   atField(['spec', 'disks'], () => validateDisks(settings, disks));
   validateImages(target, context);
+  validateDevices(target, context);
   if (spec.ha) requireSharedPools(target, context);
   if (spec.cloudInit === undefined) return;
   // Hashing a password is slow.
@@ -77,6 +80,12 @@ export const validateVm = async (target: Target<'VM'>, context: PlanContext): Pr
   if (unreachable !== undefined && isReplacement && !options.allowInvalid)
     throw fieldError(['spec', 'cloudInit'], unreachable.message, 'The VM would be replaced, and would get new MACs.');
   atField(['spec', 'cloudInit'], () => requireSupportedByImage(disks[0]?.image, seed));
+};
+
+const validateDevices = ({ name, project, spec: { devices, ha } }: Described<'VM'>, context: PlanContext): void => {
+  const all = [...context.existing('Device'), ...context.desired('Device')];
+  const definitions = new Map(all.map(([device, { spec }]) => [device, spec]));
+  atField(['spec', 'devices'], () => requireUsableDevices({ name, project, devices, ha }, definitions));
 };
 
 const validateImages = ({ spec }: Described<'VM'>, context: PlanContext): void => {

@@ -22,6 +22,7 @@ const RESTART_FIELDS = [
   'cpus',
   'memory',
   'cloudInit',
+  'devices',
   ...VM_SETTING_ENTRIES.filter(([, { needsRestart }]) => needsRestart).map(([name]) => name),
 ];
 
@@ -38,7 +39,7 @@ export const exportVm = ({ project, spec }: Described<'VM'>, context: PlanContex
   spread: spec.spread?.map((other) => getLocalName(other)),
 });
 
-/** Implements `KindHandler.resolve`. Omitted ISO images and placement rules are removed, and other fields are kept. */
+/** Implements `KindHandler.resolve`. Omitted ISO images, devices and placement rules are removed. Others are kept. */
 export const resolveVm = async (target: Target<'VM'>, context: PlanContext): Promise<Spec> => {
   const { project, spec, current } = target;
   const resolveIso = (field: 'iso' | 'secondIso', image = spec[field]) =>
@@ -51,6 +52,9 @@ export const resolveVm = async (target: Target<'VM'>, context: PlanContext): Pro
     iso: resolveIso('iso'),
     secondIso: resolveIso('secondIso'),
     nics: resolveNics(target, context),
+    devices: spec.devices?.length
+      ? spec.devices.map(({ name, boot }) => ({ name, boot: boot || undefined }))
+      : undefined,
     cloudInit: await resolveCloudInit(target, context),
     placement: omitEmptyLists(spec.placement),
     spread: spread?.length ? spread : undefined,

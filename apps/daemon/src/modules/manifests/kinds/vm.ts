@@ -78,6 +78,7 @@ const planUpdate = async (update: Update<'VM'>, context: PlanContext): Promise<S
     iso: toShortImageName(spec.iso, project, context) ?? null,
     secondIso: toShortImageName(spec.secondIso, project, context) ?? null,
     nics: toNicRequests(spec.nics, current.spec.nics),
+    devices: spec.devices ?? [],
     ha: spec.ha,
     placement: { ...noSelectors, ...spec.placement },
     spread: spec.spread ?? [],
@@ -98,7 +99,7 @@ const planUpdate = async (update: Update<'VM'>, context: PlanContext): Promise<S
 export const vmHandler: KindHandler<'VM'> = {
   readProcedure: 'vms.get',
   labelProcedure: 'vms.setMetadata',
-  uses: ['Node', 'StoragePool', 'ImageCatalog', 'Network', 'Image', 'LoadBalancer'],
+  uses: ['Node', 'StoragePool', 'Device', 'ImageCatalog', 'Network', 'Image', 'LoadBalancer'],
   secretFields: ['password', 'sshKeys', 'userData', 'userDataBase64', 'networkConfig'].map(
     (field) => `cloudInit.${field}`,
   ),

@@ -9,6 +9,7 @@ import type { AuditEntry } from '@quorate/core/audit/entry';
 import { formatForward } from '@quorate/core/compute/forward';
 import { listPlacementRules, mergePlacementRules, NO_PLACEMENT_RULES } from '@quorate/core/compute/placement-rules';
 import { formatVmSetting, getVmSettings, VM_SETTING_ENTRIES } from '@quorate/core/compute/vm-settings';
+import { describeVmDevices } from '@quorate/core/descriptions/devices';
 import { toBytes } from '@quorate/core/resources/size';
 import { formatBytes, pluralize } from '@quorate/core/text/format';
 import { z } from 'zod';
@@ -117,6 +118,7 @@ const listFields = ({ metadata, spec }: AuditedVm): ReadonlyMap<string, string |
     ['CD drive 1', spec.iso],
     ['CD drive 2', spec.secondIso],
     ...spec.nics.map((nic) => [`NIC ${nic.mac}`, describeNic(nic)] as const),
+    ['Devices', describeVmDevices(spec.devices) ?? undefined],
     [PLACEMENT_FIELD, join(listPlacementRules(rules).map((rule) => rule.join(' ')))],
     ...VM_SETTING_ENTRIES.map(([name, { label }]) => [label, formatVmSetting(settings[name])] as const),
   ]);

@@ -42,7 +42,7 @@ const findDefaultPool = (
 
 /**
  * Returns the request with the default pool, if the request names no pool and the VM can use that pool. An omitted `ha`
- * then becomes true if the pools of all disks support HA. `request` must have its short forms.
+ * then becomes true if the pools of all disks support HA and the VM has no devices. `request` must have its short forms.
  *
  * @param vm.findHaProblem - Returns why a node's mount of a shared pool is unsafe for HA, or null.
  */
@@ -55,6 +55,7 @@ export const applyDefaultPool = async (
   const supportsHa = async (candidate: KnownPool) => candidate.isShared && (await vm.findHaProblem(candidate)) === null;
   if (request.ha && !(await supportsHa(pool))) return request;
   const dataPools = vm.cluster.pools.filter(({ place }) => request.disks?.some((disk) => disk.pool === place.name));
+  if (request.devices?.length) return { ...request, pool: pool.place.name };
   const ha = request.ha ?? (await Promise.all([pool, ...dataPools].map(supportsHa))).every(Boolean);
   return { ...request, pool: pool.place.name, ha };
 };

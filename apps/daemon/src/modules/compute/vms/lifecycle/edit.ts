@@ -34,6 +34,7 @@ import { getDefaultRouteWarnings, planEditedNics } from './edit-nics';
 import { provideFirmwareForEdit, removeFirmwareOfEdit } from './firmware';
 import { planEditedSettings } from './hardware';
 import { resolveIsos, withInsertedIsos } from './isos';
+import { getDeviceWarnings, planEditedDevices } from './plan-devices';
 import { validateDisks } from './plan-disks';
 
 export const createEditOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
@@ -71,7 +72,10 @@ const planEdit = async (
   const { node, spec: current } = record;
   const { cpus = current.cpus, ha = current.ha, iso, secondIso } = input.spec;
   const memoryBytes = toBytes(input.spec.memory) ?? current.memoryBytes;
-  const { inventory, nodes, planNics, place, pool, requireSizeFits } = await readPlacementState(deps, signal);
+  const { inventory, nodes, planNics, planDevices, place, pool, requireSizeFits } = await readPlacementState(
+    deps,
+    signal,
+  );
   if (ha !== current.ha) await requireStopped(deps, { record, to: 'change its high availability setting' }, signal);
   const unsharedDisk = getAllDisks(current).find(({ volume }) => !pool(volume.pool.name).isShared);
   if (ha && unsharedDisk !== undefined)
@@ -88,6 +92,7 @@ const planEdit = async (
     ...planEditedSettings(record, input.spec, nodes),
     placement: planPlacementRules(deps, current, input.spec),
     nics,
+    devices: await planEditedDevices(deps, { record, requests: input.spec.devices, planDevices }, signal),
     iso: iso === null ? null : current.iso,
     secondIso: secondIso === null ? undefined : current.secondIso,
   };
@@ -108,6 +113,7 @@ const planEdit = async (
     warnings: [
       ...(nics === current.nics ? [] : getCustomNetworkWarnings(spec)),
       ...getDefaultRouteWarnings(record, nics),
+      ...getDeviceWarnings(current.devices, spec.devices),
       ...(cpus === current.cpus ? [] : getCpuWarnings(updated, nodes)),
     ],
     allocationGuard: inventory.allocationGuard,

@@ -21,6 +21,7 @@ import { withTimeout } from '@quorate/kit/abort';
 import { admitVmNetworks } from '../../admission/network-budgets';
 import { admitVmPoolUse } from '../../admission/pool-shares';
 import { readUsage } from '../../admission/usage';
+import { admitVmDevices } from '../../admission/vm-devices';
 import { createLoadBalancersStore, type LoadBalancersStore } from '../../definitions/load-balancer';
 import { imageResource } from '../../definitions/pool';
 import { createProjectsStore, requireProject } from '../../definitions/project';
@@ -53,6 +54,7 @@ const BLOCKER_CODES = [
   'INVALID_INPUT',
   'NODE_UNREACHABLE',
   'NOT_FOUND',
+  'PROJECT_RESTRICTED',
   'QUOTA_EXCEEDED',
   'VM_BUSY',
   'VM_STATE',
@@ -125,6 +127,7 @@ export const planMove = async (deps: VmsDeps, { vm, input }: Pick<Move, 'vm' | '
   const { compares, then } = allocationGuard;
   await attempt(move, () => admitVmNetworks(resources, { before: undefined, after: record, allocationGuard }, signal));
   await attempt(move, () => admitVmPoolUse(deps, { before: undefined, after: record, allocationGuard }, signal));
+  await attempt(move, () => admitVmDevices(resources, { before: vm.value, after: record, allocationGuard }, signal));
   const effects = await describeMoveEffects(deps, { vm, spec, nics, cluster, balancers }, signal);
   const preview: VmMovePlan = {
     name: vm.name,

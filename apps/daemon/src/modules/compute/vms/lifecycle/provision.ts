@@ -7,6 +7,7 @@ import { randomBytes } from 'node:crypto';
 import type { NicSpec } from '@quorate/core/api/vm-spec';
 import { type CloneVmInput, type CreateVmInput, type VmTask, vmKind } from '@quorate/core/api/vms';
 import { getRequiredCapabilities } from '@quorate/core/compute/capabilities';
+import { getOmittedDeviceWarnings, requireUsableDevices } from '@quorate/core/compute/device-assignment';
 import { listFirmwareKinds, nameFirmwareVolumes } from '@quorate/core/compute/firmware';
 import {
   getCopyFirstWarnings,
@@ -39,6 +40,7 @@ import { applyDefaultPool } from './default-pool';
 import { planNewSettings } from './hardware';
 import { resolveIsos } from './isos';
 import { applyImageDefaults } from './new-vm-image';
+import { getDeviceWarnings } from './plan-devices';
 import { choosePool, planNewVmDisks, withShortForms } from './plan-disks';
 import { planRestoredVm, type RestoreRequest } from './restore-plan';
 import { waitForFirstNode } from './wait-for-local-node';
@@ -103,6 +105,8 @@ export const planCreate = async (
     readProjectLimits(deps, project, signal),
   ]);
   const { nodes } = cluster;
+  const deviceRequest = { name, project, devices: request.devices };
+  requireUsableDevices({ ...deviceRequest, ha: request.ha }, cluster.devices);
   const { image, iso, cpus, memoryBytes, diskBytes } = await applyImageDefaults(
     deps,
     { project, request, nodes },
@@ -127,8 +131,7 @@ export const planCreate = async (
   const pools = plannedDisks.map((disk) => ({ name: disk.pool.name, bytes: 0 }));
   const place = createNewVmPlacer(deps, { cluster, disks: plannedDisks }, signal);
   const node = await place({
-    name,
-    project,
+    ...deviceRequest,
     cpus,
     memoryBytes: start ? memoryBytes : 0,
     pools,
@@ -144,6 +147,7 @@ export const planCreate = async (
   }));
   const seed = seedPlan.summary === undefined ? null : volume(pool, 'seed', 'raw');
   const access = {
+    devices: cluster.planDevices(deviceRequest, node),
     loginUser: seedPlan.user,
     cloudInit: seedPlan.summary,
     nics: request.forwardSsh ? await withSshForward(deps, { node, nics, limits }, signal) : nics,
@@ -158,7 +162,7 @@ export const planCreate = async (
     audited: { before: null, after: toAuditedVm(record, isoNames) },
     payload: { ...isoNames, ...seedPlan.payload, hasDefaultSize: request.diskSize === undefined },
     secrets: Object.keys(seedPlan.payload),
-    warnings: [...seedPlan.warnings, ...getCpuWarnings(record, nodes)],
+    warnings: [...seedPlan.warnings, ...getCpuWarnings(record, nodes), ...getDeviceWarnings([], spec.devices)],
     allocationGuard: cluster.inventory.allocationGuard,
   };
 };
@@ -196,6 +200,7 @@ const planClone = async (
     memoryBytes: start ? originalSpec.memoryBytes : 0,
     pools,
     nics,
+    devices: undefined,
     node,
     labels: original.value.metadata?.labels,
     ignoresRules: !start,
@@ -211,6 +216,7 @@ const planClone = async (
     ...nameFirmwareVolumes({ ...fields, disks }, listFirmwareKinds(originalSpec)),
     disks,
     unusedDisks: undefined,
+    devices: undefined,
     // A clone has its own addresses, so it does not conflict with the source of an imported VM.
     imported: undefined,
     nics,
@@ -224,7 +230,7 @@ const planClone = async (
   return {
     records: isLive ? [clone] : [clone, original],
     payload: { from: name, ...(isLive && { liveId: originalSpec.id }) },
-    warnings: [...warnings, ...getCustomNetworkWarnings(spec)],
+    warnings: [...warnings, ...getCustomNetworkWarnings(spec), ...getOmittedDeviceWarnings(originalSpec.devices, as)],
     allocationGuard: cluster.inventory.allocationGuard,
   };
 };
@@ -271,6 +277,7 @@ const planRestore = async (deps: VmsDeps, input: RestoreRequest, context: Reques
     warnings: [
       ...(restored.isCopy ? await readCopyWarnings(deps, { spec, labels, originalName: template.name }, signal) : []),
       ...restored.warnings,
+      ...getOmittedDeviceWarnings(template.devices.passthrough, name),
       ...getCopyFirstWarnings(spec, input),
     ],
     allocationGuard: cluster.inventory.allocationGuard,

@@ -1,5 +1,6 @@
 /** Creates and deletes the snapshots of a VM, and reverts a VM to a snapshot. */
 import type { CreateVmSnapshotInput, VmSnapshotInput } from '@quorate/core/api/vms';
+import { nameDevices } from '@quorate/core/compute/passthrough';
 import { ComputeNameSchema, nameMemoryVolume, type VmSnapshot, type VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { getDiskLayout, withSnapshotDisks } from '@quorate/core/compute/vm-disks';
@@ -47,7 +48,17 @@ export const createSnapshotOperations = (deps: VmsDeps) => {
           message: `VM ${spec.name} is not running, so it has no memory to save`,
           hint: 'Create the snapshot without memory.',
         });
-      return { payload: { snapshot, hasMemory: memory }, plannedSpec: withPlannedSnapshot(spec, snapshot, memory) };
+      const devices = nameDevices(spec.devices);
+      if (memory && devices !== null)
+        throw new AppError('INVALID_INPUT', {
+          message: `the memory of VM ${spec.name} cannot be saved, because the VM has ${devices}`,
+          hint: 'Create the snapshot without memory.',
+        });
+      return {
+        payload: { snapshot, hasMemory: memory },
+        plannedSpec: withPlannedSnapshot(spec, snapshot, memory),
+        warnings: warnAboutDevices(spec, `The snapshot does not contain any data on ${devices}.`),
+      };
     }),
     revert: defineOperation('vm.revert', async (record, { snapshot }: VmSnapshotInput, signal) => {
       const { hasMemory } = requireSnapshot(record.spec, snapshot);
@@ -57,13 +68,21 @@ export const createSnapshotOperations = (deps: VmsDeps) => {
         const requirements = { ...getRequirements(record.spec), ...(record.desired !== 'stopped' && ifRunning) };
         await (await readPlacementState(deps, signal)).place({ ...requirements, node: record.node });
       }
-      return { payload: { snapshot, hasMemory } };
+      const devices = nameDevices(record.spec.devices);
+      const boot = hasMemory
+        ? ' The guest boots from its disks, because the saved memory does not fit that hardware.'
+        : '';
+      const warnings = warnAboutDevices(record.spec, `The revert does not change any data on ${devices}.${boot}`);
+      return { payload: { snapshot, hasMemory }, warnings };
     }),
     deleteSnapshot: defineOperation('vm.delete-snapshot', ({ spec }, { snapshot }: VmSnapshotInput) => ({
       payload: { snapshot: requireSnapshot(spec, snapshot).name },
     })),
   };
 };
+
+const warnAboutDevices = ({ devices }: VmSpec, message: string) =>
+  devices?.length ? [{ code: 'DEVICES_OMITTED', message }] : [];
 
 /** Returns the spec that counts toward the quotas until the node has described the snapshot. */
 const withPlannedSnapshot = (spec: VmSpec, name: string, hasMemory: boolean): VmSpec => ({

@@ -182,6 +182,8 @@ const planRecord = async (deps: VmsDeps, adoption: Adoption, { actor, signal }: 
     iso: null,
     secondIso: undefined,
     placement: reported.placement && { ...reported.placement, spread: [] },
+    // A running process has its devices, so admission requires their grants. A stopped VM must request them again.
+    devices: toDesiredState(copy.status) === 'running' ? reported.devices : undefined,
     // Without a signature, nothing shows that the VM's pools are shared and that no other cluster restarts the VM.
     ha: signed?.spec.ha ?? false,
     restore: signed === undefined ? await planUnsignedRestore(deps, adoption, signal) : signed.spec.restore,

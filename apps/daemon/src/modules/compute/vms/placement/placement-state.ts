@@ -6,6 +6,7 @@
 import type { NicRequest } from '@quorate/core/api/vm-spec';
 import { getRequiredCapabilities } from '@quorate/core/compute/capabilities';
 import { createClusterLoad, type PlacementVm } from '@quorate/core/compute/cluster-load';
+import { assignDevices, requireUsableDevices } from '@quorate/core/compute/device-assignment';
 import { ipv4ToNumber } from '@quorate/core/compute/network';
 import type { NodeInfo } from '@quorate/core/compute/node';
 import {
@@ -30,6 +31,7 @@ import { isAllowed } from '@quorate/core/compute/project-limits';
 import type { VmNic, VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Labels } from '@quorate/core/resources/metadata';
+import { readDeviceDefinitions } from '../../definitions/device';
 import { createHoldStore } from '../../definitions/hold';
 import { createSecurityGroupsStore } from '../../definitions/security-group';
 import type { KnownPool } from '../../pools/deps';
@@ -38,7 +40,7 @@ import { toSpreadEntry } from '../state/spread';
 import { probeNode } from './node-probe';
 
 type VmRequirements = Omit<PlacementRequest, 'vm'> &
-  Pick<PlacementVm, 'capabilities'> &
+  Pick<PlacementVm, 'capabilities' | 'devices'> &
   Pick<VmSpec, 'name' | 'project' | 'cpus' | 'placement'> & {
     /** The memory to allocate, or 0 if the VM will not be started. In that case, no vCPUs are allocated either. */
     readonly memoryBytes: number;
@@ -81,9 +83,14 @@ export const readPlacementState = async (deps: VmsDeps, signal: AbortSignal, { i
     createHoldStore(deps.resources).read(signal),
     groups.read(signal),
   ]);
-  const [nodes, pools] = await Promise.all([deps.nodes(signal), deps.pools.known(signal)]);
+  const [nodes, pools, devices] = await Promise.all([
+    deps.nodes(signal),
+    deps.pools.known(signal),
+    readDeviceDefinitions(deps.resources, signal),
+  ]);
   const cluster: PlacementCluster = {
     nodes,
+    devices,
     securityGroups: [...groups.definitions(), ...(hold?.groups.values() ?? [])].filter((group) => group !== null),
     load: createClusterLoad(allocations.load),
     poolNodes: new Map(pools.map((entry) => [entry.place.name, new Set(entry.nodes)])),
@@ -135,6 +142,8 @@ export const readPlacementState = async (deps: VmsDeps, signal: AbortSignal, { i
       const addresses = withAvoidedAddresses(allocations.addresses, { project, avoided });
       return deps.networks.planNics({ name, project, requests, currentNics, node, neighbors, addresses }, signal);
     },
+    devices,
+    planDevices: createDevicePlanner({ devices, load: cluster.load }),
     /** Chooses a node and returns its name. Throws `NOT_FOUND` for an unknown pool, or a `toPlacementError`. */
     place: async (requirements: VmRequirements): Promise<string> => {
       const { request, evaluations } = await evaluate(requirements);
@@ -181,6 +190,7 @@ export const getRequirements = ({
   nics,
   placement,
   ha: settings.ha,
+  devices: settings.devices,
   capabilities: getRequiredCapabilities(settings),
 });
 
@@ -211,6 +221,20 @@ export const planPlacementRules = (
     spread: spread?.map((name) => toSpreadEntry(name, project, store.cache)),
   });
 
+const createDevicePlanner =
+  ({ devices: definitions, load }: Required<Pick<PlacementCluster, 'devices' | 'load'>>) =>
+  /** Assigns the hardware of a node. Throws like `requireUsableDevices`, or `NODE_UNSCHEDULABLE`. */
+  (vm: Pick<PlacementVm, 'name' | 'project' | 'devices'>, node: string): VmSpec['devices'] => {
+    if (!vm.devices?.length) return undefined;
+    requireUsableDevices(vm, definitions);
+    const result = assignDevices(vm, { name: node, definitions, vms: load.on(node).vms.values() });
+    if ('devices' in result) return result.devices;
+    throw new AppError('NODE_UNSCHEDULABLE', {
+      message: `VM ${vm.name} cannot get its devices: ${result.problem}`,
+      hint: 'Run "quorate device list". Remove the device from another VM, or migrate this VM to a node with a free one first.',
+    });
+  };
+
 const withAvoidedAddresses = (
   addresses: VmsDeps['allocations']['addresses'],
   { project, avoided }: Required<Pick<NicsRequest, 'project' | 'avoided'>>,
@@ -238,6 +262,7 @@ const toVm = ({ store }: VmsDeps, requirements: VmRequirements): PlacementVm => 
     rules: compileRules(placement),
     pools: pools.map((pool) => pool.name),
     capabilities: requirements.capabilities,
+    devices: requirements.devices,
     nics,
   };
 };

@@ -4,6 +4,7 @@
  * record.
  */
 import type { SiteRestoreOptions } from '@quorate/core/api/site';
+import { getOmittedDeviceWarnings } from '@quorate/core/compute/device-assignment';
 import { getCopyFirstWarnings, planInstantRestore } from '@quorate/core/compute/instant-restore';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import { isAllowed } from '@quorate/core/compute/project-limits';
@@ -140,9 +141,16 @@ const planRecovery = async (deps: VmsDeps, { value: record, modRevision }: Store
   const required = getOwnedVolumes({ ...record.spec, snapshots: [] });
   const hasSurvived = required.every((volume) => includesVolume(surviving, volume));
   if (hasSurvived) await requireNoLaterMove(deps, { value: record, modRevision }, signal);
-  const { spec, source, changes } = hasSurvived
+  const {
+    spec: recovered,
+    source,
+    changes,
+  } = hasSurvived
     ? { spec: record.spec, source: null, changes: [`VM ${request.name} uses its existing disks, not a backup.`] }
     : await planFromBackup(deps, record.spec, planning);
+  // The devices were part of the lost host.
+  const { devices, ...spec } = recovered;
+  changes.push(...getOmittedDeviceWarnings(devices, spec.name).map(({ message }) => message));
   for (const { name, pool } of surviving.filter((volume) => !includesVolume(getOwnedVolumes(spec), volume)))
     changes.push(
       `VM ${spec.name} no longer uses volume ${name}, which has survived in storage pool ${pool.name} and may contain newer data than the backup.`,

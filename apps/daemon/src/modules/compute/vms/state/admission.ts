@@ -17,6 +17,7 @@ import { admitVmNetworks } from '../../admission/network-budgets';
 import { admitVmPoolUse } from '../../admission/pool-shares';
 import { measureBytes, requireRecordBytes } from '../../admission/record-budgets';
 import { getCountedUsage, mayBeRunning } from '../../admission/usage';
+import { admitVmDevices } from '../../admission/vm-devices';
 import { getRecordedUsage, requireQuota } from '../../admission/vm-quota';
 import { planVmRelease } from '../../definitions/hold';
 import { requireProject } from '../../definitions/project';
@@ -64,6 +65,7 @@ export const admitVm = async (
   let guard = allocationGuard ?? inventory?.allocationGuard;
   if (!checksOnlyQuota)
     guard = await admitVmNetworks(resources, { before, after: { ...after, spec }, allocationGuard: guard }, signal);
+  guard = await admitVmDevices(resources, { before, after, allocationGuard: guard }, signal);
   if (needsMore(change)) {
     const request = { ...change, project: spec.project, vm: spec.name, allocationGuard: guard };
     guard = await admitToProject(resources, request, signal);

@@ -50,6 +50,7 @@ export const describeVm = (record: VmRecord, toImageName = (fullName: string) =>
     iso: spec.iso ? toImageName(spec.iso.image) : undefined,
     secondIso: spec.secondIso && toImageName(spec.secondIso.image),
     nics: spec.nics.map(describeNic),
+    devices: spec.devices?.map(({ name, boot }) => ({ name, boot })),
     cloudInit: spec.loginUser === undefined ? undefined : { user: spec.loginUser },
     placement: omitEmptyLists(placement),
     spread: spread.length > 0 ? spread : undefined,

@@ -1,0 +1,39 @@
+/** Checks the PCI and USB devices in the write of a VM's record, whichever operation has planned that write. */
+import { isDeepStrictEqual } from 'node:util';
+import { assignDevices, requireUsableDevices } from '@quorate/core/compute/device-assignment';
+import { AppError } from '@quorate/core/errors/app-error';
+import type { Resources } from '../../../platform/resources/resource-store';
+import type { Txn } from '../../../platform/store/txn';
+import { readDeviceDefinitions } from '../definitions/device';
+import { createVmsStore, type VmRecord } from '../definitions/vm';
+
+type VmWrite = {
+  readonly before: VmRecord | undefined;
+  readonly after: VmRecord;
+  readonly allocationGuard?: Txn | undefined;
+};
+
+/**
+ * Checks that the VM's project has a grant for each device, and that no other VM has the same hardware. A write that
+ * changes neither the devices nor the VM's place always passes.
+ *
+ * @returns The guard that the transaction must include in place of `allocationGuard`.
+ * @throws AppError `PROJECT_RESTRICTED`, `INVALID_INPUT` or `IN_USE`.
+ */
+export const admitVmDevices = async (
+  resources: Resources,
+  { before, after, allocationGuard }: VmWrite,
+  signal: AbortSignal,
+): Promise<Txn | undefined> => {
+  const { spec, node } = after;
+  const toInputs = (record: VmRecord) => [record.node, record.spec.project, record.spec.ha, record.spec.devices];
+  if (!spec.devices?.length || (before && isDeepStrictEqual(toInputs(before), toInputs(after)))) return allocationGuard;
+  const store = createVmsStore(resources);
+  const guard = allocationGuard ?? (await store.inventory(signal)).allocationGuard;
+  const definitions = await readDeviceDefinitions(resources, signal);
+  requireUsableDevices(spec, definitions);
+  const vms = store.cache.find('node', node).flatMap(({ value }) => (value.spec.id === spec.id ? [] : [value.spec]));
+  const result = assignDevices(spec, { name: node, definitions, vms });
+  if ('devices' in result) return guard;
+  throw new AppError('IN_USE', { message: result.problem, hint: 'Stop the VM, and remove the device from it.' });
+};

@@ -1,0 +1,210 @@
+/** Tests named devices and the VMs that reserve them, against real etcd and with fake nodes. */
+import { createHash, randomUUID } from 'node:crypto';
+import { deviceKind } from '@quorate/core/api/devices';
+import { projectKind } from '@quorate/core/api/projects';
+import { vmKind } from '@quorate/core/api/vms';
+import type { HostDevice } from '@quorate/core/hosts/devices';
+import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { systemClock } from '@quorate/kit/clock';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import type { z } from 'zod';
+import { createResources } from '../../../platform/resources/resource-store';
+import { deviceResource } from '../../compute/definitions/device';
+import { createVmsStore } from '../../compute/definitions/vm';
+import { toBackupDevices } from '../../compute/definitions/vm-backup-devices';
+import { fakeNode, startReplica } from '../../compute/vms/testing/fake-nodes';
+import type { HostCalls } from '../definitions/calls';
+import type { ClusterHost } from '../definitions/cluster-hosts';
+import { findMissingDevices } from './mappings';
+import { createDevicesServices } from './service';
+
+const { signal } = new AbortController();
+const ID = '10de:2204';
+const FREE = { type: 'pci', id: ID, description: '', driver: null, problem: null, vm: null } as const;
+const HARDWARE: HostDevice[] = [
+  { ...FREE, address: '0000:01:00.0', iommuGroup: 1 },
+  { ...FREE, address: '0000:01:00.1', iommuGroup: 1 },
+  { ...FREE, address: '0000:02:00.0', iommuGroup: 2 },
+  { ...FREE, address: '0000:03:00.0', iommuGroup: 3, problem: "is the host's boot display" },
+  { ...FREE, type: 'usb', address: '1-1', iommuGroup: 2 },
+];
+const on = (node: string, address = '0000:01:00.0') => ({ node, address, id: ID });
+const GPU = [{ name: 'gpu' }];
+
+let server: TestEtcd;
+beforeAll(async () => {
+  server = await startTestEtcd({ address: '127.0.52.187' });
+});
+afterAll(() => server?.stop());
+beforeEach(() => server.clear());
+
+const request = () => {
+  const key = randomUUID();
+  const seed = (label: string) => createHash('sha256').update(`${key} ${label}`).digest();
+  return { actor: { name: 'ada' }, audit: { change: () => undefined }, signal, idempotency: { seed, isRetry: false } };
+};
+type DeviceSpec = Partial<z.input<typeof deviceKind.spec>>;
+
+const setUp = (options: Partial<Parameters<typeof startReplica>[1]> = {}) => {
+  const nodes = ['n1', 'n2'].map(fakeNode);
+  const replica = startReplica(server.client, { nodes, ...options });
+  const resources = createResources({ etcd: server.client });
+  const { devices } = createDevicesServices(
+    { resources, clock: systemClock },
+    {
+      calls: (() => ({ call: async () => ({ pciProblem: null, devices: HARDWARE }) })) as unknown as HostCalls,
+      listHosts: async () => nodes.map(({ name }) => ({ name, node: {} }) as ClusterHost),
+      refresh: async () => undefined,
+    },
+  );
+  const toSpec = (spec: DeviceSpec) =>
+    deviceKind.spec.parse({ type: 'pci', mappings: [on('n2')], projects: ['default'], ...spec });
+  const readVm = async (name: string) => (await createVmsStore(resources).get(name, signal))?.value;
+  const create = (name: string, spec: z.input<typeof vmKind.spec> = {}, { vms } = replica) => {
+    const input = { metadata: { name }, spec: { pool: 'nas', nics: [], memory: '64MiB', devices: GPU, ...spec } };
+    return vms.create(vmKind.createSchema.parse(input), request());
+  };
+  const settle = (name: string) =>
+    expect
+      .poll(() => readVm(name).then((vm) => vm?.task?.isDone !== false && vm?.change?.state !== 'pending'), {
+        timeout: 45_000,
+      })
+      .toBe(true);
+  return {
+    ...{ ...replica, nodes, resources, devices, readVm, create, settle },
+    name: (name: string, spec: DeviceSpec = {}) =>
+      devices.create({ metadata: { name }, spec: toSpec(spec) }, request()),
+    change: (spec: DeviceSpec) => devices.update({ name: 'gpu', spec: toSpec(spec) }, request()),
+    addProject: (name: string) =>
+      replica.projects.create(
+        projectKind.createSchema.parse({ metadata: { name }, spec: { pools: ['*'] } }),
+        request(),
+      ),
+  };
+};
+
+describe('naming hardware', () => {
+  it('rejects hardware that is missing, needed by the host, or inseparable from another mapping', async () => {
+    const { name } = setUp();
+    await name('gpu', { mappings: [on('n1'), on('n1', '0000:02:00')] });
+    const expectCode = (code: string, spec: DeviceSpec) => expect(name('other', spec)).rejects.toMatchObject({ code });
+    await expectCode('DEVICE_MISSING', { mappings: [{ ...on('n2'), id: '8086:0001' }] });
+    await expectCode('DEVICE_UNUSABLE', { mappings: [on('n2', '0000:03:00.0')] });
+    await expectCode('CONFLICT', { mappings: [on('n1', '0000:01:00.1')] });
+    await expectCode('CONFLICT', { mappings: [on('n2'), on('n2')] });
+    await expectCode('CONFLICT', { type: 'usb', mappings: [on('n1', '1-1')] });
+    await expectCode('NOT_FOUND', { projects: ['unknown'] });
+  });
+
+  it('accepts one of two concurrent names for the same IOMMU group', async () => {
+    const { name } = setUp();
+    const results = await Promise.allSettled([name('a'), name('b', { mappings: [on('n2', '0000:01:00.1')] })]);
+    expect(results.map(({ status }) => status).sort()).toEqual(['fulfilled', 'rejected']);
+  });
+
+  it('reports a mapping whose hardware is gone, until it returns', () => {
+    const definitions = new Map([['gpu', { type: 'pci', mappings: [on('n1'), on('n2')], projects: [] } as const]]);
+    expect(findMissingDevices(definitions, new Map([['n1', []]]))).toMatchObject([{ host: 'n1', device: 'gpu' }]);
+    expect(findMissingDevices(definitions, new Map([['n1', HARDWARE]]))).toEqual([]);
+  });
+});
+
+describe('a VM with a device', () => {
+  it('gets its own hardware when six requests for three devices reach two replicas', async () => {
+    const { name, create, nodes, devices } = setUp();
+    const second = startReplica(server.client, { nodes });
+    await name('gpu', { mappings: [on('n1'), on('n1', '0000:02:00.0'), on('n2')] });
+    const results = await Promise.allSettled(
+      [0, 1, 2, 3, 4, 5].map((index) =>
+        create(`vm${index}`, { powerState: 'stopped' }, index % 2 ? second : undefined),
+      ),
+    );
+    const errors = results.flatMap((result) => (result.status === 'rejected' ? [result.reason.code] : []));
+    expect(errors).toEqual(Array(3).fill('NODE_UNSCHEDULABLE'));
+    const { status } = await devices.get('gpu', signal);
+    expect([status.available, status.vms.map(({ mapping }) => mapping).sort()]).toEqual([0, [0, 1, 2]]);
+  });
+
+  it('is rejected if the grant is revoked between its plan and its commit', async () => {
+    let revoke = async (): Promise<unknown> => undefined;
+    const { name, change, create } = setUp({ beforeCommit: () => revoke() });
+    await name('gpu');
+    revoke = () => change({ projects: [] });
+    await expect(create('a')).rejects.toMatchObject({ code: 'PROJECT_RESTRICTED' });
+  });
+
+  it('keeps its grant and its hardware until it is stopped and gives them up', async () => {
+    const { name, change, create, settle, vms, devices, readVm } = setUp();
+    await name('gpu');
+    expect(await create('a')).toMatchObject({ node: 'n2', warnings: [{ code: 'VM_HAS_DEVICES' }] });
+    await settle('a');
+    await expect(change({ projects: [] })).rejects.toThrow('cannot revoke device gpu from project default');
+    await expect(change({ mappings: [] })).rejects.toMatchObject({ code: 'IN_USE' });
+    await expect(devices.delete({ name: 'gpu' }, request())).rejects.toMatchObject({ code: 'IN_USE' });
+    await change({ mappings: [on('n2', '0000:02:00.0'), on('n2')] });
+    await vms.update({ name: 'a', spec: { devices: [{ name: 'gpu', boot: true }] } }, request());
+    expect((await readVm('a'))?.spec.devices).toMatchObject([{ address: '0000:01:00.0', boot: true }]);
+    const remove = () => vms.update({ name: 'a', spec: { devices: [] } }, request());
+    await expect(remove()).rejects.toMatchObject({ code: 'VM_STATE' });
+    await vms.stop({ name: 'a', force: true }, request());
+    await settle('a');
+    await remove();
+    await devices.delete({ name: 'gpu' }, request());
+  });
+
+  it('says in advance that it cannot migrate, fail over or save its memory', async () => {
+    const { name, create, settle, vms, planDrain } = setUp();
+    await name('gpu', { mappings: [on('n1'), on('n2')] });
+    await expect(create('a', { ha: true })).rejects.toThrow('cannot have both high availability and the device gpu');
+    await create('a', { node: 'n2' });
+    await settle('a');
+    const pinned = 'must stay on node n2, because it has the device gpu';
+    await expect(vms.planMigration({ name: 'a' }, signal)).rejects.toThrow(pinned);
+    expect((await planDrain('n2', signal)).vms).toMatchObject([
+      { method: 'stop', reason: expect.stringContaining(pinned) },
+    ]);
+    await expect(vms.snapshot({ name: 'a', snapshot: 's', memory: true }, request())).rejects.toThrow(
+      'cannot be saved',
+    );
+    await vms.stop({ name: 'a', force: true }, request());
+    await settle('a');
+    await expect(vms.update({ name: 'a', spec: { ha: true } }, request())).rejects.toThrow('cannot have both');
+  });
+
+  it('passes no device to a clone or a restored VM', async () => {
+    let template: object = {};
+    const { name, create, settle, vms, readVm } = setUp({ backups: { getVmTemplate: async () => template } });
+    await name('gpu', { mappings: [on('n2'), on('n2', '0000:02:00.0')] });
+    await create('a', { powerState: 'stopped' });
+    await settle('a');
+    const { spec } = (await readVm('a')) ?? expect.fail('the VM does not exist');
+    const disks = [{ virtualBytes: 2 ** 20 }];
+    template = { ...spec, settings: spec, disks, networks: [], firmwareVolumes: [], devices: toBackupDevices(spec) };
+    const restored = await vms.restore({ id: 'backup', as: 'c', project: 'default', start: false }, request());
+    const cloned = await vms.clone({ name: 'a', as: 'b', start: false }, request());
+    for (const { warnings } of [restored, cloned])
+      expect(warnings).toContainEqual(expect.objectContaining({ code: 'DEVICES_OMITTED' }));
+    expect([(await readVm('b'))?.spec.devices, (await readVm('c'))?.spec.devices]).toEqual([undefined, undefined]);
+  });
+
+  it('moves only to a project with a grant, which then cannot be deleted', async () => {
+    const { name, change, create, settle, vms, addProject, projects } = setUp();
+    await Promise.all([name('gpu'), addProject('lab')]);
+    await create('a', { powerState: 'stopped' });
+    await settle('a');
+    const listBlockers = async () => (await vms.planMove({ name: 'a', toProject: 'lab', nics: [] }, signal)).blockers;
+    expect(await listBlockers()).toMatchObject([{ message: expect.stringContaining('not granted to project lab') }]);
+    await change({ projects: ['default', 'lab'] });
+    expect(await listBlockers()).toEqual([]);
+    await expect(projects.delete({ name: 'lab' }, request())).rejects.toThrow('still has grants for devices (gpu)');
+  });
+
+  it('does not start after a restore has lost its grant', async () => {
+    const { name, create, settle, vms, resources } = setUp();
+    await name('gpu');
+    await create('a', { powerState: 'stopped' });
+    await settle('a');
+    await resources.of(deviceResource).modify('gpu', () => ({ record: null }), { signal });
+    await expect(vms.start({ name: 'a' }, request())).rejects.toThrow('is not granted to project default');
+  });
+});

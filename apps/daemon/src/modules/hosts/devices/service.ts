@@ -1,0 +1,138 @@
+/** Manages the named PCI and USB devices, and lists the hardware of hosts. See DESIGN.md. */
+import { deviceKind, MAX_DEVICES } from '@quorate/core/api/devices';
+import type { ListHostDevicesOutput } from '@quorate/core/api/host-devices';
+import { type DeviceDefinition, type DeviceMapping, isSameHardware } from '@quorate/core/compute/device-assignment';
+import { formatSelector } from '@quorate/core/compute/passthrough';
+import { AppError } from '@quorate/core/errors/app-error';
+import type { Compare } from '@quorate/etcd/api';
+import { deviceResource, readDeviceDefinitions } from '../../compute/definitions/device';
+import { requireProject } from '../../compute/definitions/project';
+import { createVmsStore, type VmRecord } from '../../compute/definitions/vm';
+import { formatNames } from '../../compute/pools/deps';
+import { createResourceService } from '../../compute/resources/service';
+import type { WriterContext } from '../../compute/resources/writer';
+import type { HostCalls } from '../definitions/calls';
+import { findHost, type ListClusterHosts } from '../definitions/cluster-hosts';
+import { findHardware, listMappings, requireUsableMappings } from './mappings';
+
+type DevicesDeps = {
+  readonly calls: HostCalls;
+  readonly listHosts: ListClusterHosts;
+  /** Stores a host's current report, so that the health check knows hardware that was just connected. */
+  readonly refresh: (host: string, signal: AbortSignal) => Promise<unknown>;
+};
+type Change = { readonly name: string; readonly before: DeviceDefinition | undefined; readonly spec: DeviceDefinition };
+
+const isSameMapping = (a: DeviceMapping, b: DeviceMapping): boolean => a.node === b.node && isSameHardware(a, b);
+
+/** Lists the hardware that VMs have reserved under a device's name. */
+const listReservations = (vms: readonly { readonly value: VmRecord }[], device: string) =>
+  vms.flatMap(({ value: { spec, node } }) =>
+    (spec.devices ?? [])
+      .filter(({ name }) => name === device)
+      .map((hardware) => ({ vm: spec.name, project: spec.project, mapping: { ...hardware, node } })),
+  );
+type Reservation = ReturnType<typeof listReservations>[number];
+
+const requireUnreserved = (action: string, reservations: readonly Reservation[]): void => {
+  const names = [...new Set(reservations.map(({ vm }) => vm))];
+  if (names.length === 0) return;
+  throw new AppError('IN_USE', {
+    message: `cannot ${action}, because it is used by ${names.length === 1 ? 'VM' : 'the VMs'} ${formatNames(names)}`,
+    hint: `Stop each VM and remove the device first, for example with "quorate vm set ${names[0]} --device none".`,
+  });
+};
+
+/** Rejects a change that takes hardware or a grant from a VM. */
+const requireReservationsKept = ({ name, before, spec }: Change, reservations: readonly Reservation[]): void => {
+  if (before === undefined) return;
+  if (before.type !== spec.type)
+    throw new AppError('INVALID_INPUT', {
+      message: `the type of device ${name} cannot be changed`,
+      hint: 'Create another device.',
+    });
+  for (const project of before.projects.filter((granted) => !spec.projects.includes(granted)))
+    requireUnreserved(
+      `revoke device ${name} from project ${project}`,
+      reservations.filter((reservation) => reservation.project === project),
+    );
+  for (const mapping of before.mappings.filter((old) => !spec.mappings.some((kept) => isSameMapping(kept, old))))
+    requireUnreserved(
+      `remove ${formatSelector(mapping)} on ${mapping.node} from device ${name}`,
+      reservations.filter((reservation) => isSameMapping(reservation.mapping, mapping)),
+    );
+};
+
+/** Creates the API services. Their mutations also throw the errors of a call to a host with a new mapping. */
+export const createDevicesServices = (context: WriterContext, { calls, listHosts, refresh }: DevicesDeps) => {
+  const { resources } = context;
+  const vms = createVmsStore(resources);
+
+  /** A node whose mappings have no additions is not called, so a grant can be revoked while that node is down. */
+  const checkHardware = async ({ name, before, spec }: Change, signal: AbortSignal): Promise<void> => {
+    const isNew = (mapping: DeviceMapping) => {
+      const count = (list: readonly DeviceMapping[] = []) => list.filter((other) => isSameMapping(other, mapping));
+      return count(spec.mappings).length > count(before?.mappings).length;
+    };
+    const definitions = new Map([...(await readDeviceDefinitions(resources, signal)), [name, spec]]);
+    for (const node of new Set(spec.mappings.filter(isNew).map((mapping) => mapping.node))) {
+      if (findHost(await listHosts(signal), node).node === null)
+        throw new AppError('INVALID_INPUT', {
+          message: `host ${node} is not a node, so it cannot run VMs`,
+          hint: 'Run "sudo quorated node enable" on that host.',
+        });
+      const mappings = listMappings(definitions, node);
+      const added = mappings.filter((mapping) => mapping.device === name && isNew(mapping));
+      requireUsableMappings({ added, mappings }, await calls(node).call('listDevices', {}, signal));
+      await refresh(node, signal);
+    }
+  };
+
+  const devices = createResourceService(context, deviceResource, {
+    maxCount: MAX_DEVICES,
+    prepareDescribe: async (_, signal) => {
+      const users = (await vms.read(signal)).all().filter(({ value }) => value.spec.devices?.length);
+      return ({ name, value: { spec } }) => {
+        const reserved = listReservations(users, name).map(({ vm, mapping }) => {
+          const index = spec.mappings.findIndex((candidate) => isSameMapping(candidate, mapping));
+          return { name: vm, node: mapping.node, mapping: index < 0 ? null : index };
+        });
+        const available = spec.mappings.filter((_entry, index) => !reserved.some(({ mapping }) => mapping === index));
+        return { status: { available: available.length, vms: reserved } };
+      };
+    },
+    planSave: async ({ fields, current }, { signal }) => {
+      const { name, spec } = fields;
+      const change = { name, before: current?.value.spec, spec };
+      const { vms: records, allocationGuard } = await vms.inventory(signal);
+      requireReservationsKept(change, listReservations(records, name));
+      const granted: Compare[] = [];
+      for (const project of spec.projects.filter((entry) => !change.before?.projects.includes(entry)))
+        granted.push((await requireProject(resources, project, signal)).unchanged);
+      await checkHardware(change, signal);
+      return { record: fields, compares: [...allocationGuard.compares, ...granted], then: allocationGuard.then };
+    },
+    planDelete: async ({ name }, { signal }) => {
+      const { vms: records, allocationGuard } = await vms.inventory(signal);
+      requireUnreserved(`delete device ${name}`, listReservations(records, name));
+      return allocationGuard;
+    },
+    findWarnings: ({ metadata: { name }, spec }) => {
+      const message = `No project may use this ${deviceKind.noun} yet. Run "quorate device grant ${name} PROJECT".`;
+      return spec.projects.length === 0 ? [{ code: 'DEVICE_NOT_GRANTED', message }] : [];
+    },
+  });
+
+  const list = async (name: string, signal: AbortSignal): Promise<ListHostDevicesOutput> => {
+    findHost(await listHosts(signal), name);
+    const host = await calls(name).call('listDevices', {}, signal);
+    const names = new Map(
+      listMappings(await readDeviceDefinitions(resources, signal), name).flatMap((mapping) =>
+        findHardware(mapping, host).map((hardware) => [hardware, mapping.device] as const),
+      ),
+    );
+    return { name, ...host, devices: host.devices.map((entry) => ({ ...entry, device: names.get(entry) ?? null })) };
+  };
+  return { devices, hostDevices: { list } };
+};
+export type DevicesServices = ReturnType<typeof createDevicesServices>;

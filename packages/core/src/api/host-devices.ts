@@ -1,0 +1,14 @@
+/** The API schema for the PCI and USB hardware of a host. */
+import { z } from 'zod';
+import { HostDevicesSchema } from '../hosts/devices';
+
+export const ListHostDevicesOutputSchema = HostDevicesSchema.extend({
+  name: z.string(),
+  devices: z.array(
+    HostDevicesSchema.shape.devices.element.extend({
+      /** The named device that maps to this hardware. */
+      device: z.string().nullable(),
+    }),
+  ),
+});
+export type ListHostDevicesOutput = z.infer<typeof ListHostDevicesOutputSchema>;

@@ -1,0 +1,16 @@
+/** The error codes for PCI and USB passthrough. `codes.ts` merges them into the full error table. */
+import type { ErrorDefinition } from './error-definition';
+
+const conflict = { http: 409, trpc: 'CONFLICT', exit: 65 } as const;
+
+export const deviceErrors = {
+  DEVICE_MISSING: {
+    ...conflict,
+    remedy:
+      'Run "quorate host device list HOST". Connect the hardware, or change the mapping with "quorate device set" if its address has changed.',
+  },
+  DEVICE_UNUSABLE: {
+    ...conflict,
+    remedy: 'Run "quorate host device list HOST". Stop using the device on the host, or choose another device.',
+  },
+} as const satisfies Record<string, ErrorDefinition>;
