@@ -23,6 +23,7 @@ import { registerFileRestore } from './backups/files/service';
 import { startBackupService } from './backups/service';
 import { createClaimService } from './claims';
 import type { AgentContext } from './context';
+import { createDiskIoProbe } from './disk-io';
 import { listFirmwareCapabilities } from './firmware/capabilities';
 import { startHaSuspension } from './ha-suspension';
 import { startHostWatchdog } from './host-watchdog';
@@ -58,7 +59,8 @@ export const startServices = async (
     },
     networkLocation.commandPrefix,
   );
-  const pools = createPoolService(context, proxySettings);
+  const diskIo = createDiskIoProbe(context, { qemu, launcher });
+  const pools = createPoolService(context, proxySettings, diskIo.peek);
   const networks = await startNetworkService(context, {
     config,
     launcher,
@@ -86,6 +88,7 @@ export const startServices = async (
     activation: pools.activation,
     fencing: pools.fencing,
     poolWatch: pools.watch,
+    readDiskIo: diskIo.read,
     updateSeed: seeds.update,
     readIgnitionConfig: seeds.readIgnitionConfig,
     recordMetrics: recorder.record,
@@ -97,6 +100,7 @@ export const startServices = async (
   const backupContext = { ...context, handle: pools.watch.guardCalls(context.handle) };
   await startBackupService(backupContext, { qemu, launcher, pools, repositories, vms });
   await startImportService(context, { pools, firmwareService: vms.firmware });
+  diskIo.start();
   registerFileRestore(context, { qemu, launcher, pools, repositories });
   registerGuestTest(context, { qemu, launcher, pools });
   registerMigrationLimits(context, config);
@@ -113,6 +117,7 @@ export const startServices = async (
     ],
     accel: qemu?.accel ?? null,
     kvmFailure: getKvmFailure(),
+    ...diskIo.peek(),
     vmsAwaitingKvm: vms.listRunning().filter((run) => isAwaitingKvm(qemu, run)).length,
     qemuVersion: qemu?.version ?? null,
     hasUnexpectedSharedUser,

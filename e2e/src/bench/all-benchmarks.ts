@@ -11,6 +11,7 @@ import { eventLatencyBenchmark } from './event-latency';
 import { failoverBenchmark, failoverByBuildBenchmark } from './failover';
 import { firewallBenchmark } from './firewall';
 import { gracefulShutdownBenchmark } from './graceful-shutdown';
+import { guestDiskBenchmark } from './guest-disk';
 import { partitionBenchmark } from './heal-after-partition';
 import { leaderCheckBenchmark } from './health-checks';
 import { imagesBenchmark } from './images';
@@ -72,6 +73,7 @@ export const BENCHMARKS: readonly Benchmark[] = [
   imagesBenchmark,
   vmImportBenchmark,
   migrationBenchmark,
+  guestDiskBenchmark,
   networkCpuBenchmark,
   firewallBenchmark,
   networkStateBenchmark,

@@ -7,7 +7,12 @@
  */
 import { constants } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { findHaProblem, type PoolFileSystem, unsafeForHaError } from '@quorate/core/compute/pool-file-system';
+import {
+  findHaProblem,
+  type PoolDiskIo,
+  type PoolFileSystem,
+  unsafeForHaError,
+} from '@quorate/core/compute/pool-file-system';
 import type { Volume } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
@@ -22,16 +27,34 @@ type MountQuery = { readonly dir: string; readonly device: string; readonly reco
 export type FileAccess = {
   /**
    * True if QEMU must bypass the host's page cache, from which the kernel would still send writes after QEMU was
-   * killed. That applies to every directory pool except `local`, if its file system supports `O_DIRECT`.
+   * killed. The cache would also hold a second copy of what the guest caches.
    */
   readonly isDirect: boolean;
   /**
-   * QEMU's `aio` option, which HA VMs on NFS require. Linux discards a queued NFS write after a failover only if the
+   * QEMU's `aio` option. HA VMs on NFS require `native`. Linux discards a queued NFS write after a failover only if the
    * file still has the lock that the server has revoked. A native AIO request keeps the file open and locked until the
    * request finishes. With the default thread pool, a killed QEMU drops its locks, and the write succeeds later.
    */
-  readonly aio?: 'native';
+  readonly aio?: 'native' | 'io_uring' | undefined;
 };
+
+export type PrepareOptions = {
+  readonly path: string;
+  readonly ha: boolean;
+  /** True if the node's QEMU has passed the test of io_uring. */
+  readonly hasIoUring?: boolean;
+  /** True if QEMU makes many tiny synchronous writes. The pool `local` then uses the page cache. */
+  readonly prefersCache?: boolean;
+};
+
+/** The file systems that accept `O_DIRECT` although it does not suit them, with the reason. None can be shared. */
+const CACHED_FILE_SYSTEMS: Readonly<Record<string, string>> = {
+  btrfs: 'Btrfs stores a wrong checksum if a guest changes a buffer during a direct write',
+  zfs: 'ZFS ignores direct I/O, or fails a direct write if a guest changes its buffer',
+  tmpfs: 'tmpfs stores its files in that cache',
+};
+/** A request can outlive a killed process with io_uring, so it is not used on storage that another host could take over. */
+const IO_URING_FILE_SYSTEMS = ['ext4', 'xfs'];
 
 /** The share of `fs.aio-max-nr` that one QEMU process reserves. */
 const AIO_EVENTS_PER_VM = 1_024;
@@ -133,13 +156,32 @@ export const allowGuestWrites = async (path: string, fileSystem: PoolFileSystem)
 };
 
 /**
+ * Chooses how VMs access the disks on a file system.
+ *
+ * @param path - A file on that file system, with which `O_DIRECT` is tested. Null skips the test.
+ * @throws The system error of `open`.
+ */
+export const chooseDiskIo = async (
+  { type }: PoolFileSystem,
+  { path, ioUringFailure }: { readonly path: string | null; readonly ioUringFailure: string | null },
+): Promise<PoolDiskIo> => {
+  const cacheReason = CACHED_FILE_SYSTEMS[type];
+  if (cacheReason !== undefined) return { mode: 'cached', reason: cacheReason };
+  if (path !== null && !(await supportsDirectIo(path)))
+    return { mode: 'cached', reason: `the file system (${type}) does not support direct I/O` };
+  if (!IO_URING_FILE_SYSTEMS.includes(type))
+    return { mode: 'direct', reason: 'Quorate uses io_uring only on ext4 and XFS' };
+  return { mode: ioUringFailure === null ? 'io_uring' : 'direct', reason: ioUringFailure };
+};
+
+/**
  * Prepares a volume in a directory pool that a VM is about to open for writing.
  *
  * @throws AppError `POOL_UNUSABLE`, or `POOL_UNSAFE_FOR_HA` if `ha` is set and the mount is unsafe for a failover.
  */
 export const prepareWritableFile = async (
   { pool, name }: Volume,
-  { path, ha }: { readonly path: string; readonly ha: boolean },
+  { path, ha, hasIoUring = false, prefersCache = false }: PrepareOptions,
 ): Promise<FileAccess> => {
   try {
     const { fileSystem } = await readMount(dirname(path));
@@ -150,7 +192,9 @@ export const prepareWritableFile = async (
       await requireNativeAio(pool.name);
       return { isDirect: true, aio: 'native' };
     }
-    return { isDirect: pool.path !== null && (await supportsDirectIo(path)) };
+    if (prefersCache && pool.path === null) return { isDirect: false };
+    const { mode } = await chooseDiskIo(fileSystem, { path, ioUringFailure: null });
+    return { isDirect: mode !== 'cached', ...(mode === 'io_uring' && hasIoUring && { aio: 'io_uring' }) };
   } catch (cause) {
     if (isAppError(cause)) throw cause;
     throw new AppError('POOL_UNUSABLE', {

@@ -8,13 +8,14 @@ import { isAppError } from '@quorate/core/errors/app-error';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { FILES } from './arguments';
 import { bootTestRunName } from './boot-test';
+import type { FileAccess } from './disk-access';
 import { describeExit } from './exit-report';
 import { jsonOption } from './hardware/options';
 import type { Launcher } from './launcher';
 import { isAlive, launchQemu, listenForMonitor, type QemuProcess, waitForProcessExit } from './process';
 import type { Qmp } from './qmp';
 
-type AccessTest = {
+type AccessTest = FileAccess & {
   /** The path of a qemu-system program. */
   readonly system: string;
   readonly launcher: Launcher;
@@ -23,7 +24,6 @@ type AccessTest = {
   readonly dir: string;
   /** An empty qcow2 file with a virtual size of at least 1 MiB. The test destroys its content. */
   readonly path: string;
-  readonly isDirect: boolean;
 };
 
 const KILL_TIMEOUT_MS = 10_000;
@@ -35,7 +35,7 @@ const KILL_TIMEOUT_MS = 10_000;
  * @returns The first problem as a clause for a message, or null if there is none.
  */
 export const findGuestAccessProblem = async (test: AccessTest, signal: AbortSignal): Promise<string | null> => {
-  const { system, launcher, id, dir, path, isDirect } = test;
+  const { system, launcher, id, dir, path, isDirect, aio } = test;
   const name = bootTestRunName(id);
   const spec: VmSpec = {
     ...getVmSettings({}),
@@ -52,7 +52,7 @@ export const findGuestAccessProblem = async (test: AccessTest, signal: AbortSign
     },
     ...{ ha: false, snapshots: [], createdAt: '', createdBy: '' },
   };
-  const file = { driver: 'file', filename: path, discard: 'unmap', cache: { direct: isDirect } };
+  const file = { driver: 'file', filename: path, aio, discard: 'unmap', cache: { direct: isDirect } };
   const monitor = await listenForMonitor(dir, FILES.monitor);
   const command = [
     ...[system, '-machine', 'none', '-nodefaults', '-no-user-config', '-display', 'none'],
@@ -89,7 +89,10 @@ const runSteps = async (qmp: Qmp, { launcher, dir, path }: AccessTest, signal: A
   const runIo = async (node: string, command: string): Promise<string | null> => {
     const output = await run('human-monitor-command', { 'command-line': `qemu-io ${node} "${command}"` });
     // qemu-io prints I/O errors to the standard output of QEMU.
-    const failure = /^(?:write|discard) failed: (.*)/m.exec(await readFile(join(dir, FILES.log), 'utf8'));
+    // Recent versions also report there that they have replaced io_uring with the thread pool.
+    const failure = /(?:^write failed: |^discard failed: |(?=Unable to use.*io_uring))(.*)/m.exec(
+      await readFile(join(dir, FILES.log), 'utf8'),
+    );
     return failure?.[1] ?? (String(output).trim() || null);
   };
   const steps = {

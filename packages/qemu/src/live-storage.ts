@@ -10,13 +10,14 @@ import { z } from 'zod';
 import { diskNode, withoutBackupPrefix } from './arguments';
 import type { LiveProcess, NodeRequest } from './block-drivers/block-driver';
 import { getBlockDriver } from './block-drivers/volumes';
-import { buildDiskDevices, cdDeviceId, cdNode, diskDeviceId } from './hardware/devices';
+import { buildDiskDevices, cdDeviceId, cdNode, diskDeviceId, IO_THREAD_ID } from './hardware/devices';
 import { queryDeviceIds } from './hot-plug';
 import type { Qmp } from './qmp';
 
 const BlocksSchema = z.array(
   z.object({ qdev: z.string().optional(), inserted: z.object({ 'node-name': z.string() }).optional() }),
 );
+const IoThreadsSchema = z.array(z.object({ id: z.string() }));
 const NodesSchema = z.array(z.object({ 'node-name': z.string() }));
 
 /** Returns the names of the block nodes that a device of the guest uses. */
@@ -37,6 +38,7 @@ export const closeNode = async (qmp: Qmp, name: string): Promise<void> => {
 type PlugRequest = {
   readonly disk: SlottedDisk;
   readonly base: Volume | null;
+  readonly hasIoUring: boolean;
   /** Must call `open`, which makes QEMU open the volume. The guest gets the disk only after this has resolved. */
   readonly aroundOpen: (open: () => Promise<void>) => Promise<void>;
 };
@@ -55,13 +57,17 @@ const openNode = async (live: LiveProcess, request: NodeRequest, isWritable: boo
 export const plugDisk = async (
   live: LiveProcess,
   vm: SomeVmSettings & Pick<VmSpec, 'ha'>,
-  { disk, base, aroundOpen }: PlugRequest,
+  { disk, base, hasIoUring, aroundOpen }: PlugRequest,
 ): Promise<void> => {
   const name = diskNode(disk.slot);
-  const access = await getBlockDriver(disk.volume).prepare(disk.volume, { path: live.getPath(disk.volume), ha: vm.ha });
+  const options = { path: live.getPath(disk.volume), ha: vm.ha, hasIoUring };
+  const access = await getBlockDriver(disk.volume).prepare(disk.volume, options);
+  const hasIoThread = IoThreadsSchema.parse(await live.qmp.run('query-iothreads')).some(
+    ({ id }) => id === IO_THREAD_ID,
+  );
   try {
     await aroundOpen(() => openNode(live, { name, volume: disk.volume, base, ...access }, true));
-    const devices = buildDiskDevices(vm, disk);
+    const devices = buildDiskDevices(vm, { ...disk, hasIoThread });
     // An interrupted attempt can leave a SCSI controller without its disk.
     const hasController = devices.length > 1 && (await queryDeviceIds(live.qmp)).has(diskDeviceId(disk.slot));
     for (const device of devices.slice(hasController ? 1 : 0))

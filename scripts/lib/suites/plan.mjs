@@ -88,7 +88,12 @@ export const testClasses = [
     pattern: /(apps\/agent\/|packages\/qemu\/|main\/(migration|vm-)|apps\/cli\/src\/(vm|image)-).*\.int\.test/,
     project: 'int',
   },
-  { ...qemu10, name: 'qemu-10-guests', pattern: /drills\/(real-guests|vm-nics)\.e2e/, project: 'drills' },
+  {
+    ...qemu10,
+    name: 'qemu-10-guests',
+    pattern: /drills\/(real-guests|vm-nics)\.e2e|scsi-guest\.drill/,
+    project: 'drills',
+  },
   {
     ...variant,
     name: 'restic-versions',
@@ -106,7 +111,7 @@ const filesByNeed = {
   shells: /completion\.test/,
   // The hosts of the installation drill have their own Ceph.
   ceph: /(ceph|rbd)[^/]*\.(e2e|drill)|drills\/replicated-storage\.e2e/,
-  debianGuest: /(real-guests|guest-access|vlans|seed-guest)\.(e2e|drill)/,
+  debianGuest: /(real-guests|guest-access|vlans|scsi-guest|seed-guest)\.(e2e|drill)/,
   debianKernel: /debian-kernel\.drill/,
   guestfs: /file-restore\.drill/,
   importTools: /independent-readers\.int/,

@@ -91,6 +91,15 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
   it('stores the disks as of the start, and then reads only the changes', testIncrements(VERSION_2));
   it('is incremental with SATA disks', EXTENDED, testIncrements({ ...VERSION_2, profile: 'windows' }));
 
+  it('survives a pause and a reset, which move the disks between threads', EXTENDED, async () => {
+    const { vm, terminal, backUpAndCompare } = await boot(await openBackupNode());
+    const during = async () => {
+      for (const command of ['stop', 'cont', 'system_reset']) await withSpareMonitor(vm.dir, (qmp) => qmp.run(command));
+      await terminal.waitFor(TINY_GREETING);
+    };
+    await backUpAndCompare({ during });
+  });
+
   it('contains what the guest flushes for a freeze, and nothing that it writes after the thaw', EXTENDED, async () => {
     const node = await openBackupNode({
       whileFrozen: async (work) => {

@@ -138,7 +138,7 @@ const planUefi = async ({ getPath, getTools }: Context, spec: VmSpec): Promise<s
   const location = locateSmallVolume(volume, getPath);
   const storeBytes = await inspectSmallVolume(getTools(), location);
   const { describe, prepare } = getBlockDriver(volume);
-  const access = await prepare(volume, { path: location.path, ha: spec.ha });
+  const access = await prepare(volume, { path: location.path, ha: spec.ha, prefersCache: true });
   const store = describe({ ...volume, format: 'qcow2' }, { getPath, base: null, access });
   return buildUefiArguments(requireUefiFirmware(listUefiFirmware(), { arch, secureBoot, storeBytes }), store);
 };

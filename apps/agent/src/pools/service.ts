@@ -19,7 +19,9 @@ import { raceAbort, untilAborted } from '@quorate/kit/abort';
 import { open } from '@quorate/kit/isolated-fs';
 import { DIRECT, type ProxySettings } from '@quorate/kit/proxy-settings';
 import { getBlockDriver } from '@quorate/qemu/block-drivers/volumes';
+import { chooseDiskIo } from '@quorate/qemu/disk-access';
 import { validateDiskHeader } from '@quorate/qemu/disk-header';
+import type { DiskIoSupport } from '@quorate/qemu/disk-io';
 import type { DiskLocation } from '@quorate/qemu/disk-location';
 import { createDiskTool, type DiskTool } from '@quorate/qemu/disk-tool';
 import type { AgentContext, CallContext } from '../context';
@@ -47,11 +49,16 @@ type PoolContext = Pick<
   | 'searchPath'
   | 'serve'
 >;
+type PeekDiskIo = () => DiskIoSupport | null;
 type Fill = (path: string) => Promise<void>;
 type PoolDeps = { readonly getDriver: (pool: PoolLocation) => PoolDriver; readonly tool: DiskTool };
 
 /** Registers the pool and volume calls, and returns the pool functions that the agent's other services use. */
-export const createPoolService = (agent: PoolContext, proxySettings: ProxySettings = DIRECT) => {
+export const createPoolService = (
+  agent: PoolContext,
+  proxySettings: ProxySettings = DIRECT,
+  peekDiskIo: PeekDiskIo = () => null,
+) => {
   const watch: PoolWatch = createPoolWatch(agent, (pool) => getDriver(pool).ping());
   const context = { ...agent, handle: watch.guardCalls(agent.handle) };
   const tool = createDiskTool(context.searchPath);
@@ -71,7 +78,7 @@ export const createPoolService = (agent: PoolContext, proxySettings: ProxySettin
   const getPath = ({ pool, name }: Volume): string => getDriver(pool).getPath(name);
   const requireIdle = (volume: Volume, signal: AbortSignal) =>
     requireIdleVolume(getDriver(volume.pool), volume, signal);
-  registerPoolCalls(context, deps, watch);
+  registerPoolCalls(context, deps, { watch, peekDiskIo });
   registerMoveMarkCalls(context, deps);
   registerVolumeStreams(context, { ...deps, requireIdle });
   registerImageBackups(context, deps);
@@ -163,7 +170,11 @@ const withFsync =
 
 const isFinished = (name: string): boolean => !name.startsWith('.');
 
-const registerPoolCalls = ({ handle, serve }: PoolContext, { getDriver, tool }: PoolDeps, watch: PoolWatch): void => {
+const registerPoolCalls = (
+  { handle, serve }: PoolContext,
+  { getDriver, tool }: PoolDeps,
+  { watch, peekDiskIo }: { readonly watch: PoolWatch; readonly peekDiskIo: PeekDiskIo },
+): void => {
   handle(poolCalls.mark, async ({ pool }) => ({
     mode: await getDriver(pool).readMode?.(),
     wasMarked: await getDriver(pool).mark(),
@@ -178,10 +189,17 @@ const registerPoolCalls = ({ handle, serve }: PoolContext, { getDriver, tool }: 
   // The probe also starts for a lost pool, because it fetches the Ceph settings, which may have been corrected.
   const readSpace = (pool: PoolLocation, signal: AbortSignal) =>
     raceAbort(probeHealth(pool, signal), watch.track(pool).lost);
-  handle(poolCalls.space, async ({ pool }, { signal }) => ({
-    ...(await readSpace(pool, signal)),
-    volumes: (await getDriver(pool).names()).filter(isFinished).length,
-  }));
+  handle(poolCalls.space, async ({ pool }, { signal }) => {
+    const space = await readSpace(pool, signal);
+    const driver = getDriver(pool);
+    const names = await driver.names();
+    const support = peekDiskIo();
+    // The first name is usually the pool's marker. If that file cannot be opened, the pool is still usable.
+    const path = names[0] === undefined ? null : driver.getPath(names[0]);
+    const diskIo =
+      support && space.fileSystem && (await chooseDiskIo(space.fileSystem, { ...support, path }).catch(() => null));
+    return { ...space, volumes: names.filter(isFinished).length, ...(diskIo && { diskIo }) };
+  });
   handle(poolCalls.health, ({ pool }, { signal }) => readSpace(pool, signal));
   handle(poolCalls.list, async ({ pool, after = '', withSnapshots }, { signal }) => {
     const driver = getDriver(pool);

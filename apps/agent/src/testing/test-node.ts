@@ -18,6 +18,7 @@ import type { VmSpec, VmStatus, Volume } from '@quorate/core/compute/vm';
 import { type StartTurns, vmCalls, vmRequests, vmStreams } from '@quorate/core/compute/vm-calls';
 import { NodeNetworkConfigSchema } from '@quorate/core/config/node-network-schema';
 import { detachedLauncher } from '@quorate/qemu/launcher';
+import { installedDiskIo } from '@quorate/qemu/testing/disk-io';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { TINY_GREETING, tinyGuestImage } from '@quorate/qemu/tiny-guest';
 import { expect, onTestFinished } from 'vitest';
@@ -105,6 +106,7 @@ export const openTestNode = async (
       withVolumeFile: (volume, use) => use(getPath(volume)),
       ...withPlainFiles(getPath),
       updateSeed: async () => undefined,
+      readDiskIo: async () => installedDiskIo,
       networks,
       launcher: detachedLauncher(link.context.searchPath),
       ...overrides,

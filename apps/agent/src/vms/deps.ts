@@ -3,6 +3,7 @@
 import type { SeedChange } from '@quorate/core/compute/seed-calls';
 import type { PoolLocation, VmSpec, Volume } from '@quorate/core/compute/vm';
 import type { MetricsRecorder } from '@quorate/host/metrics-recorder';
+import type { DiskIoSupport } from '@quorate/qemu/disk-io';
 import type { Launcher } from '@quorate/qemu/launcher';
 import type { Qemu } from '@quorate/qemu/probe';
 import type { QemuProcess } from '@quorate/qemu/process';
@@ -60,6 +61,8 @@ export type VmDeps = {
   readonly getDriver: (pool: PoolLocation) => VmPoolDriver;
   readonly activation: PoolDrivers['activation'];
   readonly fencing: PoolDrivers['fencing'];
+  /** If this is missing or returns null, VMs use neither io_uring nor an I/O thread. */
+  readonly readDiskIo?: () => Promise<DiskIoSupport | null>;
   /** If this is missing, every pool counts as responsive. */
   readonly poolWatch?: PoolWatch;
   /** Updates the VM's cloud-init seed to match its NICs, and applies a change of its settings. */

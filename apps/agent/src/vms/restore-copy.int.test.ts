@@ -34,11 +34,17 @@ import type { VmService } from './service';
 const SIZE_BYTES = 2 ** 20;
 
 /** Defines a VM that is being restored. While `source.isStalled` is true, a read of the backup's end never finishes. */
-const defineRestoringVm = async () => {
+const defineRestoringVm = async ({ isCached = false } = {}) => {
   let service: VmService | undefined;
   const node = await openTestNode({}, async (_, vms) => {
     service = vms;
   });
+  if (isCached) {
+    // Disks on tmpfs do not use direct I/O.
+    const pool = mkdtempSync('/dev/shm/quorate-pool-');
+    onTestFinished(() => rmSync(pool, { recursive: true, force: true }));
+    symlinkSync(pool, join(node.dir, 'local'));
+  }
   const restore = { id: randomUUID(), backup: randomUUID(), slots: [0] };
   const vm = node.createVm({ restore });
   rmSync(vm.disk);
@@ -140,7 +146,7 @@ describe.skipIf(installedQemu === null)('a restore into the page cache', { timeo
     });
     writeFileSync(join(dir, 'dd'), `#!/bin/sh\ncat ${dir}/durable > ${dir}/disk\n`, { mode: 0o755 });
     vi.stubEnv('PATH', `${dir}:${TEST_SEARCH_PATH}`);
-    const { node, vm, source, copy } = await defineRestoringVm();
+    const { node, vm, source, copy } = await defineRestoringVm({ isCached: true });
     source.isStalled = false;
     copyFileSync(vm.disk, join(dir, 'durable'));
     symlinkSync(vm.disk, join(dir, 'disk'));
@@ -156,7 +162,7 @@ describe.skipIf(installedQemu === null)('a restore into the page cache', { timeo
   });
 
   it('never completes after an I/O error, although later syncs succeed', async () => {
-    const { node, vm, source, copy } = await defineRestoringVm();
+    const { node, vm, source, copy } = await defineRestoringVm({ isCached: true });
     source.isStalled = false;
     const file = await open(vm.disk);
     const prototype: FileHandle = Object.getPrototypeOf(file);

@@ -1,7 +1,7 @@
 // Implements `quorate node`, which manages the hosts that run VMs.
 
 import { type Node, nodeKind, RemoveNodeOutputSchema, SetNodeTrustInputSchema } from '@quorate/core/api/nodes';
-import { getUsableMemoryBytes } from '@quorate/core/compute/node';
+import { describeNodeDiskIo, getUsableMemoryBytes } from '@quorate/core/compute/node';
 import { REVOKE_EXPORT_NOTICE } from '@quorate/core/text/pool-access';
 import type { Session } from '../session';
 import { count, formatBytes, formatTimestamp } from '../view/format';
@@ -93,6 +93,7 @@ const formatNode = (node: Node, nowMs: number): string => {
       status.qemuVersion === null ? 'not installed (run "sudo quorated node enable" on the host)' : formatQemu(node),
     ],
     ['KVM problem', status.kvmFailure ?? null],
+    ['Disk I/O', describeNodeDiskIo(status).join('; ') || null],
     ['Capabilities', status.capabilities?.join(', ') || null],
     ['Quorate version', status.quorateVersion],
     ['Storage pools', status.pools.join(', ')],

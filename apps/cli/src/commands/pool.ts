@@ -11,7 +11,7 @@ import {
   PoolVolumesSchema,
   poolKind,
 } from '@quorate/core/api/pools';
-import { formatFileSystem } from '@quorate/core/compute/pool-file-system';
+import { formatDiskIo, formatFileSystem } from '@quorate/core/compute/pool-file-system';
 import { getPoolCapabilities, POOL_TYPES, type PoolType } from '@quorate/core/compute/pool-types';
 import { AppError } from '@quorate/core/errors/app-error';
 import { describeForecast, FORECAST_RANGE, forecastFull } from '@quorate/core/history/forecast';
@@ -180,6 +180,9 @@ const formatPool = (pool: Pool, session: Session): string =>
             ? `${formatSize(poolNode.freeBytes)} of ${formatSize(poolNode.totalBytes)} free${formatMount(poolNode)}`
             : formatNodeState(poolNode),
         ] as const,
+    ),
+    ...pool.status.nodes.map(
+      ({ node, diskIo }) => [`Disk I/O on ${node}`, diskIo ? sanitizeLine(formatDiskIo(diskIo)) : null] as const,
     ),
     ['Last scan', formatLastScan(pool, session)],
   ]);

@@ -14,6 +14,8 @@ import { createNodeMembership, joinAsNode } from '@quorate/agent/node-membership
 import { startAgent } from '@quorate/agent/run-agent';
 import { killQemusUnder } from '@quorate/agent/testing/test-node';
 import { CreateJoinTokenOutputSchema } from '@quorate/core/api/join-tokens';
+import { nodeKind } from '@quorate/core/api/nodes';
+import { poolKind } from '@quorate/core/api/pools';
 import { ConfigSchema } from '@quorate/core/config/schema';
 import { describeDiskState, listVmDisks } from '@quorate/core/descriptions/vm-disks';
 import { parseInvitation } from '@quorate/core/join/invitation';
@@ -21,8 +23,10 @@ import { testPath } from '@quorate/etcd/testing/etcd-binary';
 import { systemClock } from '@quorate/kit/clock';
 import { createCloser } from '@quorate/kit/closer';
 import { silentLogger } from '@quorate/kit/logger';
+import { chooseDiskIo, readMount } from '@quorate/qemu/disk-access';
 import { openQmp } from '@quorate/qemu/qmp';
 import { connectSocket } from '@quorate/qemu/sockets';
+import { installedDiskIo } from '@quorate/qemu/testing/disk-io';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { createApiHelpers, POLL_OPTIONS, toCreateInput } from './testing/api-helpers';
@@ -31,11 +35,13 @@ import { createLocalReplica, type LocalReplica } from './testing/local-replica';
 const MIB = 2 ** 20;
 const NODE = { enabled: true, accel: 'tcg' };
 const WEB = { name: 'web' };
+const VM = { memory: '16MiB', node: 'r0', nics: [], smbiosUuid: '0f8fad5b-d9cb-469f-a165-70867728950e' };
+const SCSI = { bus: 'scsi', serial: 'drive-scsi3' };
 const controller = new AbortController();
 const closer = createCloser();
 let replica: LocalReplica;
 
-const { getVm, mutate, runJob, expectJobSucceeds, expectChangeApplied, waitForReadyNodes } = createApiHelpers(
+const { getVm, query, mutate, runJob, expectJobSucceeds, expectChangeApplied, waitForReadyNodes } = createApiHelpers(
   () => replica,
 );
 const getStatus = async () => (await getVm('web')).status;
@@ -57,9 +63,9 @@ const qmp = async (command: string, args = {}) => {
   return monitor.run(command, args).finally(monitor.close);
 };
 /** Fills the start of a disk with its slot number, through the running process. */
-const writePattern = (slot: number) =>
+const writePattern = (slot: number, device = `disk-device${slot}/virtio-backend`) =>
   qmp('human-monitor-command', {
-    'command-line': `qemu-io -d /machine/peripheral/disk-device${slot}/virtio-backend "write -P ${slot} 0 64k"`,
+    'command-line': `qemu-io -d /machine/peripheral/${device} "write -P ${slot} 0 64k"`,
   });
 const expectPattern = async (slot: number, name = 'web') =>
   expect(
@@ -109,7 +115,7 @@ describe.skipIf(installedQemu === null)('VMs with several disks', { timeout: 120
 
   it('keeps a detached disk, and refuses to delete it while the guest has it', async () => {
     const disks = [{ image: 'tiny' }, { size: '1MiB' }, { size: '1MiB', pool: 'shared' }];
-    await expectJobSucceeds('vms.create', toCreateInput(WEB, { memory: '16MiB', node: 'r0', nics: [], disks }));
+    await expectJobSucceeds('vms.create', toCreateInput(WEB, { ...VM, disks }));
     await expect(mutate('vms.addDisk', { ...WEB, sizeBytes: 128 * MIB })).rejects.toThrow('disk space quota');
     await expect(mutate('vms.detachDisk', { ...WEB, disk: 0 })).rejects.toThrow('system disk');
     await expect(mutate('vms.deleteDisk', { ...WEB, disk: 1, confirm: 'web' })).rejects.toThrow('is attached');
@@ -127,12 +133,13 @@ describe.skipIf(installedQemu === null)('VMs with several disks', { timeout: 120
   it('live-migrates right after a hot-plug and a CD change, with a gap in the slots and two pools', async () => {
     await importIso('drivers');
     await expectJobSucceeds('vms.update', { ...WEB, spec: { secondIso: 'drivers' } });
-    await expectJobSucceeds('vms.addDisk', { ...WEB, sizeBytes: 2 * MIB, limits: { iops: 500 } });
-    await writePattern(3);
+    await expectJobSucceeds('vms.addDisk', { ...WEB, ...SCSI, sizeBytes: 2 * MIB, limits: { iops: 500 } });
+    await writePattern(3, 'scsi-disk3');
     await expectJobSucceeds('vms.migrate', { ...WEB });
     expect(await getStatus()).toMatchObject({ node: 'h1', state: 'running', isRestartNeeded: false });
     await expectNode('disk3', { iops: 500 });
     await expectNode('iso1');
+    expect(await qmp('query-uuid')).toEqual({ UUID: VM.smbiosUuid });
     for (const slot of [1, 2, 3]) await expectPattern(slot);
     expect(readdirSync(getPoolDir('r0', 'local')).filter((file) => file.startsWith('web-'))).toEqual([]);
   });
@@ -161,7 +168,19 @@ describe.skipIf(installedQemu === null)('VMs with several disks', { timeout: 120
     for (const name of ['restored', 'clone']) {
       expect(await listStates(name)).toEqual(['0 attached', '2 attached', '3 attached', '4 attached']);
       for (const slot of [2, 3]) await expectPattern(slot, name);
+      expect((await getVm(name)).spec).toMatchObject({ smbiosUuid: 'auto', disks: [{}, {}, SCSI, {}] });
     }
+  });
+
+  it('reports how the VMs of each node access their disks', async () => {
+    const { status: node } = await query(nodeKind.resourceSchema, 'nodes.get', { name: 'r0' });
+    expect(node).toMatchObject({ ...installedDiskIo });
+    const { status: pool } = await query(poolKind.resourceSchema, 'pools.get', { name: 'shared' });
+    const diskIo = await chooseDiskIo((await readMount(replica.poolsDir)).fileSystem, {
+      path: null,
+      ioUringFailure: node.ioUringFailure ?? null,
+    });
+    expect(pool.nodes).toMatchObject([{ diskIo }, { diskIo }]);
   });
 
   it('keeps a rescue ISO across a live migration, but not across a stop', async () => {

@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
-import { PoolFileSystemSchema } from '../compute/pool-file-system';
+import { PoolDiskIoSchema, PoolFileSystemSchema } from '../compute/pool-file-system';
 import { findSettingsProblem, POOL_TYPES } from '../compute/pool-types';
 import { CephConnectionSchema } from '../compute/rbd';
 import { PoolLocationSchema } from '../compute/vm';
@@ -161,6 +161,8 @@ export const poolKind = defineKind({
         volumes: z.number().nullable(),
         /** How the node has mounted a directory pool. Absent unless the state is `ready`. */
         fileSystem: PoolFileSystemSchema.optional(),
+        /** How VMs access a directory pool. Absent until the node has tested its QEMU. */
+        diskIo: PoolDiskIoSchema.optional(),
       }),
     ),
     /** The names of the VMs that have a volume in the pool. */

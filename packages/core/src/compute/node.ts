@@ -3,6 +3,7 @@
  */
 import { z } from 'zod';
 import { LABEL_FIELDS } from '../resources/metadata';
+import { DiskIoFailureSchema } from './pool-file-system';
 
 /** The most lost pools that one heartbeat names. */
 export const MAX_LOST_POOLS = 64;
@@ -33,6 +34,10 @@ export const NodeFactsSchema = z.object({
   kvmFailure: z.string().max(MAX_KVM_FAILURE_LENGTH).nullable().optional(),
   /** The number of VMs that are still emulated because they started before KVM worked. */
   vmsAwaitingKvm: z.number().int().min(0).optional(),
+  /** Why VMs do not use io_uring in any pool, or null if they can. Absent until the node has tested its QEMU. */
+  ioUringFailure: DiskIoFailureSchema.optional(),
+  /** Why disks have no I/O thread, or null if they have one. */
+  ioThreadFailure: DiskIoFailureSchema.optional(),
   qemuVersion: ShortTextSchema.nullable(),
   quorateVersion: ShortTextSchema,
   /** What the node can run; see `capabilities.ts`. */
@@ -57,6 +62,13 @@ export const NodeFactsSchema = z.object({
   haUnsafePools: z.array(ShortTextSchema).max(MAX_LOST_POOLS).optional(),
 });
 export type NodeFacts = z.infer<typeof NodeFactsSchema>;
+
+/** Returns a phrase for io_uring and one for the I/O thread, or none if the node has not tested them. */
+export const describeNodeDiskIo = (facts: Pick<NodeFacts, 'ioThreadFailure' | 'ioUringFailure'>): string[] =>
+  Object.entries({ io_uring: facts.ioUringFailure, 'I/O thread': facts.ioThreadFailure }).flatMap(([name, failure]) => {
+    if (failure === undefined) return [];
+    return failure === null ? name : `no ${name}, because ${failure}`;
+  });
 
 /** Returns the bytes of a node's memory that are not reserved for Ceph. */
 export const getUsableMemoryBytes = ({

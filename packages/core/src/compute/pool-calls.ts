@@ -7,7 +7,7 @@ import { z } from 'zod';
 import { ProjectNameSchema } from '../resources/names';
 import { ChannelIdSchema } from './channel-calls';
 import { nodeCall, nodeStream } from './link';
-import { PoolFileSystemSchema } from './pool-file-system';
+import { PoolDiskIoSchema, PoolFileSystemSchema } from './pool-file-system';
 import { PoolLocationSchema, VolumeSchema } from './vm';
 
 /** The maximum number of volumes in one response to `pool.list`. */
@@ -67,7 +67,11 @@ export const poolCalls = {
     }),
     EmptySchema,
   ),
-  space: nodeCall('pool.space', PoolInputSchema, PoolSpaceSchema.extend({ volumes: z.number() })),
+  space: nodeCall(
+    'pool.space',
+    PoolInputSchema,
+    PoolSpaceSchema.extend({ volumes: z.number(), diskIo: PoolDiskIoSchema.optional() }),
+  ),
   /**
    * Like `space`, but for periodic checks: it does not read the directory, and throws `POOL_UNUSABLE` if the file
    * system hangs.

@@ -17,6 +17,29 @@ export const PoolFileSystemSchema = z.object({
 });
 export type PoolFileSystem = z.infer<typeof PoolFileSystemSchema>;
 
+export const MAX_DISK_IO_FAILURE_LENGTH = 300;
+/** Why a faster way to access disks is not used, as a clause that follows "because". Null if it is used. */
+export const DiskIoFailureSchema = z.string().max(MAX_DISK_IO_FAILURE_LENGTH).nullable();
+
+/** How a VM that starts now accesses its disks in a directory pool. */
+export const PoolDiskIoSchema = z.object({
+  mode: z
+    .enum(['io_uring', 'direct', 'cached'])
+    .describe("`io_uring` is direct I/O with io_uring. `cached` uses the host's page cache."),
+  reason: DiskIoFailureSchema.describe('Why the mode is not `io_uring`.'),
+});
+export type PoolDiskIo = z.infer<typeof PoolDiskIoSchema>;
+
+const DISK_IO_LABELS = {
+  io_uring: 'direct I/O with io_uring',
+  direct: 'direct I/O without io_uring',
+  cached: "I/O through the host's page cache",
+} satisfies Record<PoolDiskIo['mode'], string>;
+
+/** Describes the mode and its reason, such as "direct I/O without io_uring, because ...". */
+export const formatDiskIo = ({ mode, reason }: PoolDiskIo): string =>
+  reason === null ? DISK_IO_LABELS[mode] : `${DISK_IO_LABELS[mode]}, because ${reason}`;
+
 /** The options that the guide recommends and the NFS drill tests. */
 export const NFS_MOUNT_OPTIONS = 'vers=4.2,hard';
 /** No account has this ID. The default for squashed requests is `nobody`, which unrelated services also use. */

@@ -1,6 +1,6 @@
 /** The part of a storage driver that tells QEMU how to open the volumes of one type of pool. */
 import type { Volume } from '@quorate/core/compute/vm';
-import type { FileAccess } from '../disk-access';
+import type { FileAccess, PrepareOptions } from '../disk-access';
 import type { Qmp } from '../qmp';
 
 /** The options of a block node, as `-blockdev` and `blockdev-add` both take them. */
@@ -48,7 +48,7 @@ export type BlockDriver = {
    * Prepares a volume that a VM is about to open for writing. Throws `POOL_UNUSABLE`, or `POOL_UNSAFE_FOR_HA` if `ha`
    * is set and a failover would be unsafe.
    */
-  readonly prepare: (volume: Volume, options: { readonly path: string; readonly ha: boolean }) => Promise<FileAccess>;
+  readonly prepare: (volume: Volume, options: PrepareOptions) => Promise<FileAccess>;
   /** Returns the options that open a volume on the command line. */
   readonly describe: (volume: Volume, request: DescribeRequest) => BlockOptions;
   /** Opens a volume in a running process, which is confined. QEMU must not follow the volume's header. */

@@ -5,33 +5,42 @@ import { validateDiskHeader } from '../disk-header';
 import { withPassedFiles } from '../pass-file';
 import type { BlockDriver, BlockOptions } from './block-driver';
 
-/** A backing image never changes and several VMs read it, so it stays cached even if its overlay uses direct I/O. */
-const describeFile = (getPath: (volume: Volume) => string, volume: Volume, base?: Volume | null): BlockOptions => ({
-  driver: volume.format,
-  file: { driver: 'file', filename: getPath(volume) },
-  ...(volume.format === 'raw' || base === undefined
-    ? {}
-    : { backing: base && { ...describeFile(getPath, base, null), cache: { direct: false } } }),
-});
+/**
+ * Returns the access to the backing image of an overlay. With io_uring, a direct read costs less CPU time than filling
+ * the page cache. On other storage, such as NFS, the image stays cached, because several VMs read it.
+ */
+const getBaseAccess = (aio: FileAccess['aio']): FileAccess =>
+  aio === 'io_uring' ? { isDirect: true, aio } : { isDirect: false };
 
-const describeDirectAccess = (filename: string, access: FileAccess | undefined): BlockOptions =>
-  access?.isDirect ? { cache: { direct: true }, file: { driver: 'file', filename, aio: access.aio } } : {};
+const describeFile: BlockDriver['describe'] = (volume, { getPath, base, access }) => {
+  const baseAccess = getBaseAccess(access?.aio);
+  const backing = base && {
+    ...describeFile(base, { getPath, base: null, access: baseAccess }),
+    cache: { direct: baseAccess.isDirect },
+  };
+  return {
+    driver: volume.format,
+    file: { driver: 'file', filename: getPath(volume), aio: access?.aio },
+    ...(volume.format !== 'raw' && backing !== undefined && { backing }),
+    ...(access?.isDirect && { cache: { direct: true } }),
+  };
+};
 
 const openFile: BlockDriver['open'] = (live, { name, volume, base, isDirect = false, aio }, isWritable) =>
   withPassedFiles(live, async (pass) => {
-    const describe = async (entry: Volume, backing: BlockOptions | null, writes: boolean): Promise<BlockOptions> => ({
-      driver: entry.format,
-      'read-only': !writes,
-      // QEMU cannot reopen a passed file with other flags.
-      'auto-read-only': false,
-      cache: { direct: writes && isDirect },
-      file: {
-        driver: 'file',
-        filename: await pass(live.getPath(entry), { isWritable: writes, isDirect: writes && isDirect }),
-        aio: writes ? aio : undefined,
-      },
-      ...(entry.format === 'raw' ? {} : { backing }),
-    });
+    const describe = async (entry: Volume, backing: BlockOptions | null, writes: boolean): Promise<BlockOptions> => {
+      const access = writes ? { isDirect, aio } : getBaseAccess(aio);
+      const filename = await pass(live.getPath(entry), { isWritable: writes, isDirect: access.isDirect });
+      return {
+        driver: entry.format,
+        'read-only': !writes,
+        // QEMU cannot reopen a passed file with other flags.
+        'auto-read-only': false,
+        cache: { direct: access.isDirect },
+        file: { driver: 'file', filename, aio: access.aio },
+        ...(entry.format === 'raw' ? {} : { backing }),
+      };
+    };
     const options = await describe(volume, base && (await describe(base, null, false)), isWritable);
     const node = { 'node-name': name, ...options, ...(isWritable && { discard: 'unmap' }) };
     await live.qmp.run('blockdev-add', node, { timeoutMs: null });
@@ -44,9 +53,6 @@ export const FILE_BLOCK_DRIVER: BlockDriver = {
   listWritablePaths: (path) => [path],
   validate: validateDiskHeader,
   prepare: prepareWritableFile,
-  describe: (volume, { getPath, base, access }) => ({
-    ...describeFile(getPath, volume, base),
-    ...describeDirectAccess(getPath(volume), access),
-  }),
+  describe: describeFile,
   open: openFile,
 };

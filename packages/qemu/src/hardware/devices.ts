@@ -16,7 +16,7 @@ import { deviceOption, jsonOption, PAUSE_ON_DISK_ERROR, type Properties } from '
 
 type GetPath = (volume: Volume) => string;
 /** An attached disk, with the way in which QEMU opens it. */
-type PreparedDisk = SlottedDisk & {
+type PreparedDisk = DiskDevice & {
   /** The validated backing image. If omitted, QEMU trusts the disk's header, which is safe only for a new disk. */
   readonly base?: Volume | null;
   /** Default: the host's page cache. */
@@ -24,6 +24,8 @@ type PreparedDisk = SlottedDisk & {
   /** True if the disk reads the data that it lacks from the backup of an instant restore. */
   readonly isIncomplete?: boolean;
 };
+/** `hasIoThread` requires a process with `buildIoThreadArguments`. A SATA disk ignores it. The guest does not see it. */
+type DiskDevice = SlottedDisk & { readonly hasIoThread?: boolean };
 
 /** The PCI device number of the first root port. Each device number holds eight ports as its functions. */
 const FIRST_PORT_ADDRESS = 0x10;
@@ -40,6 +42,9 @@ const FIRST_SATA_CONTROLLER_ADDRESS = 0xa;
 
 /** A read waits this long for the agent to serve the backup again, so the guest never sees an outage as an error. */
 const RECONNECT_SECONDS = 10 * 365 * 24 * 3_600;
+
+/** The ID of the thread that all virtio and SCSI disks of a VM share. */
+export const IO_THREAD_ID = 'disk-io';
 
 const NIC_DRIVERS = { virtio: 'virtio-net-pci', e1000e: 'e1000e', e1000: 'e1000', vmxnet3: 'vmxnet3' } as const;
 
@@ -103,13 +108,13 @@ const buildSataControllers = (slots: readonly number[]): Properties[] =>
  * Each SCSI disk has its own controller in the slot's root port. The VM's devices therefore depend only on its current
  * disks, and a guest can refuse the removal of a SCSI disk like that of any PCI device.
  */
-export const buildDiskDevices = (vm: SomeVmSettings, disk: SlottedDisk): Properties[] => {
+export const buildDiskDevices = (vm: SomeVmSettings, disk: DiskDevice): Properties[] => {
   const { slot } = disk;
   const id = diskDeviceId(slot);
   const serial = getDiskSerial(disk);
   const bootindex = getBootIndex(vm, `disk${slot}`, slot) ?? getBootIndex(vm, 'disk', slot);
   const drive = { drive: diskNode(slot), serial, bootindex, ...PAUSE_ON_DISK_ERROR };
-  const inRootPort = { bus: `disk-port${slot}`, addr: '0', id };
+  const inRootPort = { bus: `disk-port${slot}`, addr: '0', id, iothread: disk.hasIoThread ? IO_THREAD_ID : undefined };
   const controller = getSataController(slot);
   const sataBus = controller < 0 ? `ide.${slot}` : `sata${controller}.${(slot - BUILT_IN_SATA_DISKS) % SATA_PORTS}`;
   return {
@@ -163,6 +168,9 @@ export const buildDiskNodeArguments = (disk: PreparedDisk, getPath: GetPath): st
     }),
   ];
 };
+
+/** Returns the QEMU arguments for a thread that handles disk requests instead of QEMU's main thread. */
+export const buildIoThreadArguments = (): string[] => ['-object', `iothread,id=${IO_THREAD_ID}`];
 
 /** Returns the QEMU arguments for the attached disks and their controllers. */
 export const buildDiskArguments = (vm: SomeVmSettings, disks: readonly PreparedDisk[], getPath: GetPath): string[] => {

@@ -171,6 +171,7 @@ describe.skipIf(installedQemu === null || !hasOvmf || !hasSwtpm)('hardware versi
     let command: readonly string[] = [];
     const { node, vm, steps } = await setUp(changes, {
       qemu: installedQemu && { ...installedQemu, accel: 'tcg', version: '10.0.0' },
+      readDiskIo: async () => null,
       launch: async (request) => {
         command = request.command;
         return 0;
@@ -180,6 +181,8 @@ describe.skipIf(installedQemu === null || !hasOvmf || !hasSwtpm)('hardware versi
     await expect(node.call(vmCalls.start, { ...vm, spec, bootIso })).rejects.toMatchObject({ code: 'QEMU_FAILED' });
     const text = `${command.slice(1).join(' ').replaceAll(' -', '\n-')}\n\n${steps.join('\n')}\n`
       .replaceAll(node.dir, 'NODE')
+      // Direct I/O depends on the host's file system, and the guest does not see it.
+      .replaceAll(',"cache":{"direct":true}', '')
       .replaceAll(/[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}/g, 'UUID')
       .replaceAll(vm.id.slice(0, 8), 'ID')
       .replace(/(?<="firmware-code","driver":"file","filename":")[^"]+/, 'FIRMWARE');

@@ -12,7 +12,7 @@ import { isTimeout, withTimeout } from '@quorate/kit/abort';
 import { diskNode } from '@quorate/qemu/arguments';
 import { getBlockDriver } from '@quorate/qemu/block-drivers/volumes';
 import { resolveBacking } from '@quorate/qemu/disk-chain';
-import { buildDiskArguments, diskDeviceId, scsiDiskId } from '@quorate/qemu/hardware/devices';
+import { buildDiskArguments, buildIoThreadArguments, diskDeviceId, scsiDiskId } from '@quorate/qemu/hardware/devices';
 import { queryDeviceIds } from '@quorate/qemu/hot-plug';
 import { closeNode, plugDisk, queryNodesInUse, requestDiskRemoval, setDiskLimits } from '@quorate/qemu/live-storage';
 import type { Qmp } from '@quorate/qemu/qmp';
@@ -35,11 +35,17 @@ const ALL_SLOTS = Array.from({ length: MAX_DISKS }, (_, slot) => slot);
 export const DISK_DEVICE: Device = {
   requireSupport: (context, spec) => prepareDisks(context, spec),
   prepare: async ({ context, spec, bootIso, signal }) => {
-    const disks = await prepareDisks(context, spec);
+    const { hasIoUring, hasIoThread } = await readDiskIo(context);
+    const prepared = await prepareDisks(context, spec, hasIoUring);
+    // A guest's reset moves its disks between threads, which would block QEMU while a copy waits for the backup.
+    const disks = prepared.map((disk) => ({ ...disk, hasIoThread: hasIoThread && !disk.isIncomplete }));
     for (const { volume, isIncomplete, access } of disks)
       if (isIncomplete && !access.isDirect) await dropCachedPages(context, context.getPath(volume), signal);
     return {
-      args: buildDiskArguments(withBootIso(spec, bootIso), disks, context.getPath),
+      args: [
+        ...(hasIoThread ? buildIoThreadArguments() : []),
+        ...buildDiskArguments(withBootIso(spec, bootIso), disks, context.getPath),
+      ],
       writableVolumes: spec.disks.map(({ volume }) => volume),
     };
   },
@@ -55,8 +61,13 @@ export const DISK_DEVICE: Device = {
   apply: (vm, { signal }) => changeStorage(vm, applyDisks, signal),
 };
 
+const readDiskIo = async (context: VmContext) => {
+  const support = await context.readDiskIo?.();
+  return { hasIoUring: support?.ioUringFailure === null, hasIoThread: support?.ioThreadFailure === null };
+};
+
 /** Validates the headers of all attached disks, and then prepares each disk for writing. */
-const prepareDisks = async ({ getPath }: VmContext, spec: VmSpec) => {
+const prepareDisks = async ({ getPath }: VmContext, spec: VmSpec, hasIoUring = false) => {
   const incomplete = await findIncompleteDisks({ getPath }, spec);
   const validated = await Promise.all(
     getAttachedDisks(spec).map(async (disk) => {
@@ -66,7 +77,8 @@ const prepareDisks = async ({ getPath }: VmContext, spec: VmSpec) => {
   );
   const prepared = [];
   for (const disk of validated) {
-    const access = await getBlockDriver(disk.volume).prepare(disk.volume, { path: getPath(disk.volume), ha: spec.ha });
+    const options = { path: getPath(disk.volume), ha: spec.ha, hasIoUring };
+    const access = await getBlockDriver(disk.volume).prepare(disk.volume, options);
     prepared.push({ ...disk, access });
   }
   return prepared;
@@ -118,7 +130,8 @@ const applyDisks = async (target: Target): Promise<void> => {
         // If the claim has expired, another node may have fenced this process before the new client was recorded.
         if (run.spec.ha) await vm.context.claims?.hold(run.spec, { ...process, name: run.name, dir: vm.dir }, signal);
       };
-      await plugDisk(target, activeRun.run.spec, { disk: plugged, base, aroundOpen });
+      const { hasIoUring } = await readDiskIo(vm.context);
+      await plugDisk(target, activeRun.run.spec, { disk: plugged, base, hasIoUring, aroundOpen });
       await recordPresentDisks(target);
     }
     await setDiskLimits(qmp, disk.slot, disk.limits);

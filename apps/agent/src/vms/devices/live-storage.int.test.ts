@@ -1,14 +1,16 @@
 // Tests changes to the disks and CDs of real QEMU processes. The tiny test guest never releases a disk, so a removal
 // stays pending until the VM is reset.
 import { execFileSync, spawnSync } from 'node:child_process';
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { VmIso, VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { getAllDisks, type SlottedDisk, withChangedDisk, withDisks } from '@quorate/core/compute/vm-disks';
 import { FILES } from '@quorate/qemu/arguments';
+import { chooseDiskIo, readMount } from '@quorate/qemu/disk-access';
 import { openQmp } from '@quorate/qemu/qmp';
 import { connectSocket } from '@quorate/qemu/sockets';
+import { installedDiskIo } from '@quorate/qemu/testing/disk-io';
 import { createTestLauncher, installedQemu } from '@quorate/qemu/testing/installed';
 import { describe, expect, it } from 'vitest';
 import { openTestNode } from '../../testing/test-node';
@@ -114,17 +116,23 @@ describe.skipIf(installedQemu === null)('disks and CDs of a running VM', () => {
     expect(await qmp('query-uuid')).toEqual({ UUID: smbiosUuid });
   });
 
-  it('uses direct I/O outside the local pool, after a hot-plug and after a start', async () => {
-    const { node, vm, apply, findNode, createDisk } = await boot();
-    const local = createDisk(3);
-    const disk = { ...local, volume: { ...local.volume, pool: { ...POOL, path: join(node.dir, POOL.name) } } };
-    const spec = withSlots(vm.spec, [disk], [0, 3]);
+  it('uses the disk I/O that the node supports, after a hot-plug and after a start', async () => {
+    const { node, vm, qmp, apply, findNode, createDisk } = await boot();
+    const { fileSystem } = await readMount(node.dir);
+    const { ioUringFailure = null, ioThreadFailure } = installedDiskIo ?? {};
+    const { mode } = await chooseDiskIo(fileSystem, { path: vm.disk, ioUringFailure });
+    const expectDiskIo = async (slot: number): Promise<void> => {
+      expect(await findNode(`disk${slot}`)).toMatchObject({ cache: { direct: mode !== 'cached' } });
+      const thread = await qmp('qom-get', { path: `disk-device${slot}`, property: 'iothread' });
+      expect(thread).toBe(ioThreadFailure === null ? '/objects/disk-io' : '');
+    };
+    const spec = withSlots(vm.spec, [createDisk(3)], [0, 3]);
     await apply(spec);
-    expect(await findNode('disk3')).toMatchObject({ cache: { direct: true } });
+    await expectDiskIo(3);
+    expect(readFileSync(`/proc/${vm.pid}/cmdline`, 'utf8').includes('"aio":"io_uring"')).toBe(mode === 'io_uring');
     await node.call(vmCalls.stop, { ...vm, isForced: true, waitMs: 0 });
     await node.call(vmCalls.start, { ...vm, spec });
-    expect(await findNode('disk3')).toMatchObject({ cache: { direct: true } });
-    expect(await findNode('disk0')).toMatchObject({ cache: { direct: false } });
+    for (const slot of [0, 3]) await expectDiskIo(slot);
   });
 
   it('shows a removal as pending until the guest releases the disk', EXTENDED, async () => {

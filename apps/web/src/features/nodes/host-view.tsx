@@ -2,6 +2,7 @@
 
 import type { Node } from '@quorate/core/api/nodes';
 import type { Member } from '@quorate/core/cluster/member';
+import { describeNodeDiskIo } from '@quorate/core/compute/node';
 import { SearchX } from 'lucide-react';
 import { useSearchParams } from 'next/navigation';
 import type { ReactNode } from 'react';
@@ -135,6 +136,11 @@ const NodeFacts = ({ node: { metadata, status } }: { readonly node: Node }) => {
       <Fact name={`Virtualization (${status.arch})`}>
         <Virtualization {...status} />
         {status.watchdogFailure && <span className="block text-xs text-soft">Watchdog: {status.watchdogFailure}</span>}
+        {describeNodeDiskIo(status).map((text) => (
+          <span key={text} className="block text-xs text-soft">
+            Disks: {text}
+          </span>
+        ))}
       </Fact>
       <Fact name="Networking">
         <Networking {...status} />

@@ -1,7 +1,7 @@
 'use client';
 
 import type { Pool, PoolScanResult, PoolTask } from '@quorate/core/api/pools';
-import { formatFileSystem } from '@quorate/core/compute/pool-file-system';
+import { formatDiskIo, formatFileSystem } from '@quorate/core/compute/pool-file-system';
 import { POOL_TYPES } from '@quorate/core/compute/pool-types';
 import { Plus } from 'lucide-react';
 import { useState } from 'react';
@@ -197,6 +197,15 @@ const SharingStatus = ({ spec: { type, shared }, status: { supportsLocks } }: Po
   );
 };
 
+/** Returns a sentence for each reason why VMs on some of the nodes do not use direct I/O with io_uring. */
+const describeSlowDiskIo = (nodes: Pool['status']['nodes']): string[] => {
+  const slow = nodes.flatMap(({ node, diskIo }) => (diskIo?.reason ? { node, text: formatDiskIo(diskIo) } : []));
+  return [...new Set(slow.map(({ text }) => text))].map((text) => {
+    const names = slow.flatMap((entry) => (entry.text === text ? entry.node : []));
+    return `On ${formatList(names)}: ${text}`;
+  });
+};
+
 /**
  * Shows a pool's free space, once for a shared pool and per node for a local pool, and the nodes on which the pool is
  * not ready.
@@ -222,8 +231,9 @@ const PoolCapacity = ({ metadata: { name, isBuiltIn }, spec: { shared }, status:
       ))}
       {[
         ...new Set(ready.flatMap(({ fileSystem }) => (fileSystem?.nfsVersion ? formatFileSystem(fileSystem) : []))),
+        ...describeSlowDiskIo(ready),
       ].map((text) => (
-        <span key={text} className="text-xs text-soft">
+        <span key={text} className="max-w-96 text-xs text-soft">
           {text}
         </span>
       ))}
