@@ -11,11 +11,12 @@ import { ListFilesOutputSchema } from '@quorate/core/api/files';
 import { VmImportStatusSchema } from '@quorate/core/api/vm-import';
 import { ListVmsOutputSchema, VmConsoleLogSchema, vmKind } from '@quorate/core/api/vms';
 import { buildOvf } from '@quorate/core/ova/testing/ovf-fixtures';
-import { buildVma } from '@quorate/core/vm-import/testing/build-vma';
+import { buildVma, type VmaFixture } from '@quorate/core/vm-import/testing/build-vma';
 import { buildDomain } from '@quorate/core/vm-import/testing/libvirt-fixtures';
 import { createApiHelpers, POLL_OPTIONS } from '@quorate/daemon/main/testing/api-helpers';
 import { createLocalReplica, type LocalReplica } from '@quorate/daemon/main/testing/local-replica';
 import { buildOva } from '@quorate/daemon/modules/compute/vms/testing/build-ova';
+import { findUefiFirmware, listUefiFirmware } from '@quorate/qemu/firmware/descriptors';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { TINY_GREETING, tinyGuestImage } from '@quorate/qemu/tiny-guest';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -38,13 +39,14 @@ const expectDisk = async (name: string, slot: number, file: string) => {
   execFileSync('qemu-img', ['compare', '-U', '-f', 'raw', '-F', 'qcow2', join(dir, file), volume]);
 };
 /** Builds a backup whose second disk is larger than the start that the preview reads, also when it is compressed. */
-const buildBackup = (config = '') =>
+const buildBackup = (config = '', moreDevices: VmaFixture['devices'] = []) =>
   buildVma(
     {
       config: `name: shop\nmemory: 32\nscsihw: virtio-scsi-single\nscsi0: local:vm-1-disk-0,size=2M\nvirtio1: local:vm-1-disk-1,size=2M\n${config}`,
       devices: [
         { name: 'drive-scsi0', content: readFileSync(join(dir, 'boot.raw')) },
         { name: 'drive-virtio1', content: readFileSync(join(dir, 'random.raw')) },
+        ...moreDevices,
       ],
     },
     (parts) => parts.reduce((hash, part) => hash.update(part), createHash('md5')).digest(),
@@ -230,6 +232,28 @@ describe.skipIf(installedQemu === null)('quorate vm import', () => {
     expect(imported).toMatchObject({ status: 0, out: expect.stringContaining('Boot test failed') });
     await expectDisk('domain', 0, 'data.raw');
     await expectDisk('domain', 1, 'random.raw');
+  });
+
+  it('imports UEFI variables, which decide about Secure Boot', { tags: ['extended'], timeout: 180_000 }, async ({
+    skip,
+  }) => {
+    const firmware = findUefiFirmware(listUefiFirmware(), { arch: 'x86_64', secureBoot: false });
+    skip(
+      firmware === undefined || spawnSync('swtpm', ['--version']).error !== undefined,
+      'OVMF or swtpm is not installed',
+    );
+    const config = 'bios: ovmf\nefidisk0: local:efi,efitype=4m,pre-enrolled-keys=1\ntpmstate0: local:tpm,version=v2.0';
+    const backup = buildBackup(config, [
+      { name: 'drive-efidisk0', content: readFileSync(firmware?.template ?? '') },
+      { name: 'drive-tpmstate0-backup', content: Buffer.alloc(4 * MIB) },
+    ]);
+    const { status, out, err } = await importStream(backup, '--name', 'efi', '--memory', '256M');
+    expect({ status, err }).toEqual({ status: 0, err: expect.stringContaining('UEFI, Secure Boot, TPM') });
+    // The tiny guest boots only with BIOS.
+    expect(out).toContain('the firmware found no bootable disk');
+    expect(out).toContain('Secure Boot is off');
+    expect(out).toContain('The TPM state is not imported');
+    expect((await getVm('efi')).spec).toMatchObject({ firmware: 'uefi', secureBoot: false, tpm: true });
   });
 
   it('resumes when the same command runs again, and only then', { tags: ['extended'] }, async () => {

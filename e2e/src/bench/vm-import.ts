@@ -7,6 +7,7 @@ import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { open, readFile, rm, truncate, writeFile } from 'node:fs/promises';
 import path from 'node:path';
+import { setTimeout } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { generateVma } from '@quorate/core/vm-import/testing/build-vma';
 import type { Cluster } from '../harness/cluster';
@@ -21,6 +22,8 @@ import { createDisk } from './vm-backup-disk';
 
 const MIB = 2 ** 20;
 const SPARSE_BYTES = 200 * 2 ** 30;
+/** The time for measuring the load of the idle cluster, which is subtracted. */
+const IDLE_MS = 4_000;
 const MAX_ROUNDS = 3;
 const TIMEOUT_MS = 900_000;
 const MAX_MEMORY_MIB = 512;
@@ -97,11 +100,12 @@ const measureImports = async (context: BenchContext, cluster: Cluster, nodes: No
     quorate('vm', 'import', file, '--name', 'bench', '--node', 'source', '--no-boot-test', '--yes');
   const deleteVm = () => quorate('vm', 'delete', 'bench', '--yes');
   const readClusterCpuMs = createCpuReader(cluster, nodes);
-  const measureCpuMs = async (work: () => Promise<unknown>, readMs: () => number): Promise<number> => {
-    const beforeMs = readMs();
+  const measure = async (work: () => Promise<unknown>, readMs: () => number) => {
+    const before = { cpuMs: readMs(), timeMs: performance.now() };
     await work();
-    return readMs() - beforeMs;
+    return { cpuMs: readMs() - before.cpuMs, wallMs: performance.now() - before.timeMs };
   };
+  const idle = await measure(() => setTimeout(IDLE_MS), readClusterCpuMs);
   const copy = () => run('sh', ['-c', 'tee copy < "$0" | openssl sha256 && sync copy', qcow2], { cwd: dir });
   const sources = [
     { label: 'a VMA file', file: vma, cpuMs: [] as number[] },
@@ -110,18 +114,15 @@ const measureImports = async (context: BenchContext, cluster: Cluster, nodes: No
   ];
   const copyMs: number[] = [];
   while (copyMs.length < Math.min(rounds, MAX_ROUNDS)) {
-    copyMs.push(await measureCpuMs(copy, exitedChildrenCpuMs));
+    copyMs.push((await measure(copy, exitedChildrenCpuMs)).cpuMs);
     await rm(path.join(dir, 'copy'));
     for (const { label, file, cpuMs } of sources) {
-      const before = readClusterCpuMs();
-      cpuMs.push(
-        await measureCpuMs(
-          () => importVm(file),
-          () => readClusterCpuMs() + exitedChildrenCpuMs(),
-        ),
+      const cost = await measure(
+        () => importVm(file),
+        () => readClusterCpuMs() + exitedChildrenCpuMs(),
       );
-      const clusterMs = formatMs(readClusterCpuMs() - before);
-      log(`${label}: ${formatMs(cpuMs.at(-1) ?? 0)} (cluster ${clusterMs}), copy ${formatMs(copyMs.at(-1) ?? 0)}`);
+      cpuMs.push(cost.cpuMs - (idle.cpuMs * cost.wallMs) / idle.wallMs);
+      log(`${label}: ${formatMs(cpuMs.at(-1) ?? 0)} of CPU time in ${formatMs(cost.wallMs)}`);
       await deleteVm();
     }
   }

@@ -10,7 +10,7 @@ import {
   VmImportStatusSchema,
 } from '@quorate/core/api/vm-import';
 import { NamedVmSchema, type Vm, type VmTask, VmTaskSchema, vmKind } from '@quorate/core/api/vms';
-import { describeImportBootTest } from '@quorate/core/compute/import-confirmation';
+import { describeImportResult } from '@quorate/core/compute/import-confirmation';
 import { DiskBusSchema, NicModelSchema } from '@quorate/core/compute/vm';
 import { DecompressedStartSchema } from '@quorate/core/compute/vm-import-calls';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
@@ -133,7 +133,7 @@ const formatOutcome = ({ metadata: { fullName: name }, status }: Vm, isStarted: 
   const next = status.imported?.isSourceOff ? start : confirmation;
   return [
     `Imported VM ${name} on node ${status.node}. Disks: ${sizes}.`,
-    sanitizeLine(describeImportBootTest(status.imported ?? {})),
+    sanitizeLine(describeImportResult(status.imported ?? {})),
     `${isStarted ? 'The VM is running.' : next}\n`,
   ].join('\n');
 };
@@ -151,8 +151,9 @@ const importSource = async (session: Session, client: QuorateClient, request: Re
   await followTask(session, client, task.jobId);
   const vm = await getResource(session, vmKind, task.name);
   const { imported, disks } = vm.status;
+  const notes = [...(task.notes ?? []), ...(imported?.notes ?? [])];
   const actualDisks = disks.map(({ sizeBytes }, index) => ({ ...task.disks?.[index], sizeBytes }));
-  printResult(session, { ...task, ...imported, disks: actualDisks }, () => formatOutcome(vm, input.start));
+  printResult(session, { ...task, ...imported, notes, disks: actualDisks }, () => formatOutcome(vm, input.start));
 };
 
 const importVm = async (session: Session, options: ImportOptions, path: string): Promise<void> => {

@@ -2,7 +2,7 @@
 
 import type { ListVmsInput, ListVmsOutput, Vm } from '@quorate/core/api/vms';
 import { listNicAddresses } from '@quorate/core/compute/guest-addresses';
-import { describeImportBootTest } from '@quorate/core/compute/import-confirmation';
+import { describeImportResult } from '@quorate/core/compute/import-confirmation';
 import { describeRestore } from '@quorate/core/compute/instant-restore';
 import { describeMigration } from '@quorate/core/compute/migration-report';
 import { listPlacementRules, mergePlacementRules, NO_PLACEMENT_RULES } from '@quorate/core/compute/placement-rules';
@@ -255,4 +255,4 @@ export const formatVm = (vm: Vm, nowMs: number): string => {
 };
 
 const formatUnconfirmedImport = ({ metadata }: Vm, imported: NonNullable<Vm['status']['imported']>): string =>
-  `${describeImportBootTest(imported)} To allow a start, shut down the source and run "quorate vm confirm-import ${metadata.fullName}".`;
+  `${describeImportResult(imported)} To allow a start, shut down the source and run "quorate vm confirm-import ${metadata.fullName}".`;

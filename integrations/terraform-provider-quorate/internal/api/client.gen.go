@@ -783,7 +783,8 @@ type VmStatus struct {
 			Message string `json:"message"`
 			Outcome string `json:"outcome"`
 		} `json:"bootTest,omitempty"`
-		IsSourceOff bool `json:"isSourceOff"`
+		IsSourceOff bool      `json:"isSourceOff"`
+		Notes       *[]string `json:"notes,omitempty"`
 	} `json:"imported,omitempty"`
 	IsRestartNeeded bool `json:"isRestartNeeded"`
 	IsStale         bool `json:"isStale"`

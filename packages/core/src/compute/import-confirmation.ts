@@ -5,6 +5,8 @@ import { AppError } from '../errors/app-error';
 /** The state of an imported VM. The VM cannot start while `isSourceOff` is false. */
 export const VmImportStateSchema = z.object({
   isSourceOff: z.boolean(),
+  /** Sentences about firmware state that differs from the preview. Absent if there are none. */
+  notes: z.array(z.string().max(1_000)).max(3).optional(),
   /** Absent until the boot test has run, and if it was turned off. */
   bootTest: z
     .object({ outcome: z.enum(['passed', 'failed', 'inconclusive']), message: z.string().max(1_000) })
@@ -23,6 +25,6 @@ export const requireSourceIsOff = ({ name, imported }: NamedVm): void => {
   });
 };
 
-/** Returns a sentence about the boot test of an import, for the CLI and the dashboard. */
-export const describeImportBootTest = ({ bootTest }: Pick<VmImportState, 'bootTest'>): string =>
-  bootTest === undefined ? 'No boot test has run.' : `Boot test ${bootTest.outcome}: ${bootTest.message}.`;
+/** Returns sentences about the boot test and the firmware state of an import, for the CLI and the dashboard. */
+export const describeImportResult = ({ bootTest, notes = [] }: Omit<VmImportState, 'isSourceOff'>): string =>
+  [bootTest ? `Boot test ${bootTest.outcome}: ${bootTest.message}.` : 'No boot test has run.', ...notes].join(' ');

@@ -83,7 +83,7 @@ export const vmImportCalls = {
       idleTimeoutMs: z.number().int().positive(),
     }),
     z.object({
-      notes: z.array(z.string().max(1_000)).max(MAX_IMPORT_PARTS),
+      notes: z.array(z.string().max(1_000)).max(FirmwareVolumeKindSchema.options.length),
       /** Whether the imported UEFI variables enforce Secure Boot. */
       secureBoot: z.boolean().optional(),
     }),

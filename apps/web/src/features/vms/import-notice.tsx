@@ -1,7 +1,7 @@
 'use client';
 
 import type { Vm } from '@quorate/core/api/vms';
-import { describeImportBootTest, type VmImportState } from '@quorate/core/compute/import-confirmation';
+import { describeImportResult, type VmImportState } from '@quorate/core/compute/import-confirmation';
 import { Check } from 'lucide-react';
 import { useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
@@ -15,7 +15,7 @@ export const ImportNotice = ({ vm, imported }: { readonly vm: Vm; readonly impor
   if (imported.isSourceOff) return null;
   return (
     <Notice tone="warning" title="This imported VM cannot start until you confirm that its source is off">
-      <p className="wrap-anywhere">{describeImportBootTest(imported)}</p>
+      <p className="wrap-anywhere">{describeImportResult(imported)}</p>
       <p>If the source and this copy run at the same time, they use the same addresses and their data diverges.</p>
       <div>
         <Button size="small" icon={Check} onClick={() => setIsConfirming(true)}>

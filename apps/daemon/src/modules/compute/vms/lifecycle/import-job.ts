@@ -7,7 +7,7 @@ import { finished } from 'node:stream/promises';
 import type { VmImportStatus } from '@quorate/core/api/vm-import';
 import type { VmTask } from '@quorate/core/api/vms';
 import { backupCalls } from '@quorate/core/compute/backup-calls';
-import { describeImportBootTest, type VmImportState } from '@quorate/core/compute/import-confirmation';
+import { describeImportResult, type VmImportState } from '@quorate/core/compute/import-confirmation';
 import { isInService } from '@quorate/core/compute/node';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import { LOCAL_POOL } from '@quorate/core/compute/pool-types';
@@ -108,7 +108,6 @@ const receiveParts = async (deps: VmsDeps, payload: ImportPayload, task: TaskCon
     if (!pool || !limit || !isAppError(error, 'QUOTA_EXCEEDED')) throw error;
     throw remainingShareError(deps, { ...limit, pool, node });
   });
-  for (const note of received.notes) run.log(note, 'note');
   const uploaded = parts.flatMap(({ targets }) => targets.map(({ volume }) => volume.name));
   const disks: VmDisk[] = [];
   for (const disk of spec.disks) {
@@ -119,10 +118,11 @@ const receiveParts = async (deps: VmsDeps, payload: ImportPayload, task: TaskCon
       throw new AppError('POOL_UNUSABLE', { message: `cannot read the imported volume ${volume.name}` });
     disks.push({ ...disk, sizeBytes: virtualBytes });
   }
-  if (payload.isSecureBootChosen || received.secureBoot === undefined || received.secureBoot === secureBoot)
-    return { ...spec, disks };
-  run.log(`Secure Boot is ${received.secureBoot ? 'on' : 'off'}, as in the UEFI variables of the source.`, 'note');
-  return { ...spec, disks, secureBoot: received.secureBoot };
+  const actualSecureBoot = payload.isSecureBootChosen ? secureBoot : (received.secureBoot ?? secureBoot);
+  const change = `Secure Boot is ${actualSecureBoot ? 'on' : 'off'}, as in the UEFI variables of the source.`;
+  const notes = [...received.notes, ...(actualSecureBoot === secureBoot ? [] : [change])];
+  const imported = spec.imported && notes.length > 0 ? { ...spec.imported, notes } : spec.imported;
+  return { ...spec, disks, secureBoot: actualSecureBoot, imported };
 };
 
 /** A test that cannot run is inconclusive. It must not delete a copy that may have taken hours. */
@@ -158,10 +158,12 @@ export const createImportHandler = (deps: VmsDeps, watch: (task: VmTask) => void
       const received = await receiveParts(deps, payload, task);
       // A description can understate the size of a disk, so this write can exceed a quota.
       await save(received);
-      if (!payload.bootTest || received.imported === undefined) return received;
-      const bootTest = await runBootTest(deps, task, await provideFirmwareForNewVm(deps, task, received));
+      if (received.imported === undefined) return received;
+      const bootTest = payload.bootTest
+        ? await runBootTest(deps, task, await provideFirmwareForNewVm(deps, task, received))
+        : undefined;
       const spec = { ...received, imported: { ...received.imported, bootTest } };
-      run.log(describeImportBootTest(spec.imported), 'note');
+      run.log(describeImportResult(spec.imported), 'note');
       await save(spec);
       return spec;
     },
