@@ -97,7 +97,7 @@ test.describe('changing VMs in the dashboard', () => {
     await expect(page.getByRole('button', { name: 'Start', exact: true })).toHaveAccessibleDescription(/Confirm first/);
     await saveScreenshot(page, 'vm-import-unconfirmed');
     await page.getByRole('button', { name: 'Confirm that the source is off' }).click();
-    await page.getByRole('dialog').getByRole('button', { name: 'Confirm', exact: true }).click();
+    await page.getByRole('alertdialog').getByRole('button', { name: 'Confirm', exact: true }).click();
     await expect(page.getByText('This imported VM cannot start')).toBeHidden();
   });
 
