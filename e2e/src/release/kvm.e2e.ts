@@ -28,7 +28,7 @@ describe('KVM on a real host', { timeout: 2 * STEP_TIMEOUT_MS }, () => {
     expect(await countVhostThreads()).toBe('2');
     await cli('vm nic add web lan');
     expect(await countVhostThreads()).toBe('4');
-    expect(await cli('vm nic list web')).toContain('NIC 1 has 2 queues with vhost-net.');
+    expect((await cli('vm nic list web')).stdout).toContain('NIC 1 has 2 queues with vhost-net.');
     await cli('vm poweroff web');
   });
 
