@@ -3,12 +3,15 @@
 # cloud-init, netplan, systemd-networkd, sshd and the QEMU guest agent, and without users or host keys. The disk boots
 # with BIOS, UEFI and Secure Boot, on virtio and on SATA. Runs as root in its own mount namespace.
 #
-# Usage: build.sh SUITE MIRROR
+# Usage: build.sh SUITE MIRROR [workloads]
+#
+# The variant "workloads" adds keepalived and Docker. It is a separate image, because they would double the size of a
+# disk that other drills copy many times.
 set -eu
 scripts=$(dirname "$0")
 uuid=$(cat /proc/sys/kernel/random/uuid)
 
-sh "$scripts/install.sh" "$1" "$2"
+sh "$scripts/install.sh" "$1" "$2" "${3-}"
 cp "$scripts/cloud-init-stages.py" root/usr/local/lib
 mount -t proc proc root/proc
 LC_ALL=C chroot root sh -s <"$scripts/configure.sh"

@@ -68,6 +68,13 @@ devices='virtio_net virtio_rng virtio_balloon virtio_console e1000e e1000 vmxnet
 recovery='pvpanic_mmio pvpanic_pci i6300esb'
 file_systems='vfat nls_ascii nls_cp437 isofs efivarfs autofs4'
 networking='bridge 8021q veth tun sch_tbf sch_ingress cls_u32 act_police'
+if command -v dockerd >/dev/null; then
+  # The socket starts Docker when a test needs it.
+  systemctl --quiet disable docker.service containerd.service
+  file_systems="$file_systems overlay"
+  networking="$networking br_netfilter nf_conntrack_netlink xfrm_user nf_tables nft_compat nft_chain_nat"
+  networking="$networking xt_nat xt_tcpudp xt_conntrack xt_addrtype xt_MASQUERADE"
+fi
 modprobe --set-version="$kernel" --show-depends --all $boot_modules $devices $recovery $file_systems $networking |
   awk '$1 == "insmod" { print $2 }' >/tmp/needed
 find "/lib/modules/$kernel" -name '*.ko' | grep -vxFf /tmp/needed | xargs rm

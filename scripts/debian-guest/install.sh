@@ -1,7 +1,7 @@
 #!/bin/sh
 # Installs the packages of the Debian guest into the directory `root`.
 #
-# Usage: install.sh SUITE MIRROR
+# Usage: install.sh SUITE MIRROR VARIANT
 set -eu
 suite=$1
 mirror=$2
@@ -11,6 +11,7 @@ kernel=linux-image-amd64,tiny-initramfs,kmod
 system=systemd-sysv,udev,dbus,libpam-systemd,systemd-resolved,netplan.io,iproute2,iputils-ping,login,tpm2-tools
 cloud=cloud-init,cloud-guest-utils,openssh-server,qemu-guest-agent,sudo
 boot=grub-pc-bin,grub-efi-amd64-signed,shim-signed,e2fsprogs,fdisk,dosfstools,mtools
+[ "$3" != workloads ] || system=$system,keepalived,docker.io,busybox-static
 
 set -- --dpkgopt=force-unsafe-io
 for path in /usr/share/doc /usr/share/locale /usr/share/man; do

@@ -39,18 +39,35 @@ export function ensureDebianGuest({ log }) {
 }
 
 /**
- * Runs `scripts/NAME/build.sh SUITE MIRROR`, unless the files in that directory are unchanged since the last build.
+ * Like `ensureDebianGuest`, for `.quorate/tools/debian-guest-workloads.qcow2`, which also has keepalived and Docker.
  *
- * @param {{ name: string, suite: string, output: string, packageByProgram: Record<string, string>,
+ * @param {{ log: (line: string) => void }} options
+ */
+export function ensureDebianWorkloadsGuest({ log }) {
+  return ensureDebianSystem({
+    name: 'debian-guest',
+    variant: 'workloads',
+    suite: 'bookworm',
+    output: 'disk.qcow2',
+    packageByProgram: guestPackageByProgram,
+    log,
+  });
+}
+
+/**
+ * Runs `scripts/NAME/build.sh SUITE MIRROR [VARIANT]`, unless the files in that directory are unchanged since the last build.
+ *
+ * @param {{ name: string, variant?: string, suite: string, output: string, packageByProgram: Record<string, string>,
  *   log: (line: string) => void }} options `output` is the file or directory that the script creates. It is moved to
- *   `.quorate/tools/NAME` and keeps its extension.
+ *   `.quorate/tools/NAME` or `.quorate/tools/NAME-VARIANT`, and keeps its extension.
  * @throws {SetupProblem} without root, on a host that is not x86-64 or has no Debian mirror, or if the build fails
  */
-export async function ensureDebianSystem({ name, suite, output, packageByProgram, log }) {
+export async function ensureDebianSystem({ name: system, variant, suite, output, packageByProgram, log }) {
+  const name = variant === undefined ? system : `${system}-${variant}`;
   if (process.arch !== 'x64' || process.getuid?.() !== 0 || which('apt-get') === undefined)
     throw new SetupProblem(`the image ${name} requires root on an x86-64 host with apt`);
   await installPrograms(packageByProgram, { log });
-  const scriptsDir = join(root, 'scripts', name);
+  const scriptsDir = join(root, 'scripts', system);
   const buildScript = join(scriptsDir, 'build.sh');
   const image = join(toolsDir, `${name}${extname(output)}`);
   const stampFile = join(toolsDir, `${name}.sha256`);
@@ -66,7 +83,8 @@ export async function ensureDebianSystem({ name, suite, output, packageByProgram
   mkdirSync(dir, { recursive: true });
   try {
     // In its own mount namespace, an interrupted build cannot leave /dev or /proc mounted below `dir`.
-    const { status, stderr } = await capture('unshare', ['--mount', 'sh', buildScript, suite, mirror], { cwd: dir });
+    const args = ['--mount', 'sh', buildScript, suite, mirror, ...(variant === undefined ? [] : [variant])];
+    const { status, stderr } = await capture('unshare', args, { cwd: dir });
     if (status !== 0) throw new SetupProblem(`the image ${name} could not be built`, { detail: lastLines(stderr) });
     rmSync(image, { recursive: true, force: true });
     renameSync(join(dir, output), image);

@@ -4,7 +4,7 @@ import { performance } from 'node:perf_hooks';
 import { ensureBuilt } from './build.mjs';
 import { ensureCeph } from './ceph.mjs';
 import { ensureChromium } from './chromium.mjs';
-import { ensureDebianGuest } from './debian-guest.mjs';
+import { ensureDebianGuest, ensureDebianWorkloadsGuest } from './debian-guest.mjs';
 import { ensureDebianKernel } from './debian-kernel.mjs';
 import { ensureEtcd } from './etcd.mjs';
 import { ensurePinnedEtcd } from './etcd-release.mjs';
@@ -58,6 +58,7 @@ const tools = [
   { need: 'extended', ensure: programs(extendedPrograms), skips: 'Some extended tests and drills' },
   { need: 'ceph', ensure: ensureCeph, skips: 'Ceph tests' },
   { need: 'debianGuest', ensure: ensureDebianGuest, skips: 'Tests with a Debian guest' },
+  { need: 'debianWorkloads', ensure: ensureDebianWorkloadsGuest, skips: 'Tests with keepalived and Docker in a guest' },
   { need: 'realHosts', ensure: ensureRealHostImage, skips: 'Real-host drills' },
   { need: 'debianKernel', ensure: ensureDebianKernel, skips: "Tests with Debian's kernel" },
   { need: 'guestfs', ensure: ensureGuestfsAppliance, skips: 'File restore tests' },

@@ -71,7 +71,11 @@ export const testClasses = [
     pattern: /^e2e\/src\/installation\/.*\.e2e\.ts$/,
     needs: [...cluster, 'podman'],
   },
-  { ...releaseDrill, name: 'long-drills', pattern: /drills\/(guest-access|lab|opentofu|real-guests|upgrade)\.e2e/ },
+  {
+    ...releaseDrill,
+    name: 'long-drills',
+    pattern: /drills\/(guest-access|guest-workloads|lab|opentofu|real-guests|upgrade)\.e2e/,
+  },
   { ...drill, ...repeated, name: 'repetitions', pattern: /\/drills\/|\.drill\./ },
   { ...browserDrill, ...repeated, name: 'ui-repetitions', pattern: /^e2e\/src\/ui\/.*\.e2e\.ts$/ },
   ...['3.5', '3.7'].map((minor) => ({
@@ -112,6 +116,7 @@ const filesByNeed = {
   // The hosts of the installation drill have their own Ceph.
   ceph: /(ceph|rbd)[^/]*\.(e2e|drill)|drills\/replicated-storage\.e2e/,
   debianGuest: /(real-guests|guest-access|vlans|scsi-guest|seed-guest)\.(e2e|drill)/,
+  debianWorkloads: /guest-workloads\.e2e/,
   debianKernel: /debian-kernel\.drill/,
   guestfs: /file-restore\.drill/,
   importTools: /independent-readers\.int/,
