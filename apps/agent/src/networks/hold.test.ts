@@ -28,6 +28,8 @@ const member = (number: number, selectors: string[] = [], address = `10.0.0.${nu
   selectors,
 });
 const ownedBy = (shortId: string, entry: StateEntry) => (entry.type === 'member' ? { ...entry, shortId } : entry);
+const floating = (entry: StateEntry, floatingAddresses: string[]) =>
+  entry.type === 'member' ? { ...entry, floatingAddresses } : entry;
 const newNic = (selectors: string[], address = '10.0.0.13'): StateEntry => ({
   type: 'member',
   ...{ vm: 'vm-3', mac: '52:54:00:00:01:03', address, selectors },
@@ -82,6 +84,12 @@ describe('mergeKeptFilters', () => {
       kept: [group('db', DB, ADMIN), member(3, [DB]), member(4)],
       restored: [group('db', DB, ADMIN), member(3, [DB]), member(5, [ADMIN], '10.0.0.4')],
       merged: [group('db', DB, ADMIN), member(3, [DB])],
+    },
+    {
+      title: "does not give a VM's access to a floating address that the VM has lost, or that another VM has now",
+      kept: [floating(member(3, [DB]), ['10.0.0.50']), member(4)],
+      restored: [floating(member(3, [DB]), ['10.0.0.50', '10.0.0.51']), floating(member(5), ['10.0.0.4', '10.0.0.52'])],
+      merged: [floating(member(3, [DB]), ['10.0.0.50']), floating(member(5), ['10.0.0.52'])],
     },
     {
       title: 'applies a group and rules that a user has changed',

@@ -72,11 +72,11 @@ const isAtLeastAsStrict = (rules: NetworkRules, kept: NetworkRules): boolean =>
   isDenyingAll(rules) ||
   (rules.allow.every((rule) => kept.allow.includes(rule)) && kept.deny.every((rule) => rules.deny.includes(rule)));
 
-/** A floating address from the backup must not get the access that the NIC's selectors have. */
-const withFloatingAddresses = ({ floatingAddresses: _, ...entry }: Entry<'member'>, { floatingAddresses }: Member) => ({
-  ...entry,
-  ...(floatingAddresses && { floatingAddresses }),
-});
+/** Leaves out floating addresses, because one from the backup must not get the access that a NIC's selectors have. */
+const limitFloatingAddresses = (entry: Entry<'member'>, isKept: (address: string) => boolean): Entry<'member'> =>
+  entry.floatingAddresses === undefined
+    ? entry
+    : { ...entry, floatingAddresses: entry.floatingAddresses.filter(isKept) };
 
 const mergeMembers = ({ kept, restored, isReleased }: States): MergedMember[] => {
   const keptMembers = select(kept, 'member');
@@ -90,11 +90,13 @@ const mergeMembers = ({ kept, restored, isReleased }: States): MergedMember[] =>
   const edited = new Set(
     select(restored, 'group').flatMap((group) => (isReleased('group', group.id) ? listSelectors(group) : [])),
   );
-  return select(restored, 'member').map((entry): MergedMember => {
-    const old = byMac.get(entry.mac);
+  return select(restored, 'member').map((member): MergedMember => {
+    const old = byMac.get(member.mac);
+    const entry = limitFloatingAddresses(member, (address) =>
+      old === undefined ? !addressOwners.has(address) : old.floatingAddresses?.includes(address) === true,
+    );
     const { shortId, keptGroups } = old ?? byVm.get(entry.vm) ?? {};
-    const grouped = keptGroups !== undefined && shortId === entry.shortId ? { ...entry, keptGroups } : entry;
-    const own = old === undefined ? grouped : withFloatingAddresses(grouped, old);
+    const own = keptGroups !== undefined && shortId === entry.shortId ? { ...entry, keptGroups } : entry;
     const withSelectors = (selectors: readonly string[]) => ({ ...own, selectors: [...new Set(selectors)].sort() });
     if (isReleased('vm', entry.vm)) {
       // The cluster cannot evaluate the selector of a group that it has lost.

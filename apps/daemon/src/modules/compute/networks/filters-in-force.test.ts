@@ -149,3 +149,9 @@ it('keeps a failover from restoring a NIC, a port forward or a missing filter', 
     nics: [{ mac: nic(4).mac, slot: 1, forwards: [forward(30_023)], securityGroups: true }],
   });
 });
+
+it('keeps a failover from restoring an allowed address', () => {
+  const allow = (allowedAddresses: string[]) => spec('db', [{ ...nic(3), allowedAddresses }]);
+  const { nics } = restrictSpec(allow(['10.92.9.9', '0.0.0.0/0']), allow(['10.92.9.9', '10.92.9.10']));
+  expect(nics[0]?.allowedAddresses).toEqual(['10.92.9.9']);
+});
