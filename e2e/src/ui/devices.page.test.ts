@@ -7,8 +7,9 @@ import { expectAccessibleAndResponsive } from '../pages/page-assertions';
 import { test } from './testing/page-fixtures';
 
 const submit = async (page: Page, name: string): Promise<void> => {
-  await page.getByRole('dialog').getByRole('button', { name, exact: true }).click();
-  await expect(page.getByRole('dialog')).toBeHidden();
+  const dialog = page.getByRole('dialog').or(page.getByRole('alertdialog'));
+  await dialog.getByRole('button', { name, exact: true }).click();
+  await expect(dialog).toBeHidden();
 };
 
 test.describe('PCI and USB devices', () => {
@@ -37,7 +38,7 @@ test.describe('PCI and USB devices', () => {
     await submit(page, 'Save');
     await expect(row).not.toContainText('default');
     await selectAction(page, 'gpu', 'Delete…');
-    await dialog.getByLabel(/to confirm/).fill('gpu');
+    await page.getByRole('alertdialog').getByRole('textbox').fill('gpu');
     await submit(page, 'Delete device');
     await expect(row).toBeHidden();
   });
