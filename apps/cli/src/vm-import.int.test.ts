@@ -16,7 +16,8 @@ import { buildDomain } from '@quorate/core/vm-import/testing/libvirt-fixtures';
 import { createApiHelpers, POLL_OPTIONS } from '@quorate/daemon/main/testing/api-helpers';
 import { createLocalReplica, type LocalReplica } from '@quorate/daemon/main/testing/local-replica';
 import { buildOva } from '@quorate/daemon/modules/compute/vms/testing/build-ova';
-import { findUefiFirmware, listUefiFirmware } from '@quorate/qemu/firmware/descriptors';
+import { findUefiFirmware, listUefiFirmware, requireUefiFirmware } from '@quorate/qemu/firmware/descriptors';
+import { hasOvmf, hasSwtpm, readTpmBootCount, runTpm } from '@quorate/qemu/testing/firmware';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { TINY_GREETING, tinyGuestImage } from '@quorate/qemu/tiny-guest';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -159,6 +160,34 @@ describe.skipIf(installedQemu === null)('quorate vm import', () => {
     expect(vm).toMatchObject({ spec: { firmware: 'uefi', secureBoot: true, tpm: true }, status: { state: 'running' } });
     expect((await readState()).volumes.filter((name) => name.startsWith('uefi-'))).toHaveLength(3);
   });
+
+  it.skipIf(!hasOvmf || !hasSwtpm)(
+    'keeps UEFI variables and TPM state, unless swtpm rejects the state',
+    {
+      tags: ['extended'],
+    },
+    async () => {
+      await runTpm(`backend-uri=file://${join(dir, 'tpm.raw')}`);
+      const state = readFileSync(join(dir, 'tpm.raw'));
+      const { template } = requireUefiFirmware(listUefiFirmware(), { arch: 'x86_64', secureBoot: true });
+      const importWith = async (name: string, tpmState: Buffer) => {
+        const backup = buildBackup('bios: ovmf\nefidisk0: local:vars\ntpmstate0: local:tpm,version=v2.0', [
+          { name: 'drive-efidisk0', content: readFileSync(template), sizeBytes: 4 * MIB },
+          { name: 'drive-tpmstate0-backup', content: tpmState, sizeBytes: 4 * MIB },
+        ]);
+        const { status, out, err } = await importStream(backup, '--name', name, '--no-boot-test');
+        expect(status, err).toBe(0);
+        const volume = (await readState()).volumes.find((file) => file.startsWith(name) && file.endsWith('-tpm.qcow2'));
+        return { output: out + err, boots: await readTpmBootCount(join(getPoolDir(), volume ?? '')) };
+      };
+      expect(await importWith('kept', state)).toMatchObject({ boots: 1 });
+      // The keys are in the variables, although the configuration does not say so.
+      expect((await getVm('kept')).spec).toMatchObject({ secureBoot: true, tpm: true });
+      const stateOffset = state.readUInt32LE(12);
+      const replaced = await importWith('replaced', state.fill(0x7f, stateOffset + 16, stateOffset + 40));
+      expect(replaced).toEqual({ boots: 0, output: expect.stringContaining('The TPM state is not imported') });
+    },
+  );
 
   it('gives a disk the capacity that the descriptor declares', { tags: ['extended'] }, async () => {
     const disks = [{ file: 'boot.raw', capacityBytes: 1_024 * MIB }];

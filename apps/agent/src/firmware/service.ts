@@ -1,5 +1,6 @@
 /** Manages the UEFI variables and the TPM of this node's VMs. See DESIGN.md. */
 
+import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import {
   FIRMWARE_VARS_SLOT,
@@ -15,8 +16,14 @@ import { flushDisk } from '@quorate/qemu/backup/restore-stream';
 import { getBlockDriver } from '@quorate/qemu/block-drivers/volumes';
 import type { DiskLocation } from '@quorate/qemu/disk-location';
 import { offlineDisks } from '@quorate/qemu/disks';
-import { findUefiFirmware, listUefiFirmware, requireUefiFirmware } from '@quorate/qemu/firmware/descriptors';
+import {
+  type FirmwareRequest,
+  findUefiFirmware,
+  listUefiFirmware,
+  requireUefiFirmware,
+} from '@quorate/qemu/firmware/descriptors';
 import { buildTpmArguments, buildUefiArguments, openOnlineVariableStore } from '@quorate/qemu/firmware/devices';
+import { convertImportedFirmware, type ImportedFirmware } from '@quorate/qemu/firmware/imported-state';
 import {
   inspectSmallVolume,
   locateSmallVolume,
@@ -24,7 +31,7 @@ import {
   updateSmallVolume,
   writeSmallVolume,
 } from '@quorate/qemu/firmware/small-volume';
-import { requireSwtpm } from '@quorate/qemu/firmware/swtpm';
+import { canLoadSwtpmState, requireSwtpm } from '@quorate/qemu/firmware/swtpm';
 import { encodeTpmArchive, newTpmArchive, writeTpmArchive } from '@quorate/qemu/firmware/tpm-archive';
 import { withCurrentCertificates, withSecureBoot } from '@quorate/qemu/firmware/variable-store';
 import type { Qemu } from '@quorate/qemu/probe';
@@ -36,6 +43,13 @@ import { createTpms } from './tpm';
 /** A VM whose lock is held. `qmp` is null if the VM has no process. */
 type LockedVm = VmLocation & { readonly qmp: Qmp | null };
 type Context = FirmwareDeps & { readonly tpms: ReturnType<typeof createTpms> };
+
+/** `raw` is the untrusted content from the source. */
+type ImportedState = FirmwareRequest & {
+  readonly kind: FirmwareVolumeKind;
+  readonly volume: Volume;
+  readonly raw: Buffer;
+};
 
 const MAX_READ_ATTEMPTS = 10;
 
@@ -57,9 +71,8 @@ export const startFirmwareService = async (
   return {
     /** Implements `firmwareCalls.create`. */
     create: (arch: GuestArchitecture, volumes: FirmwareVolumes) => createVolumes(context, arch, volumes),
-    /** Creates a firmware volume with this content, unless the volume exists. */
-    createFrom: (volume: Volume, content: Buffer) =>
-      deps.createVolume(volume, (path) => writeSmallVolume(getTools(), path, content)),
+    /** Creates a volume from the state of an imported VM. State that this node cannot use is replaced with new state. */
+    importState: (source: ImportedState) => importState(context, source),
     /** Implements `firmwareCalls.copy`. */
     copy: (vm: LockedVm, to: FirmwareVolumes) => copyVolumes(context, vm, to),
     /** Returns the current content of a firmware volume, without its snapshots. */
@@ -118,6 +131,29 @@ const createVolumes = async (
     );
   if (tpmState !== undefined)
     await createVolume(tpmState, (path) => writeTpmArchive(getTools(), path, newTpmArchive(null)));
+};
+
+const canLoadTpmState = async ({ launcher, searchPath, getTools }: Context, state: Buffer): Promise<boolean> => {
+  const { scratch, signal } = getTools();
+  const id = randomUUID();
+  const dir = join(scratch, id);
+  try {
+    return await canLoadSwtpmState({ launcher, id, dir }, { program: requireSwtpm(searchPath), state }, signal);
+  } finally {
+    await rm(dir, { recursive: true, force: true });
+  }
+};
+
+const importState = async (context: Context, source: ImportedState): Promise<ImportedFirmware> => {
+  const { kind, volume, raw, ...request } = source;
+  const result = await convertImportedFirmware(kind, raw, {
+    ...request,
+    canLoadTpmState: (state) => canLoadTpmState(context, state),
+  });
+  const { content } = result;
+  if (content === null) await createVolumes(context, request.arch, { [kind]: volume });
+  else await context.createVolume(volume, (path) => writeSmallVolume(context.getTools(), path, content));
+  return result;
 };
 
 const requireVolume = ({ name }: VmSpec, volume: Volume | undefined, what: string): Volume => {

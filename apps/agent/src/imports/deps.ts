@@ -7,7 +7,7 @@ import type { Pools } from '../pools/service';
 
 export type ImportDeps = {
   readonly pools: Pools;
-  readonly firmwareService: Pick<FirmwareService, 'create' | 'createFrom'>;
+  readonly firmwareService: Pick<FirmwareService, 'importState'>;
 };
 
 /** What the import of one part works with. */

@@ -9,7 +9,6 @@ import { type Extent, getExtentEnd } from '@quorate/core/vm-import/extents';
 import { openVma } from '@quorate/core/vm-import/vma';
 import type { Md5, VmaHeader } from '@quorate/core/vm-import/vma-header';
 import { chmod, open, readFile, writeFile } from '@quorate/kit/isolated-fs';
-import { convertImportedFirmware } from '@quorate/qemu/firmware/imported-state';
 import { findPartitionedBytes, HEAD_BYTES } from '@quorate/qemu/import/boot-layout';
 import { detectCompression, requireLength } from '@quorate/qemu/import/formats';
 import { openImageTools } from '@quorate/qemu/import/image-tools';
@@ -125,11 +124,7 @@ const receiveFirmware = async (context: PartContext, part: Part, target: ImportT
 const createFirmwareVolume = async (context: PartContext, { kind, volume }: ImportTarget, raw: Buffer) => {
   const { firmware, firmwareService } = context;
   if (kind === 'disk') return;
-  const result = await convertImportedFirmware(kind, raw, firmware);
-  const { content } = result;
-  context.onFirmware(result);
-  if (content === null) await firmwareService.create(firmware.arch, { [kind]: volume });
-  else await firmwareService.createFrom(volume, content);
+  context.onFirmware(await firmwareService.importState({ ...firmware, kind, volume, raw }));
 };
 
 /** Decompresses and unpacks the stream as it arrives, so the archive itself needs no space. */

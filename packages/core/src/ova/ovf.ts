@@ -76,7 +76,7 @@ const chooseSystem = (envelope: XmlNode, requested: string | undefined) => {
       system === undefined
         ? `the OVF descriptor has no VM named ${toSafeText(requested ?? '')}`
         : `the OVF descriptor describes ${systems.length} VMs (${names}), but only one VM can be imported at a time`,
-      `Choose a VM with --source-vm: ${names}.`,
+      `Choose a VM with --vm: ${names}.`,
     );
   const others = systems.filter((entry) => entry !== system);
   takeSubtrees(others);

@@ -3,11 +3,10 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { copyFileSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import type { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { hasOvmf, hasSwtpm } from '../testing/firmware';
+import { hasOvmf, hasSwtpm, runTpm } from '../testing/firmware';
 import { createTestLauncher, installedQemu, TEST_SEARCH_PATH } from '../testing/installed';
 import { listUefiFirmware, requireUefiFirmware } from './descriptors';
 import { convertImportedFirmware } from './imported-state';
@@ -20,9 +19,12 @@ const EXTENDED = { tags: ['extended'], timeout: 300_000 };
 const GUID = '-guid 7c1f5a52-3d0e-4b7a-9c41-52b6e0a8d913';
 /** Commands of TPM 2.0 Library, part 3, for the NV index 0x1500016 of four bytes, with the owner's empty password. */
 const NV = {
-  define: '80020000002d0000012a4000000100000009400000090000000000' + '0000000e01500016000b0002000200000004',
-  write: '80020000002700000137400000010150001600000009400000090000000000' + '0004c0ffee420000',
-  read: '8002000000230000014e400000010150001600000009400000090000000000' + '00040000',
+  define: Buffer.from(
+    '80020000002d0000012a40000001000000094000000900000000000000000e01500016000b0002000200000004',
+    'hex',
+  ),
+  write: Buffer.from('800200000027000001374000000101500016000000094000000900000000000004c0ffee420000', 'hex'),
+  read: Buffer.from('8002000000230000014e40000001015000160000000940000009000000000000040000', 'hex'),
 };
 const launcher = await createTestLauncher();
 
@@ -40,22 +42,6 @@ const whileRunning = async <T>(child: ChildProcess, use: () => Promise<T>): Prom
     child.kill('SIGKILL');
     await exited;
   }
-};
-
-/** Sends commands to a TPM with this state, and returns the last response in hexadecimal. */
-const runTpm = (state: string, commands: readonly string[]): Promise<string> => {
-  const args = ['chardev', '--tpm2', '--fd', '3', '--tpmstate', state, '--flags', 'not-need-init,startup-clear'];
-  const swtpm = spawn('swtpm', args, { stdio: ['ignore', 'ignore', 'inherit', 'pipe'] });
-  const channel = swtpm.stdio[3] as Socket;
-  return whileRunning(swtpm, async () => {
-    let response = '';
-    for (const command of commands) {
-      channel.write(Buffer.from(command, 'hex'));
-      response = ((await once(channel, 'data')) as [Buffer])[0].toString('hex');
-      expect(response.slice(12, 20)).toBe('00000000');
-    }
-    return response;
-  });
 };
 
 /** Types a command into the shell of a firmware, and waits until the firmware has printed `expected`. */
@@ -105,7 +91,7 @@ describe.skipIf(!hasSwtpm)('imported TPM state', () => {
     expect(note).toBeNull();
     const target = createDir();
     writeFileSync(join(target, 'tpm2-00.permall'), JSON.parse(String(content)).state, 'base64');
-    expect(await runTpm(`dir=${target}`, [NV.read])).toContain('c0ffee42');
+    expect((await runTpm(`dir=${target}`, [NV.read])).toString('hex')).toContain('c0ffee42');
   });
 
   it('reports a state that it cannot use', async () => {

@@ -82,18 +82,31 @@ export const readTpmBootCount = async (path: string): Promise<number> => {
   if (state === null) return 0;
   return withTemporaryDir(async (dir) => {
     writeFileSync(join(dir, 'tpm2-00.permall'), Buffer.from(state, 'base64'));
-    const args = ['chardev', '--tpm2', '--fd', '3', '--tpmstate', 'dir=.', '--flags', 'not-need-init,startup-clear'];
-    const swtpm = spawn('swtpm', args, { cwd: dir, stdio: ['ignore', 'ignore', 'inherit', 'pipe'] });
-    const exited = once(swtpm, 'exit');
-    try {
-      const channel = swtpm.stdio[3] as Socket;
-      channel.write(READ_CLOCK.command);
-      const [response] = (await once(channel, 'data')) as [Buffer];
-      // This function's own start of the TPM is also counted.
-      return response.readUInt32BE(READ_CLOCK.resetCountOffset) - 1;
-    } finally {
-      swtpm.kill('SIGKILL');
-      await exited;
-    }
+    // This function's own start of the TPM is also counted.
+    return (await runTpm(`dir=${dir}`, [READ_CLOCK.command])).readUInt32BE(READ_CLOCK.resetCountOffset) - 1;
   });
+};
+
+/**
+ * Starts a TPM, sends it commands, and returns the last response. Throws if a command fails.
+ *
+ * @param state - The value of swtpm's option `--tpmstate`.
+ */
+export const runTpm = async (state: string, commands: readonly Buffer[] = [READ_CLOCK.command]): Promise<Buffer> => {
+  const args = ['chardev', '--tpm2', '--fd', '3', '--tpmstate', state, '--flags', 'not-need-init,startup-clear'];
+  const swtpm = spawn('swtpm', args, { stdio: ['ignore', 'ignore', 'inherit', 'pipe'] });
+  const exited = once(swtpm, 'exit');
+  try {
+    const channel = swtpm.stdio[3] as Socket;
+    let response: Buffer = Buffer.alloc(0);
+    for (const command of commands) {
+      channel.write(command);
+      [response] = (await once(channel, 'data')) as [Buffer];
+      if (response.readUInt32BE(6) !== 0) throw new Error(`the TPM responded with ${response.toString('hex')}`);
+    }
+    return response;
+  } finally {
+    swtpm.kill('SIGKILL');
+    await exited;
+  }
 };
