@@ -23,7 +23,7 @@ const nic = (fields: Partial<ExportedNic> = {}): ExportedNic => ({
 const plan = (source: Partial<ExportedHardware>, options: object = {}) =>
   planImportedHardware(
     { ...parseOvf(buildOvf()), nics: [], ...source },
-    PlanVmImportInputSchema.parse({ name: 'vm', ...options }),
+    PlanVmImportInputSchema.omit({ hardware: true }).parse({ name: 'vm', ...options }),
     { bridgeNetworks: BRIDGE_NETWORKS, hasMac: (mac) => mac === USED_MAC },
   );
 const map = (from: string, to: string | null) => ({ networkMap: [{ from, to }] });

@@ -56,6 +56,7 @@ export const TABS: readonly PaletteLink[] = [
   ['Sessions', '/access?tab=sessions', 'sign out logout'],
   ['Join tokens', '/?show=tokens', 'revoke invitations'],
   ['Metrics history of all replicas', '/diagnostics?tab=trends', 'charts graphs hosts'],
+  ['Devices', '/hosts?tab=devices', 'pci usb gpu passthrough vfio iommu'],
   ['Database usage', '/diagnostics?tab=database', 'budgets retention'],
   ['Cluster metrics', '/?show=metrics', 'charts graphs'],
 ];
