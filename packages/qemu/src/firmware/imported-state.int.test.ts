@@ -94,6 +94,16 @@ describe.skipIf(!hasSwtpm)('imported TPM state', () => {
     expect((await runTpm(`dir=${target}`, [NV.read])).toString('hex')).toContain('c0ffee42');
   });
 
+  it('keeps a state that it cannot test, and says so', async () => {
+    const dir = createDir();
+    await runTpm(`dir=${dir}`);
+    const raw = readFileSync(join(dir, 'tpm2-00.permall'));
+    const canLoadTpmState = () => Promise.reject(new Error('swtpm did not start'));
+    const { content, note } = await convertImportedFirmware('tpmState', raw, { ...X86, canLoadTpmState });
+    expect(JSON.parse(String(content)).state).toBe(raw.toString('base64'));
+    expect(note).toContain('could not be tested');
+  });
+
   it('reports a state that it cannot use', async () => {
     const dir = createDir();
     await runTpm(`dir=${dir}`, [NV.define]);

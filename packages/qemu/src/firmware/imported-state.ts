@@ -13,7 +13,7 @@ import { copyUefiVariables, enforcesSecureBoot } from './variable-store';
 export type ImportedFirmware = {
   /** The content of the volume, or null if the VM needs a new volume. */
   readonly content: Buffer | null;
-  /** A sentence for the user about state that is not imported. */
+  /** A sentence for the user about state that is not imported or not tested. */
   readonly note: string | null;
   /**
    * Whether imported variables of an x86-64 VM enforce Secure Boot. The source's configuration cannot tell, because a
@@ -34,6 +34,9 @@ const STATE_HEADER = { minimumVersion: 1, flags: 4, length: 6, bytes: 10 };
 const NEWEST_STATE_VERSION = 2;
 /** The flags for a state key and for a migration key. */
 const ENCRYPTED_FLAGS = 0b11;
+
+const UNTESTED_TPM_NOTE =
+  "The TPM state is imported, but could not be tested, because this node's swtpm did not start or did not respond. Keep the source until the VM has started.";
 
 const withoutVariables = (reason: string): ImportedFirmware => ({
   content: null,
@@ -73,9 +76,12 @@ const convertTpmState = async (raw: Buffer, { canLoadTpmState }: ImportRequest):
     return withoutTpmState('it is incomplete or has an unknown format');
   if (state.readUInt16BE(STATE_HEADER.flags) & ENCRYPTED_FLAGS)
     return withoutTpmState("it is encrypted with a key of the source's host");
-  if ((await canLoadTpmState?.(state.subarray(0, length))) === false)
+  // A test that cannot run says nothing about the state, and must not discard an upload that may have taken hours.
+  const canLoad = await canLoadTpmState?.(state.subarray(0, length)).catch(() => null);
+  if (canLoad === false)
     return withoutTpmState("this node's swtpm cannot load it. The state is corrupt, or a newer swtpm has written it");
-  return { content: encodeTpmArchive(newTpmArchive(state.toString('base64', 0, length))), note: null };
+  const content = encodeTpmArchive(newTpmArchive(state.toString('base64', 0, length)));
+  return { content, note: canLoad === null ? UNTESTED_TPM_NOTE : null };
 };
 
 /**
