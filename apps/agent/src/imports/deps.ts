@@ -1,9 +1,10 @@
+import type { FirmwareVolumeKind } from '@quorate/core/compute/firmware';
 import type { ReceiveRequest } from '@quorate/core/compute/vm-import-calls';
-import type { ImportedFirmware } from '@quorate/qemu/firmware/imported-state';
 import type { FirmwareService } from '../firmware/service';
 import type { PoolDriver, Workspace } from '../pools/driver';
 import type { Charge } from '../pools/import-files';
 import type { Pools } from '../pools/service';
+import type { FirmwareResult } from './firmware-results';
 
 export type ImportDeps = {
   readonly pools: Pools;
@@ -23,6 +24,6 @@ export type PartContext = ImportDeps &
     readonly temporaryPaths: Set<string>;
     readonly signal: AbortSignal;
     readonly report: (message: string, percent?: number) => void;
-    /** Receives the result of each conversion of firmware state. */
-    readonly onFirmware: (result: ImportedFirmware) => void;
+    /** Stores the result of each conversion of firmware state. */
+    readonly onFirmware: (kind: FirmwareVolumeKind, result: FirmwareResult) => Promise<void>;
   };

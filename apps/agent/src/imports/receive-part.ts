@@ -124,7 +124,7 @@ const receiveFirmware = async (context: PartContext, part: Part, target: ImportT
 const createFirmwareVolume = async (context: PartContext, { kind, volume }: ImportTarget, raw: Buffer) => {
   const { firmware, firmwareService } = context;
   if (kind === 'disk') return;
-  context.onFirmware(await firmwareService.importState({ ...firmware, kind, volume, raw }));
+  await context.onFirmware(kind, await firmwareService.importState({ ...firmware, kind, volume, raw }));
 };
 
 /** Decompresses and unpacks the stream as it arrives, so the archive itself needs no space. */

@@ -18,11 +18,13 @@ import { LOCAL_POOL_LOCATION } from '../backups/deps';
 import type { AgentContext } from '../context';
 import { withWriteLimit } from '../pools/driver';
 import type { ImportDeps, PartContext } from './deps';
+import { type FirmwareResults, openFirmwareResults } from './firmware-results';
 import { createInbox } from './inbox';
 import { receivePart } from './receive-part';
 
 type ServiceContext = Pick<AgentContext, 'dir' | 'handle' | 'searchPath' | 'serve' | 'signal'>;
-type Context = ImportDeps & Pick<PartContext, 'scratch' | 'searchPath' | 'signal'>;
+type Context = ImportDeps &
+  Pick<PartContext, 'scratch' | 'searchPath' | 'signal'> & { readonly results: FirmwareResults };
 
 /** Registers the calls of `vmImportCalls` and the stream for uploads. */
 export const startImportService = async (agent: ServiceContext, deps: ImportDeps): Promise<void> => {
@@ -30,7 +32,8 @@ export const startImportService = async (agent: ServiceContext, deps: ImportDeps
   const scratch = join(agent.dir, 'imports');
   await rm(scratch, { recursive: true, force: true });
   await mkdir(scratch, { recursive: true, mode: 0o700 });
-  const context = { ...deps, searchPath, scratch, signal: agent.signal };
+  const results = await openFirmwareResults(join(agent.dir, 'import-results'));
+  const context = { ...deps, searchPath, scratch, results, signal: agent.signal };
   const imports = new Map<string, ReturnType<typeof startImport>>();
   handle(vmImportCalls.receive, async (request, { signal, progress }) => {
     const running = imports.get(request.jobId) ?? startImport(context, request);
@@ -49,6 +52,7 @@ export const startImportService = async (agent: ServiceContext, deps: ImportDeps
   handle(vmImportCalls.discard, async ({ jobId }, { signal }) => {
     await raceAbort(Promise.resolve(imports.get(jobId)?.stop()), signal);
     imports.delete(jobId);
+    await results.remove(jobId);
     return {};
   });
   handle(vmImportCalls.decompressStart, async ({ content }, { signal }) => ({
@@ -62,19 +66,16 @@ export const startImportService = async (agent: ServiceContext, deps: ImportDeps
 };
 
 const startImport = (context: Context, request: ReceiveRequest) => {
-  const { pools } = context;
-  const { parts, firmware, limit, idleTimeoutMs } = request;
+  const { pools, results } = context;
+  const { jobId, parts, firmware, limit, idleTimeoutMs } = request;
   const stopped = new AbortController();
   const signal = AbortSignal.any([context.signal, stopped.signal]);
   const inbox = createInbox({ idleTimeoutMs, onIdle: (error) => stopped.abort(error) }, signal);
   const temporaryPaths = new Set<string>();
-  const notes: string[] = [];
-  let secureBoot: boolean | undefined;
   let isComplete = false;
-  const onFirmware: PartContext['onFirmware'] = (result) => {
-    if (result.note !== null) notes.push(result.note);
-    secureBoot ??= result.secureBoot;
-  };
+  const onFirmware: PartContext['onFirmware'] = (kind, result) => results.write(jobId, kind, result);
+  const readResults = (targets: PlannedPart['targets']) =>
+    Promise.all(targets.flatMap(({ kind }) => (kind === 'disk' ? [] : results.read(jobId, kind))));
   let latest: Progress = { message: 'waiting for the upload', percent: null };
   let onProgress = (_progress: Progress): void => undefined;
   const report = (message: string, percent: number | null = null): void => {
@@ -86,8 +87,9 @@ const startImport = (context: Context, request: ReceiveRequest) => {
     const volumes = part.targets.map(({ volume }) => volume);
     const [{ pool }] = volumes as [(typeof volumes)[number]];
     const driver = pools.getDriver(pool);
-    // An earlier attempt has created the volumes, which exist only when they are complete.
-    if (!(await Promise.all(volumes.map(({ name }) => driver.fileSize(name)))).includes(null)) return;
+    // An earlier attempt may have created the volumes, which exist only when they are complete.
+    const hasVolumes = !(await Promise.all(volumes.map(({ name }) => driver.fileSize(name)))).includes(null);
+    if (hasVolumes && !(await readResults(part.targets)).includes(undefined)) return;
     const reservedBytes = part.targets.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
     const partLimit = limit && { ...limit, bytes: limit.bytes + reservedBytes };
     const shared = { ...context, firmware, driver, temporaryPaths, report, onFirmware };
@@ -106,8 +108,12 @@ const startImport = (context: Context, request: ReceiveRequest) => {
   const receiveAll = async () => {
     try {
       for (const part of parts) await receive(part);
+      const converted = await readResults(parts.flatMap(({ targets }) => targets));
       isComplete = true;
-      return { notes, secureBoot };
+      return {
+        notes: converted.flatMap((result) => result?.note ?? []),
+        secureBoot: converted.find((result) => result?.secureBoot !== undefined)?.secureBoot,
+      };
     } catch (error) {
       signal.throwIfAborted();
       throw error;

@@ -120,7 +120,8 @@ const receiveParts = async (deps: VmsDeps, payload: ImportPayload, task: TaskCon
   }
   const actualSecureBoot = payload.isSecureBootChosen ? secureBoot : (received.secureBoot ?? secureBoot);
   const change = `Secure Boot is ${actualSecureBoot ? 'on' : 'off'}, as in the UEFI variables of the source.`;
-  const notes = [...received.notes, ...(actualSecureBoot === secureBoot ? [] : [change])];
+  // After an earlier attempt has saved the spec, the spec no longer shows that Secure Boot has changed.
+  const notes = spec.imported?.notes ?? [...received.notes, ...(actualSecureBoot === secureBoot ? [] : [change])];
   const imported = spec.imported && notes.length > 0 ? { ...spec.imported, notes } : spec.imported;
   return { ...spec, disks, secureBoot: actualSecureBoot, imported };
 };
