@@ -2,6 +2,7 @@
  * The part of a backup's manifest that describes the VM's disks and NICs. It is derived from the schemas of the spec,
  * so a new field of a disk or NIC is backed up and restored without a change here.
  */
+import { VmImportStateSchema } from '@quorate/core/compute/import-confirmation';
 import { MAX_VM_DEVICES, VmDeviceSchema } from '@quorate/core/compute/passthrough';
 import {
   ComputeNameSchema,
@@ -34,6 +35,8 @@ export const BackupDevicesSchema = z.looseObject({
     .optional(),
   /** What Quorate knows about the accounts in the guest. */
   guest: GuestSchema.loose(),
+  /** Set if the VM was imported and its source, which has the same addresses, was not yet confirmed to be off. */
+  imported: VmImportStateSchema.loose().optional(),
 });
 export type BackupDevices = z.infer<typeof BackupDevicesSchema>;
 
@@ -45,6 +48,7 @@ export const toBackupDevices = ({ disks, nics, ha, ...spec }: VmSpec): BackupDev
   ha,
   ...(spec.devices && { passthrough: spec.devices.map(({ name }) => ({ name })) }),
   guest: GuestSchema.parse(spec),
+  ...(spec.imported?.isSourceOff === false && { imported: spec.imported }),
 });
 
 /** Returns the fields of the spec that describe the accounts in a restored guest. */

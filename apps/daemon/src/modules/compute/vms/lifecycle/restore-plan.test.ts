@@ -38,7 +38,7 @@ const spec = VmSpecSchema.parse({
 const devices = toBackupDevices(spec);
 
 /** `idsOnNode` are the VMs that the only node reports. */
-const plan = (request: object, { idsOnNode = [] as string[], hasMoved = false, pools = ['nas'] } = {}) => {
+const plan = (request: object, { idsOnNode = [] as string[], hasMoved = false, pools = ['nas'], vm = spec } = {}) => {
   const addresses = createAddressIndex();
   const deps = {
     allocations: { addresses },
@@ -66,7 +66,7 @@ const plan = (request: object, { idsOnNode = [] as string[], hasMoved = false, p
     networks: ['lan'],
     damage: undefined,
     disks: [],
-    devices: { ...devices, pools, disks: pools.map(() => ({})) },
+    devices: { ...toBackupDevices(vm), pools, disks: pools.map(() => ({})) },
   };
   const restore = { input, template, cluster: cluster as unknown as PlacementState, limits: UNRESTRICTED_PROJECT_SPEC };
   return planRestoredVm(deps as unknown as VmsDeps, restore, new AbortController().signal);
@@ -116,6 +116,15 @@ describe('planning a restore', () => {
   it('does not drop HA unless the request says so', async () => {
     await expect(plan({ pool: 'local' })).rejects.toThrow('requires a shared storage pool');
     expect(await plan({ pool: 'local', ha: false })).toMatchObject({ identity: { id: spec.id }, ha: false });
+  });
+
+  it('keeps an unconfirmed import from starting under its identity', async () => {
+    const vm = { ...spec, imported: { isSourceOff: false } };
+    expect((await plan({}, { vm })).identity).toMatchObject({ imported: { isSourceOff: false } });
+    await expect(plan({ start: true }, { vm })).rejects.toMatchObject({ code: 'IMPORT_NOT_CONFIRMED' });
+    expect((await plan({ as: 'copy', start: true }, { vm })).identity).not.toHaveProperty('imported');
+    const confirmed = { ...spec, imported: { isSourceOff: true } };
+    expect((await plan({ start: true }, { vm: confirmed })).identity).not.toHaveProperty('imported');
   });
 
   it('rejects the identity of a VM that a node still has', async () => {

@@ -2,6 +2,7 @@
  * Decides what a restored VM takes from its backup. Every restored VM gets the original's device layout, so that the
  * guest boots. A VM that is restored under the original's last name also gets the original's identity: its ID, which is
  * part of its cloud-init instance ID, its SMBIOS UUID, its MAC and IP addresses, its port forwards, and HA.
+ * With that identity, an import that was unconfirmed at the time of the backup must be confirmed again.
  * The identity of a VM that has moved belongs to its new project, so its earlier backups are always restored as copies.
  * A copy is isolated by default, and does not get the original's IP addresses even if they are free.
  */
@@ -9,6 +10,7 @@
 import { BACKUP_DAMAGE_TEXTS, type RestoreVmBackupInput } from '@quorate/core/api/vm-backups';
 import type { Warning } from '@quorate/core/api/warnings';
 import { planDefaultRoute } from '@quorate/core/compute/default-route';
+import { VmImportStateSchema } from '@quorate/core/compute/import-confirmation';
 import type { ProjectSpec } from '@quorate/core/compute/project';
 import { isAllowed } from '@quorate/core/compute/project-limits';
 import { getSlot, MAX_NICS, type PoolLocation, type VmNic } from '@quorate/core/compute/vm';
@@ -149,18 +151,24 @@ const getCorruptionWarnings = ({ damage }: Template): Warning[] => {
  * `pool` is the pool of the first disk.
  *
  * @throws AppError `CONFLICT` if the original still exists, `IN_USE` if another VM has taken one of its addresses,
- *   `INVALID_INPUT` or `NOT_FOUND`.
+ *   `IMPORT_NOT_CONFIRMED`, `INVALID_INPUT` or `NOT_FOUND`.
  */
 export const planRestoredVm = async (deps: VmsDeps, restore: Restore, signal: AbortSignal) => {
   const { input, template } = restore;
   const { devices } = template;
   const keepsIdentity = input.as === template.name && !template.hasMoved && !input.newIdentity;
   if (keepsIdentity) await requireOriginalGone(deps, template, signal);
+  const imported = keepsIdentity ? VmImportStateSchema.optional().parse(devices.imported) : undefined;
+  if (input.start && imported?.isSourceOff === false)
+    throw new AppError('IMPORT_NOT_CONFIRMED', {
+      message: `VM ${input.as} was imported, and was backed up before its source was confirmed to be off`,
+      hint: `Restore the backup without --start. Then shut down the source VM, and run "quorate vm confirm-import ${input.as}".`,
+    });
   const ha = input.ha ?? (keepsIdentity && devices.ha);
   const diskPools = devices.disks.map((_, index) => choosePool(restore, index, ha));
   const poolWarnings = input.pool === undefined ? getPoolWarnings(template, diskPools) : [];
   return {
-    identity: { ...getGuestFields(devices), ...(keepsIdentity && { id: template.id }) },
+    identity: { ...getGuestFields(devices), ...(keepsIdentity && { id: template.id }), ...(imported && { imported }) },
     nics: await planRestoredNics(deps, restore, keepsIdentity),
     pool: choosePool(restore, 0, ha),
     diskPools,
