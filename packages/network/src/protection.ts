@@ -1,9 +1,16 @@
-/** Adds the published ports that have allowed sources to the endpoints that guests must not reach. */
+/** Keeps a guest, whose outbound traffic has the address of its node, from passing a rule that allows that address. */
 import { isIPv4 } from 'node:net';
 import type { Endpoints } from '@quorate/core/compute/network-rules';
 import type { Peer, ResolvedBalancer } from '@quorate/core/compute/network-state';
 
-/** NAT gives a guest's traffic the address of its node, which may be an allowed source of a port on any node. */
+/** Returns the IPv4 addresses and blocks of all nodes. */
+export const listNodeAddresses = (endpoints: readonly Endpoints[], peers: readonly Peer[]): string[] =>
+  [
+    ...endpoints.flatMap((entry) => (entry.service === 'cluster' ? entry.hosts : [])),
+    ...peers.map(({ endpoint }) => endpoint.host),
+  ].filter((host) => isIPv4(host.replace(/\/\d+$/, '')));
+
+/** Adds the published ports that have allowed sources to the endpoints that guests must not reach. */
 export const withRestrictedPorts = (
   endpoints: readonly Endpoints[],
   balancers: readonly ResolvedBalancer[],
@@ -14,8 +21,7 @@ export const withRestrictedPorts = (
     .filter(({ allowedSources }) => allowedSources.length > 0);
   if (restricted.length === 0) return endpoints;
   const hosts = new Set([
-    ...endpoints.flatMap((entry) => (entry.service === 'cluster' ? entry.hosts : [])),
-    ...peers.map(({ endpoint }) => endpoint.host).filter((host) => isIPv4(host)),
+    ...listNodeAddresses(endpoints, peers),
     ...restricted.flatMap(({ virtualIps = [] }) => virtualIps),
   ]);
   const ports = restricted.map(({ port }) => port).sort((a, b) => a - b);

@@ -11,7 +11,7 @@ import type { Host } from './host';
 import { createLane } from './lane';
 import { createNetworkLane, getBridgeTableName, type NetworkLane } from './network-lane';
 import { createVniClaims, type NodeState } from './node-state';
-import { withRestrictedPorts } from './protection';
+import { listNodeAddresses, withRestrictedPorts } from './protection';
 import type { Failure, NetworkStatus, NodeSettings } from './protocol';
 import { listForwards } from './proxy/host-ports';
 import { createNatForwards } from './proxy/nat-forwards';
@@ -174,6 +174,8 @@ const createNodeView = ({ copies, settings: first }: ReconcilerOptions, lanes: R
     listNatForwards: () => ({
       forwards: listOverlays().flatMap((overlay) => listForwards(getPorts(overlay.name), overlay, 'nat')),
       forwardAddress: settings.forwardAddress,
+      // Until the first report, every address is protected. That must not turn every client into a proxy.
+      nodeAddresses: listNodeAddresses(settings.protectedEndpoints, listPeers()).filter((host) => host !== '0.0.0.0/0'),
     }),
   };
 };

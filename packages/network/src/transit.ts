@@ -1,9 +1,9 @@
 /** Applies what all networks of a node share: the transit namespace, NAT, WireGuard and the DNS forwarder. */
 import { applyResolver, removeDnsmasq } from './dnsmasq';
-import { detectConnectionLimit } from './firewall/connection-limit';
+import { detectConnectionLimit, renderForwardLimit } from './firewall/connection-limit';
 import type { Table } from './firewall/syntax';
 import { FILTER_TABLE, renderTransitTables } from './firewall/tables';
-import type { Namespace } from './layout';
+import { DEVICES, type Namespace } from './layout';
 import { readDevices } from './links';
 import type { NodeState } from './node-state';
 import { removeOverlayNetwork } from './overlay-network';
@@ -48,7 +48,9 @@ export const createTransit = (node: NodeState, options: TransitOptions) => {
     await run({ subject: 'outbound NAT', input: null }, async () => {
       await applyUplink(host);
       await loadNat('transit', [UPLINK_NAT], isRepair);
-      await applyHostForwarding(host, (table) => loadNat('host', [table], isRepair));
+      const limits =
+        connectionLimit === null ? [] : [renderForwardLimit(`${NAT_TABLE}_limit`, DEVICES.host, connectionLimit)];
+      await applyHostForwarding(host, (table) => loadNat('host', [table, ...limits], isRepair));
     });
     const tunnel: Tunnel = {
       driver,

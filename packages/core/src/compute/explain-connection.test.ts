@@ -28,6 +28,7 @@ it.each([
   { clientAddress: undefined, from: '203.0.113.9', isAllowed: true },
   { clientAddress: 'preserve', from: '203.0.113.9', isAllowed: false },
   { clientAddress: 'preserve', from: '127.0.0.1', isAllowed: true },
+  { clientAddress: 'preserve', from: NODE, isAllowed: true },
 ] as const)('applies a rule for proxies only if a port forward replaces the address: %j', (example) => {
   const forwards = [{ protocol: 'tcp' as const, hostPort: 2_222, guestPort: 22, clientAddress: example.clientAddress }];
   const nics = [{ network: DEFAULT_NETWORK, mac: '52:54:00:00:00:01', address: '10.92.0.10', forwards }];
@@ -36,7 +37,7 @@ it.each([
     vms: [{ name: 'web', project: 'default', labels: {}, warning: null, nics }],
     groups: [{ id: 'ssh', name: 'ssh', project: 'default', spec }],
     balancers: [],
-    filter: compileFilter([], []),
+    filter: compileFilter([{ service: 'cluster', hosts: [NODE], ports: [2_379] }], []),
   };
   const query = { from: example.from, to: 'web', protocol: 'tcp', port: 22 } as const;
   expect(explainConnection(query, cluster).isAllowed).toBe(example.isAllowed);

@@ -14,7 +14,7 @@ import {
 import { cidrContains, isIpv6, toHostCidr } from './ip-ranges';
 import type { LoadBalancerSpec } from './load-balancer';
 import { getNatAddresses } from './network';
-import { checkDestination, type GuestFilter } from './network-rules';
+import { checkDestination, type GuestFilter, isNodeAddress } from './network-rules';
 import type { ResolvedBalancer } from './network-state';
 import { getIpv6Cidr } from './overlay';
 import { listUnpreservableRanges, PROXY_CIDR } from './overlay-addresses';
@@ -250,6 +250,7 @@ const explainFromOutside = (query: Query): ExplainStep[] => {
     const isPreserved =
       forward?.clientAddress === 'preserve' &&
       from !== PROXY_SOURCE &&
+      !isNodeAddress(query.filter, from) &&
       !listUnpreservableRanges(target.nic.network.cidr ?? PROXY_CIDR).some((range) => cidrContains(range, from));
     const inbound = checkGroups(query, 'inbound', { ...target, peer: isBridged || isPreserved ? from : PROXY_ADDRESS });
     if (isBridged || from === PROXY_SOURCE) return [inbound];

@@ -199,6 +199,15 @@ export const checkDestination = (
   return { isAllowed: matching[0].isAllowed, message: `Network ${network} has the rule "${rule}".`, rule };
 };
 
+/** Returns true if the filter protects an address as that of a node. */
+export const isNodeAddress = ({ blocked }: GuestFilter, address: string): boolean => {
+  const number = ipv4ToNumber(address);
+  return blocked.some(
+    ({ service, ranges }) =>
+      service === 'cluster' && ranges.some(({ first, last }) => first <= number && number <= last),
+  );
+};
+
 /** Returns true if the rules cannot allow more than any other rules, including those that only the nodes know. */
 export const isDenyingAll = ({ allow, deny }: NetworkRules): boolean =>
   allow.length === 0 && deny.includes('0.0.0.0/0');

@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { DEVICES } from '../layout';
 import { createRootNamespace, findSkipReason } from '../testing/namespaces';
-import { detectConnectionLimit } from './connection-limit';
+import { detectConnectionLimit, renderForwardLimit } from './connection-limit';
 import { formatTable } from './syntax';
 import { renderTransitTables } from './tables';
 
@@ -29,4 +29,36 @@ it.runIf(findSkipReason() === null)("limits the guests' entries in the host's co
 
   await transit.sh('conntrack --flush');
   await guest.sh('ping -c 1 -i 0.2 -w 20 192.0.2.1');
+});
+
+it.runIf(findSkipReason() === null)('limits the connections to forwards, per client and in total', async ({ skip }) => {
+  const host = await createRootNamespace();
+  onTestFinished(host.stop);
+  const limit = await detectConnectionLimit((command, input = '') => host.sh(`echo '${input}' | ${command.join(' ')}`));
+  skip(limit === null, 'the kernel cannot count connections');
+  const [lan, transit] = await Promise.all([host.createChild(), host.createChild()]);
+  await host.sh(`ip link add lan up type veth peer name eth0 netns ${lan.pid}; ip addr add 192.0.2.1/24 dev lan
+    ip link add ${DEVICES.host} up type veth peer name eth0 netns ${transit.pid}
+    ip addr add 10.0.0.1/24 dev ${DEVICES.host}; echo 1 >/proc/sys/net/ipv4/ip_forward
+    echo '${formatTable(renderForwardLimit('forwards', DEVICES.host, 256))}' | nft -f -`);
+  await transit.sh('ip addr add 10.0.0.2/24 dev eth0; ip link set eth0 up');
+  await lan.sh(`for last in $(seq 100 130); do ip addr add 192.0.2.$last/24 dev eth0; done
+    ip link set eth0 up; ping -c 1 -i 0.2 -w 20 192.0.2.1`);
+  const flood = (clients: string) =>
+    lan.sh(`bash -c 'for last in ${clients}; do
+      ip route replace default via 192.0.2.1 src 192.0.2.$last
+      for port in {2001..2040}; do echo >/dev/udp/10.0.0.2/$port; done
+    done'`);
+  const count = () => host.sh('conntrack --dump --orig-dst 10.0.0.2 | wc -l');
+
+  const list = () => host.sh('nft --stateless --terse list table ip forwards | sed "s/\\s*# count.*//"');
+  const listing = await list();
+  await flood('100');
+  expect(await count()).toBe('16');
+  // A listing that changes would look like a change by another program, whose repair resets the counters.
+  expect(await list()).toBe(listing);
+  await flood('101');
+  expect(await count()).toBe('32');
+  await flood('{102..130}');
+  expect(await count()).toBe('256');
 });

@@ -62,7 +62,12 @@ export const createRuleset = (run: RunCommand, prefix: string) => {
   const loaded = new Map<string, Loaded>();
   const drifted = new Set<string>();
   let isAdopted = false;
-  const list = (id: string) => run(['nft', '--stateless', '--terse', `list table ${id}`]).catch(() => null);
+  /** Newer versions of nft add the number of a set's elements as a comment, which changes in a dynamic set. */
+  const list = (id: string) =>
+    run(['nft', '--stateless', '--terse', `list table ${id}`]).then(
+      (listing) => listing.replace(/\s*# count \d+/g, ''),
+      () => null,
+    );
   const listExisting = async (): Promise<string[]> =>
     (await run(['nft', 'list tables'])).match(new RegExp(`(?<=^table )\\w+ ${prefix}\\w*$`, 'gm')) ?? [];
   /** Deletes the tables in `deleted`, and then creates or changes the others, in one transaction. */

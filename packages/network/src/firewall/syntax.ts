@@ -11,6 +11,8 @@ export type Table = {
   readonly chains: readonly Chain[];
   /** The types of the named sets, by name. Their elements are loaded separately. */
   readonly sets?: ReadonlyMap<string, 'ipv4_addr' | 'ipv6_addr'>;
+  /** The sets of IPv4 addresses that the rules fill themselves, with their maximum numbers of elements. */
+  readonly dynamicSets?: readonly { readonly name: string; readonly size: number }[];
 };
 
 /** Returns the declaration of a base chain that filters. */
@@ -30,8 +32,11 @@ export const formatRange = <T>(first: T, last: T): string => (first === last ? `
 export const quoteTap = ({ tap }: { readonly tap: string }): string => `"${tap}"`;
 
 /** Formats a table as input for `nft -f`. */
-export const formatTable = ({ family, name, chains, sets }: Table): string => {
-  const declarations = [...(sets ?? [])].map(([set, type]) => `set ${set} { type ${type}; }`);
+export const formatTable = ({ family, name, chains, sets, dynamicSets = [] }: Table): string => {
+  const declarations = [
+    ...[...(sets ?? [])].map(([set, type]) => `set ${set} { type ${type}; }`),
+    ...dynamicSets.map((set) => `set ${set.name} { type ipv4_addr; flags dynamic; size ${set.size}; }`),
+  ];
   const lines = chains.flatMap(({ name: chain, hook, rules }) => [
     `chain ${chain} {`,
     ...(hook === undefined ? [] : [`${hook}; policy accept;`]),

@@ -4,6 +4,7 @@ import { cidrContains } from '@quorate/core/compute/ip-ranges';
 import type { ResolvedBalancer } from '@quorate/core/compute/network-state';
 import { getProxyAddresses, PROXY_CIDR } from '@quorate/core/compute/overlay-addresses';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { detectConnectionLimit } from '../firewall/connection-limit';
 import { findSkipReason, type TestNamespace } from '../testing/namespaces';
 import { startTestNetwork, type TestGuest, type TestNetwork } from '../testing/test-network';
 
@@ -149,6 +150,44 @@ describe('clients', { tags: ['extended'], timeout: 90_000 }, () => {
     local.port.forwards = [];
     await network.apply();
     expect(await request(CLIENTS[0], 30_023, protocol)).toBe('');
+  });
+
+  it('on other nodes do not pass for clients in the LAN', async () => {
+    const { state } = network.host(1);
+    onTestFinished(() => void state.protectedEndpoints.splice(0));
+    local.port.forwards = [{ protocol: 'tcp', hostPort: 30_025, guestPort: 7_000, clientAddress: 'preserve' }];
+    await network.apply();
+    expect(await remote.sh(`bash -c 'head -1 </dev/tcp/${NODE}/30025'`)).toMatch(/^198\.18\./);
+    // A node can have more addresses than its tunnel endpoint.
+    const hosts = ['0.0.0.0/0', '192.0.2.100/31', CLIENTS[0]];
+    state.protectedEndpoints.push({ service: 'cluster', hosts, ports: [2_379] });
+    await network.apply();
+    expect(await request(CLIENTS[0], 30_025)).toMatch(/^198\.18\./);
+    expect(await request(CLIENTS[1], 30_025)).toBe(CLIENTS[1]);
+  });
+
+  it("of a NAT forward cannot fill the host's connection table", async ({ skip }) => {
+    const host = network.host(1);
+    const limit = await detectConnectionLimit((command, input = '') =>
+      host.sh(`echo '${input}' | ${command.join(' ')}`),
+    );
+    skip(limit === null, 'the kernel cannot count connections');
+    const perClient = Math.ceil((limit ?? 0) / 16);
+    onTestFinished(async () => void (await host.sh(`conntrack --delete --orig-src ${CLIENTS[0]}`)));
+    local.port.forwards = [{ protocol: 'udp', hostPort: 30_026, guestPort: 7_000 }];
+    await network.apply();
+    await network.lan.sh(
+      node(`(async () => {
+        for (let port = 2000; port < ${2_500 + perClient}; port += 1) {
+          const socket = dgram.createSocket('udp4').bind(port, '${CLIENTS[0]}');
+          await new Promise((resolve) => socket.send('x', 30026, '${NODE}', () => socket.close(resolve)));
+        }
+      })()`),
+    );
+    const count = Number(await host.sh(`conntrack --dump --proto udp --dport 30026 | wc -l`));
+    expect(count).toBeGreaterThan(perClient / 2);
+    expect(count).toBeLessThan(perClient + 100);
+    expect(await request(CLIENTS[1], 30_026, 'udp')).not.toBe('');
   });
 
   it('cannot take all connections of a port', async () => {

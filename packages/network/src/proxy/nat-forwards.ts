@@ -9,17 +9,22 @@ import { getProxyAddresses, listUnpreservableRanges } from '@quorate/core/comput
 import { shareNextRun } from '@quorate/kit/mutex';
 import { deleteConnections } from '../firewall/filters';
 import type { Rulesets } from '../firewall/rulesets';
-import type { Chain } from '../firewall/syntax';
+import { type Chain, matchAny } from '../firewall/syntax';
 import type { Host } from '../host';
 import { DEVICES, getUplinkAddress, HOST_ADDRESS, type Namespace, TRANSIT_ADDRESS } from '../layout';
 import type { Failure } from '../protocol';
 import { describeListenError, type LocalForward } from './host-ports';
 
+/** The NAT forwards of all networks, the address on which they listen, and the addresses and blocks of all nodes. */
+type NodeForwards = {
+  readonly forwards: readonly LocalForward[];
+  readonly forwardAddress: string;
+  readonly nodeAddresses: readonly string[];
+};
 type NatDeps = {
   readonly host: Host;
   readonly rulesets: Rulesets;
-  /** Returns the NAT forwards of all networks, and the address on which they listen. */
-  readonly listAll: () => { readonly forwards: readonly LocalForward[]; readonly forwardAddress: string };
+  readonly listAll: () => NodeForwards;
   /** Called if the tables on the host or in the transit namespace may have been changed. */
   readonly onDrift: () => void;
 };
@@ -37,7 +42,7 @@ const natChain = (hook: 'output' | 'postrouting' | 'prerouting', rules: readonly
 });
 
 /** Each namespace translates a packet to the next one: from the host to transit, to the network, and to the guest. */
-const renderChains = (namespace: Namespace, forwards: readonly LocalForward[], forwardAddress: string): Chain[] => {
+const renderChains = (namespace: Namespace, { forwards, forwardAddress, nodeAddresses }: NodeForwards): Chain[] => {
   const [first] = forwards;
   if (first === undefined) return [];
   const matchPort = ({ protocol, hostPort }: LocalForward): string => `${protocol} dport ${hostPort}`;
@@ -55,7 +60,10 @@ const renderChains = (namespace: Namespace, forwards: readonly LocalForward[], f
         const sources = listUnpreservableRanges(forward.cidr).map((range) => `ip saddr != ${range}`);
         return `${toTransit} ${matchPort(forward)} ${sources.join(' ')} return`;
       });
-    const setSource = natChain('postrouting', [...preserved, `${toTransit} snat to ${CLIENT_RANGE} persistent`]);
+    const substitute = `snat to ${CLIENT_RANGE} persistent`;
+    // A guest of any project has the address of its node, which a security group may allow as part of the LAN.
+    const fromNodes = preserved.length === 0 ? [] : matchAny(`${toTransit} ip saddr`, nodeAddresses, substitute);
+    const setSource = natChain('postrouting', [...fromNodes, ...preserved, `${toTransit} ${substitute}`]);
     return [natChain('prerouting', fromOutside), natChain('output', rules), setSource];
   }
   const fromUplink = `iifname "${DEVICES.uplink}" ip daddr`;
@@ -109,7 +117,7 @@ export const createNatForwards = ({ host, rulesets, listAll, onDrift }: NatDeps)
   };
 
   const load = (target: { namespace: Namespace; onDrift: () => void }, { forwards, isRepair }: NetworkPass) => {
-    const chains = renderChains(target.namespace, forwards, listAll().forwardAddress);
+    const chains = renderChains(target.namespace, { ...listAll(), forwards });
     const tables = chains.length === 0 ? [] : [{ family: 'ip' as const, name: TABLE, chains }];
     return rulesets.apply({ ...target, prefix: TABLE }, tables, { isRepair });
   };
