@@ -118,6 +118,16 @@ describe('floating addresses', () => {
       expect(edit(request)).not.toHaveProperty('allowedAddresses');
   });
 
+  it.each([{ gateway: '192.168.7.53' }, { dns: ['192.168.7.53'] }])('stay usable after the change %j', (change) => {
+    const allowedAddresses = ['192.168.7.53'];
+    const vms = [plan('a.shop', { network: OFFICE, allowedAddresses })];
+    const request = { network: { ...OFFICE, ...change }, allowedAddresses };
+    for (const name of ['a.shop', 'b.shop'])
+      expect(plan(name, request, vms).nics).toMatchObject([{ allowedAddresses }]);
+    expect(() => plan('a.zebra', request, vms)).toThrow('not a valid VM address');
+    expect(() => plan('a.shop', request)).toThrow('not a valid VM address');
+  });
+
   it('cannot be shared with another project on a bridge', () => {
     const vms = [plan('a.shop', { network: OFFICE, allowedAddresses: ['192.168.7.150'] })];
     const request = { network: OFFICE, allowedAddresses: ['192.168.7.150', '192.168.7.151'] };

@@ -200,8 +200,13 @@ const requireFloatingAvailable = (
   const floating = listFloatingAddresses(nic);
   const holders = floating.length === 0 ? undefined : vm.addresses.getHolders(nic.network.name);
   for (const address of floating) {
-    requireAvailable(nic.network, address, () => undefined);
-    const rival = describeHolder(findRival(holders?.get(ipv4ToNumber(address)), vm), vm.project);
+    const current = holders?.get(ipv4ToNumber(address));
+    // A project keeps a floating address that has since become the network's gateway or DNS server.
+    const isKept = current?.some(
+      ({ name, project, isFloating }) => isFloating && (project === vm.project || name === vm.name),
+    );
+    requireAvailable(isKept ? { ...nic.network, gateway: null, dns: [] } : nic.network, address, () => undefined);
+    const rival = describeHolder(findRival(current, vm), vm.project);
     if (rival !== undefined)
       throw new AppError('IN_USE', {
         message: `${address} cannot be an allowed address, because it belongs to ${rival} in network ${nic.network.name}`,

@@ -8,6 +8,7 @@ import type { NetworkReport } from '@quorate/core/compute/network-report';
 import { NodeIndexSchema, VniSchema } from '@quorate/core/compute/network-state';
 import { getProxyCidr, PROXY_BLOCK_COUNT } from '@quorate/core/compute/overlay-addresses';
 import type { NetworkConfig } from '@quorate/core/compute/vm';
+import type { EtcdClient } from '@quorate/etcd/api';
 import { z } from 'zod';
 import { createIndexedCopy } from '../../../platform/resources/indexed-copy';
 import type { Resources } from '../../../platform/resources/resource-store';
@@ -49,6 +50,12 @@ export const createVniStore = (resources: Resources, onChange: () => void) => {
       then: [{ kind: 'put', key, value: vnisCodec.encode({ v: 1, networks: [...vnis] }) }],
     }),
   };
+};
+
+/** Reads the VNIs without a cache. A network that was just created may have none yet. Throws the errors of etcd. */
+export const readVnis = async (etcd: EtcdClient, signal: AbortSignal): Promise<Vnis> => {
+  const kv = await etcd.get(VNIS.getKey(RECORD_NAME), { signal });
+  return new Map(kv ? tryDecode(vnisCodec, kv)?.networks : []);
 };
 
 /**

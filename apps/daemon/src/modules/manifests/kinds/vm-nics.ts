@@ -2,7 +2,7 @@
 import type { FieldPath } from '@quorate/core/api/manifests';
 import type { NicSpec } from '@quorate/core/api/vm-spec';
 import { listFloatingAddresses } from '@quorate/core/compute/allowed-addresses';
-import { DEFAULT_NETWORK, requireAvailable } from '@quorate/core/compute/network';
+import { DEFAULT_NETWORK, type NetworkPlan, requireAvailable } from '@quorate/core/compute/network';
 import { planNicOptions } from '@quorate/core/compute/nic-options';
 import { isSshForward } from '@quorate/core/compute/ssh-access';
 import { fieldError, type PlanContext, type Target } from '../kind-handler';
@@ -40,6 +40,25 @@ export const requireUsableAddress = (
   if (address === undefined || network === undefined) return;
   if (network.cidr === null) throw fieldError([...path, 'address'], `is valid only if network ${name} has a "cidr"`);
   atField([...path, 'address'], () => requireAvailable(network, address, () => undefined));
+};
+
+/** Like `planNics`, this lets a project keep a floating address that has become the gateway or a DNS server. */
+const requireUsableFloating = (
+  nic: Pick<NicSpec, 'allowedAddresses'> & { readonly network: NetworkPlan },
+  project: string,
+  context: PlanContext,
+): void => {
+  const { network } = nic;
+  const isHeld = (address: string): boolean =>
+    [...context.existing('VM').values()]
+      .flatMap((vm) => (vm.project === project ? (vm.spec.nics ?? []) : []))
+      .some(
+        (other) => other.network === network.name && listFloatingAddresses({ ...other, network }).includes(address),
+      );
+  for (const address of listFloatingAddresses(nic)) {
+    const isKept = [network.gateway, ...(network.dns ?? [])].includes(address) && isHeld(address);
+    requireAvailable(isKept ? { ...network, gateway: null, dns: [] } : network, address, () => undefined);
+  }
 };
 
 /** With `forwardSsh`, a NIC keeps the port that Quorate chose, unless the manifest lists a forward to port 22. */
@@ -82,8 +101,8 @@ export const resolveNics = ({ project, spec, current }: Target<'VM'>, context: P
     if (address !== kept?.address) requireUsableAddress({ network: networkName, address }, path, context);
     if (isBridge && forwards.length > 0) throw fieldError([...path, 'forwards'], 'is valid only in an overlay network');
     const options = network && atField(path, () => planNicOptions({ ...request, network }, undefined));
-    for (const floating of network ? listFloatingAddresses({ ...options, network }) : [])
-      atField([...path, 'allowedAddresses'], () => network && requireAvailable(network, floating, () => undefined));
+    if (network !== undefined)
+      atField([...path, 'allowedAddresses'], () => requireUsableFloating({ ...options, network }, project, context));
     return {
       network: networkName,
       address,

@@ -1,6 +1,7 @@
 /** Places several unclaimed HA VMs in one plan, and starts their jobs in one transaction. */
 import { isDeepStrictEqual } from 'node:util';
 import type { UnclaimedVm } from '@quorate/core/compute/claims';
+import type { NetworkPlan } from '@quorate/core/compute/network';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { toVmSubject } from '@quorate/core/events/event';
 import { FAILOVER_QUEUE } from '@quorate/core/jobs/built-in-kinds';
@@ -17,6 +18,7 @@ import {
 import { withoutOpenChange } from '../state/change-state';
 import type { VmsDeps } from '../state/deps';
 import { renewPlacement, withFailoverNode } from '../state/former-nodes';
+import { withNetworks } from '../state/network-settings';
 import { withLastFence } from '../state/record-order';
 import { reportStrandedVms } from './unclaimed-vms';
 
@@ -88,8 +90,9 @@ const restartBatch = async (deps: VmsDeps, batch: readonly Restart[], signal: Ab
   const hasChanged = () =>
     batch.some(({ stored }) => store.cache.get(stored.value.spec.name)?.modRevision !== stored.modRevision);
   const cluster = await readPlacementState(deps, signal, { isFailover: true });
+  const networks = await deps.networks.places(signal);
   if (hasChanged()) return 'changed' as const;
-  const { placed, stranded } = await planRestarts(cluster, batch);
+  const { placed, stranded } = await planRestarts(cluster, batch, networks);
   if (placed.length === 0 || (await commitRestarts(deps, { placed, cluster }, signal))) return stranded;
   const { allocationGuard } = await store.inventory(signal, { isFailover: true });
   const isSameGuard = isDeepStrictEqual(allocationGuard.compares, cluster.inventory.allocationGuard.compares);
@@ -138,12 +141,17 @@ export const updateUnclaimedVm = async (
 };
 
 /** Chooses a node for each VM. Each choice counts the VMs that were placed before it. */
-const planRestarts = async (cluster: PlacementState, restarts: readonly Restart[]) => {
+const planRestarts = async (
+  cluster: PlacementState,
+  restarts: readonly Restart[],
+  networks: readonly NetworkPlan[],
+) => {
   const placed: PlacedRestart[] = [];
   const stranded: { readonly stored: StoredVm; readonly message: string }[] = [];
   for (const restart of restarts) {
     const { stored, restartsMs, powerOn } = restart;
-    const { spec, node: previousNode } = stored.value;
+    const current = withNetworks(stored.value, networks);
+    const { spec, node: previousNode } = current;
     const request = getRestartRequirements(spec);
     const previous = cluster.nodes.find(({ name }) => name === previousNode);
     const blocker = findRestartBlocker(spec, previous);
@@ -156,7 +164,7 @@ const planRestarts = async (cluster: PlacementState, restarts: readonly Restart[
     try {
       const node = await cluster.place({ ...request, ...preference }).catch(() => cluster.place(request));
       const record = {
-        ...withFailoverNode(stored.value, node),
+        ...withFailoverNode(current, node),
         restartsMs,
         powerOn: powerOn ?? stored.value.powerOn,
         isStranded: false,

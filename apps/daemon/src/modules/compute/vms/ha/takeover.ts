@@ -6,6 +6,7 @@ import { createHaSuspensionStore, isFailoverSuspended } from '../../definitions/
 import type { Requester } from '../leases/node-lease';
 import { getRestartRequirements, readPlacementState } from '../placement/placement-state';
 import type { VmsDeps } from '../state/deps';
+import { withCurrentNetworks } from '../state/network-settings';
 import { needsClaim } from './unclaimed-vms';
 
 /**
@@ -40,7 +41,8 @@ export const checkTakeover = async (deps: VmsDeps, ids: readonly string[], { nod
   const records = ids.flatMap((id) => deps.store.cache.find('id', id)).map(({ value }) => value);
   for (const record of records.toSorted((a, b) => a.spec.startOrder - b.spec.startOrder)) {
     if (record.node !== node || !needsClaim(record)) continue;
-    const requirements = { ...getRestartRequirements(record.spec), excludedNodes: [node] };
+    const { spec } = await withCurrentNetworks(deps, record, signal);
+    const requirements = { ...getRestartRequirements(spec), excludedNodes: [node] };
     const pools = requirements.pools.map(({ name }) => cluster.pool(name));
     // Until the loss is recorded, the restart would choose the same node. NFS fences only through its locks.
     if (!pools.some(({ place }) => lostPools.includes(place.name))) continue;

@@ -30,7 +30,7 @@ import { type ChangeHooks, type ChangePlan, createChangeFactory } from './change
 import { getCustomNetworkWarnings } from './cloud-init';
 import { getCpuWarnings } from './cpu-warnings';
 import { requireDisk } from './disks';
-import { getDefaultRouteWarnings, planEditedNics } from './edit-nics';
+import { getDefaultRouteWarnings, planEditedNics, readProxyWarnings } from './edit-nics';
 import { provideFirmwareForEdit, removeFirmwareOfEdit } from './firmware';
 import { planEditedSettings } from './hardware';
 import { resolveIsos, withInsertedIsos } from './isos';
@@ -113,6 +113,7 @@ const planEdit = async (
     warnings: [
       ...(nics === current.nics ? [] : getCustomNetworkWarnings(spec)),
       ...getDefaultRouteWarnings(record, nics),
+      ...(nics === current.nics ? [] : await readProxyWarnings(deps, spec, signal)),
       ...getDeviceWarnings(current.devices, spec.devices),
       ...(cpus === current.cpus ? [] : getCpuWarnings(updated, nodes)),
     ],

@@ -12,6 +12,7 @@ import type { VmRecord } from '../../definitions/vm';
 import { hasLostItsNode, planOnAnotherNode } from '../ha/failover';
 import { getRequirements, readPlacementState } from '../placement/placement-state';
 import type { VmsDeps } from '../state/deps';
+import { withCurrentNetworks } from '../state/network-settings';
 import { createOperationFactory, type Named, requireNotLost } from '../state/operation';
 import { requireStopped } from '../state/queries';
 import { requireNotRunningElsewhere } from '../state/running-elsewhere';
@@ -26,7 +27,6 @@ import {
 import { storeStatus, type TaskContext } from '../state/tasks';
 import { type ChangeHooks, type ChangePlan, createChangeFactory } from './changes';
 import { provideIso, resolveIsos } from './isos';
-import { withCurrentNetworks } from './network-settings';
 import { requireRebootable } from './reboot';
 
 const SHUTDOWN_TIMEOUT_MS = 120_000;

@@ -37,6 +37,7 @@ import { getCustomNetworkWarnings, planNewSeed } from './cloud-init';
 import { readCopyWarnings } from './copy-warnings';
 import { getCpuWarnings } from './cpu-warnings';
 import { applyDefaultPool } from './default-pool';
+import { readProxyWarnings } from './edit-nics';
 import { planNewSettings } from './hardware';
 import { resolveIsos } from './isos';
 import { applyImageDefaults } from './new-vm-image';
@@ -162,7 +163,12 @@ export const planCreate = async (
     audited: { before: null, after: toAuditedVm(record, isoNames) },
     payload: { ...isoNames, ...seedPlan.payload, hasDefaultSize: request.diskSize === undefined },
     secrets: Object.keys(seedPlan.payload),
-    warnings: [...seedPlan.warnings, ...getCpuWarnings(record, nodes), ...getDeviceWarnings([], spec.devices)],
+    warnings: [
+      ...seedPlan.warnings,
+      ...getCpuWarnings(record, nodes),
+      ...getDeviceWarnings([], spec.devices),
+      ...(await readProxyWarnings(deps, spec, signal)),
+    ],
     allocationGuard: cluster.inventory.allocationGuard,
   };
 };

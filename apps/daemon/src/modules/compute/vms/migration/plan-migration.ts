@@ -20,6 +20,7 @@ import type { StoredVm, VmRecord } from '../../definitions/vm';
 import { getRequirements, readPlacementState } from '../placement/placement-state';
 import { requireHaSupport } from '../state/admission';
 import type { VmsDeps } from '../state/deps';
+import { withCurrentNetworks } from '../state/network-settings';
 import {
   findVm,
   type RequestContext,
@@ -130,7 +131,9 @@ type RequirementsInput = {
 /** Validates a target, and returns what the VM requires of its new node. */
 const planRequirements = async (deps: VmsDeps, input: RequirementsInput, signal: AbortSignal) => {
   const { record, target, getPool } = input;
-  const { spec, node: from, desired } = record;
+  const { node: from, desired } = record;
+  // A running guest keeps the settings that it started with. A stopped VM gets the current ones at its next start.
+  const { spec } = desired === 'running' ? record : await withCurrentNetworks(deps, record, signal);
   const name = target.pool;
   const isNewPool = name !== undefined && getAllDisks(spec).some(({ volume }) => volume.pool.name !== name);
   if (isNewPool) await requireAllowedPool(deps.resources, { project: spec.project, pool: name }, signal);

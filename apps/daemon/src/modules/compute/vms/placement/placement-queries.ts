@@ -20,6 +20,7 @@ import { planRebalance } from '@quorate/core/compute/rebalance';
 import { AppError } from '@quorate/core/errors/app-error';
 import { predictPartition } from '@quorate/core/storage/stop';
 import type { VmsDeps } from '../state/deps';
+import { withCurrentNetworks } from '../state/network-settings';
 import { findVm } from '../state/tasks';
 import { addFailoverChecks } from './failover-checks';
 import { getRequirements, type PlacementState, readPlacementState } from './placement-state';
@@ -30,7 +31,7 @@ const NO_QUORUM_PROBLEM = 'without quorum, HA VMs lose their leases and cannot b
 export const createPlacementQueries = (deps: VmsDeps) => ({
   /** Evaluates every node for a VM as if the VM were started now. Throws `NOT_FOUND`. */
   explain: async (name: string, signal: AbortSignal): Promise<ExplainVmOutput> => {
-    const { spec, node } = (await findVm(deps, name, signal)).value;
+    const { spec, node } = await withCurrentNetworks(deps, (await findVm(deps, name, signal)).value, signal);
     const state = await readPlacementState(deps, signal);
     const requirements = getRequirements(spec);
     const pools = requirements.pools.map((pool) => ({ ...pool, bytes: 0 }));

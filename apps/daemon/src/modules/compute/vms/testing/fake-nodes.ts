@@ -119,6 +119,7 @@ type ReplicaOptions = {
   /** Runs after a task has been planned and before its transaction. */
   readonly beforeCommit?: () => Promise<unknown>;
   readonly backups?: object;
+  readonly networks?: Partial<VmsServiceDeps['networks']>;
   readonly lease?: FakeLease;
   /** The failpoint at which the replica stops without releasing its jobs or its leases. */
   readonly diesAt?: string | undefined;
@@ -191,10 +192,9 @@ export const startReplica = (etcd: EtcdClient, options: ReplicaOptions) => {
   );
   const jobs = createJobsService({ etcd, clock: systemClock, engine, replica: name });
   const jobFactory = createJobFactory({ engine, service: jobs, etcd, clock: systemClock });
-  const fakes = createFakeServices(nodes, options.pools);
   const services = {
     fencing: { raiseAbove: async () => options.fenceOffset ?? 0n },
-    ...fakes,
+    ...createFakeServices(options),
     links: replica.links,
     backups,
     readReplicatedPool: async () => options.replicatedPool ?? null,
@@ -251,7 +251,7 @@ export const startReplica = (etcd: EtcdClient, options: ReplicaOptions) => {
 };
 
 /** Fakes the node, pool and network services. Every node has the shared pool. */
-const createFakeServices = (nodes: readonly FakeNode[], otherPools: readonly KnownPool[] = []) => ({
+const createFakeServices = ({ nodes, pools: otherPools = [], networks }: ReplicaOptions) => ({
   parsing: { open: () => ({ parse: async <I, O>(parser: Parser<I, O>, input: I) => parser.parse(input) }) },
   mayGrantClaims: async () => true,
   reportUnmanaged: () => undefined,
@@ -282,6 +282,7 @@ const createFakeServices = (nodes: readonly FakeNode[], otherPools: readonly Kno
     getBridges: async () => ({ bridges: [], details: [] }),
     getNetworksByNode: async () => () => [],
     places: async () => [],
+    ...networks,
   },
 });
 

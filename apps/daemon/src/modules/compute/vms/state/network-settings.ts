@@ -2,19 +2,22 @@
 import { isDeepStrictEqual } from 'node:util';
 import { planDefaultRoute } from '@quorate/core/compute/default-route';
 import { isSameNetwork } from '@quorate/core/compute/devices';
+import type { NetworkPlan } from '@quorate/core/compute/network';
 import { NetworkConfigSchema } from '@quorate/core/compute/vm';
 import type { VmRecord } from '../../definitions/vm';
-import type { VmsDeps } from '../state/deps';
+import type { VmsDeps } from './deps';
 
 /** Returns the record with the current settings of its networks, or `record` itself if they have not changed. */
 export const withCurrentNetworks = async (
   deps: { readonly networks: Pick<VmsDeps['networks'], 'places'> },
   record: VmRecord,
   signal: AbortSignal,
-): Promise<VmRecord> => {
+): Promise<VmRecord> =>
+  record.spec.nics.length === 0 ? record : withNetworks(record, await deps.networks.places(signal));
+
+/** Like `withCurrentNetworks`, for a caller that has already read all networks. */
+export const withNetworks = (record: VmRecord, networks: readonly NetworkPlan[]): VmRecord => {
   const { spec } = record;
-  if (spec.nics.length === 0) return record;
-  const networks = await deps.networks.places(signal);
   const nics = spec.nics.map((nic) => {
     const current = networks.find((network) => isSameNetwork(network, nic.network));
     return current === undefined ? nic : { ...nic, network: NetworkConfigSchema.parse(current) };
