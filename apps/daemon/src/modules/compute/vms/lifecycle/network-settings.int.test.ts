@@ -55,6 +55,8 @@ it('fails over with the current MTU of a network', async () => {
   const { replica, n1, n2, create } = startCluster(networks);
   await create({ ha: true, nics: [{ network: 'lan' }] });
   networks[0] = { ...LAN, mtu: 1_400 };
+  const failure = await replica.vms.simulateFailure({ nodes: ['n1'], replicas: [], isQuorumLost: false }, signal);
+  expect(failure.vms).toMatchObject([{ restartsOn: 'n2' }]);
   n1.isAlive = false;
   const [id = ''] = n1.vms.keys();
   await server.client.leaseRevoke((await createClaimsStore(server.client).get(id, signal))?.lease ?? 0n);

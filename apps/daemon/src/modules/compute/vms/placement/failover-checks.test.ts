@@ -1,3 +1,4 @@
+import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
 import { simulateNodeFailure } from '@quorate/core/compute/node-failure';
 import { buildCluster, buildNode, buildVm, GIB } from '@quorate/core/compute/testing/placement-cluster';
 import { expect, it, vi } from 'vitest';
@@ -8,8 +9,8 @@ import type { PlacementState } from './placement-state';
 const { signal } = new AbortController();
 const toPool = (name: string) => ({ name, type: 'dir', path: `/srv/${name}` });
 const networks = [
-  { name: 'lan', type: 'bridge', bridge: 'br0', vlan: 7, mtu: 9_000 },
-  { name: 'private', type: 'overlay', bridge: null },
+  { ...DEFAULT_NETWORK, name: 'lan', type: 'bridge', bridge: 'br0', vlan: 7, mtu: 9_000 },
+  { ...DEFAULT_NETWORK, name: 'private' },
 ];
 const toBridges = (changes = {}) => ({
   bridges: ['br0'],
@@ -32,7 +33,7 @@ const simulate = async (changes: Partial<typeof HEALTHY>) => {
   const devices = {
     disks: [{ volume: { pool: toPool('nas') } }],
     unusedDisks: [{ volume: { pool: toPool('archive') } }],
-    nics: networks.map((network) => ({ network })),
+    nics: networks.map((network) => ({ network, forwards: [] })),
   };
   const pools = [
     { place: toPool('nas'), nodes: ['a', 'b'] },

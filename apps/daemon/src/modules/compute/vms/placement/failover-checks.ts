@@ -1,6 +1,7 @@
 /** Lets a simulation of many failovers apply the checks that a real failover performs for each VM and target. */
 import { findPinReason, type PlacementCluster, type Rejection } from '@quorate/core/compute/placement';
 import type { VmsDeps } from '../state/deps';
+import { withNetworks } from '../state/network-settings';
 import { probeNetworks, probePools } from './node-probe';
 import { findRestartBlocker, getRestartRequirements, type PlacementState } from './placement-state';
 
@@ -25,7 +26,8 @@ export const addFailoverChecks = async (
     const { spec, node, desired } = record;
     if (!spec.ha || desired !== 'running') continue;
     const blocker = findRestartBlocker(spec, nodesByName.get(node)) ?? findPinReason(record, registered);
-    vms.set(spec.name, { requirements: getRestartRequirements(spec), blocker });
+    const requirements = getRestartRequirements(withNetworks(record, registered.networks).spec);
+    vms.set(spec.name, { requirements, blocker });
   }
   const all = [...vms.values()].map(({ requirements }) => requirements);
   const checks = await probeReadyNodes(deps, { state, all }, signal);
