@@ -141,7 +141,8 @@ const createHeartbeatHandler = (context: PresenceContext, { store, getKnown }: H
       const desired = getTtlSeconds(config);
       return ttlSeconds === desired || (ttlSeconds > desired && requestedTtls.get(name) === desired);
     }
-    changedAtMs.set(name, clock.monotonic());
+    // The first result of a slow probe must not delay the next change. The record keeps each fact, so this is bounded.
+    if (!areFactsUnchanged({ ...facts, ...record.facts }, facts)) changedAtMs.set(name, clock.monotonic());
     return false;
   };
 
