@@ -82,7 +82,7 @@ const DIALOGS: readonly DialogSpec[] = [
   { name: 'vm-shutdown', path: '/vms?name=db1', button: 'Shut down…', expectedText: 'ACPI shutdown request' },
   { name: 'vm-backup-policy', path: '/vm-backups?tab=policies&new=1', expectedText: '4 VMs match' },
   { name: 'vm-backup-create', path: '/vms?name=web1&tab=backups', button: 'Back up now…', expectedText: 'Destination' },
-  { name: 'vm-import', path: '/vms', button: 'Import VM', expectedText: 'exported from VMware' },
+  { name: 'vm-import', path: '/vms', button: 'Import VM', expectedText: 'Choose the source' },
   { name: 'vm-save-image', path: '/vms', menu: ['old', 'Save as image…'], expectedText: 'Name of the image' },
   { name: 'vm-reset-keys', path: '/vms', menu: ['web1', 'Reset keys or password…'], expectedText: 'New password' },
   { name: 'vm-disk-add', path: HARDWARE_TAB, button: 'Add disk', expectedText: 'Size (GiB)' },

@@ -3,9 +3,7 @@
 import { expect, type Page } from '@playwright/test';
 import type { Vm } from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
-import { buildOvf, buildTar } from '@quorate/core/ova/testing/ovf-fixtures';
 import type { Condition } from '@quorate/core/resources/metadata';
-import { saveScreenshot } from '../harness/browser';
 import { resetAndGoTo } from '../pages/all-pages';
 import { DEFAULT_VIEWPORT, NARROW_VIEWPORT } from '../pages/page-assertions';
 import { test } from './testing/page-fixtures';
@@ -44,7 +42,6 @@ test.describe('changing VMs in the dashboard', () => {
             if (input.name === 'db1') throw new AppError('VM_BUSY', { message: 'VM db1 is being migrated' });
             return vms.reboot(input, context);
           }),
-          import: record('import', vms.import),
           stop: record('stop', vms.stop),
           delete: record('delete', vms.delete),
         },
@@ -70,35 +67,6 @@ test.describe('changing VMs in the dashboard', () => {
     const notice = page.getByRole('status').filter({ hasText: 'Shutdown timed out' });
     await expect(notice).toContainText('The guest ignored the request.');
     await expect(notice.getByRole('button', { name: 'Power off…' })).toBeEnabled();
-  });
-
-  test('previews an OVA file, and imports it with the chosen networks', async ({ page, vmsPage }) => {
-    const choose = (bytes: Uint8Array) =>
-      page
-        .getByLabel('OVA file')
-        .setInputFiles({ name: 'erp.ova', mimeType: 'text/plain', buffer: Buffer.from(bytes) });
-    const nics = [{ network: 'VM Network' }, { network: 'DMZ' }];
-    const archive = buildTar({ 'vm.ovf': buildOvf({ name: 'ERP Server', nics }), 'disk0.vmdk': 'x'.repeat(4_000) });
-    await resetAndGoTo(page, '/vms');
-    await vmsPage.press('Import VM');
-    await choose(archive.subarray(0, -2_000));
-    await expectText(page, /cannot be imported: the OVA file is truncated/);
-    await choose(archive);
-    await expectText(page, /The export has no checksum for disk0\.vmdk/);
-    await page.getByLabel('Network for "DMZ"').selectOption('No NIC');
-    await saveScreenshot(page, 'vm-import-preview');
-    await page.getByRole('dialog').getByRole('button', { name: 'Import', exact: true }).click();
-    await expect(page).toHaveURL(/name=erp-server/);
-    const networkMap = [
-      { from: 'VM Network', to: 'default' },
-      { from: 'DMZ', to: null },
-    ];
-    expect(calls).toMatchObject([['import', { parts: [{ id: 'disk0.vmdk', sizeBytes: 4_000 }], networkMap }]]);
-    await expect(page.getByRole('button', { name: 'Start', exact: true })).toHaveAccessibleDescription(/Confirm first/);
-    await saveScreenshot(page, 'vm-import-unconfirmed');
-    await page.getByRole('button', { name: 'Confirm that the source is off' }).click();
-    await page.getByRole('alertdialog').getByRole('button', { name: 'Confirm', exact: true }).click();
-    await expect(page.getByText('This imported VM cannot start')).toBeHidden();
   });
 
   test('watches only the VM of the page, and shows a change that another client requested', async ({

@@ -1,12 +1,33 @@
-/** Turns the source of a VM import into its description and its parts, for the CLI and the dashboard. */
-import { type ExportedHardware, SOURCE_LIST_LIMITS } from '@quorate/core/api/vm-import';
-import type { ImportPart } from '@quorate/core/compute/vm-import-calls';
-import { AppError } from '@quorate/core/errors/app-error';
-import type { Ova } from '@quorate/core/ova/ova';
+/**
+ * The source of a VM import as the CLI and the dashboard see it, and the reader for backups of Proxmox VE. The other
+ * readers are in `import-ova.ts` and `import-libvirt.ts`.
+ */
+import type { ExportedHardware } from '@quorate/core/api/vm-import';
+import { COMPRESSED_START_BYTES, type ImportPart } from '@quorate/core/compute/vm-import-calls';
 import type { ByteRange, RandomAccessFile } from '@quorate/core/ova/tar';
+import type { Extent } from '@quorate/core/vm-import/extents';
 import { describeVma } from '@quorate/core/vm-import/proxmox';
 import { openVma } from '@quorate/core/vm-import/vma';
 import { isVma, rejectOtherProxmoxBackups } from '@quorate/core/vm-import/vma-header';
+import type { ReadPart } from './upload-import';
+
+/** A file on the user's computer. */
+export type SourceFile = RandomAccessFile & {
+  /** Names the file in messages. */
+  readonly path: string;
+  /** The size without holes, or 0 if it is unknown. */
+  readonly storedBytes: number;
+  /** Reads the part that is stored in `range`, from its position `from`. Offsets are relative to the range. */
+  readonly readPart: (range: ByteRange, from: number) => AsyncIterable<Extent>;
+};
+
+/** The description of a source VM, and the content to upload. */
+export type ImportSource = {
+  readonly hardware: ExportedHardware;
+  readonly parts: readonly (ImportPart & { readonly read: ReadPart })[];
+};
+
+export const VMA_PART = { id: 'the backup', format: 'vma' } as const;
 
 /** Calls `vms.decompressImport`. */
 export type DecompressStart = (start: Uint8Array) => Promise<Uint8Array>;
@@ -27,29 +48,13 @@ export const describeVmaStart = async (start: Uint8Array, decompress: Decompress
   return describeVma(header);
 };
 
-/**
- * Verifies the descriptor of an OVA file against the manifest. The node verifies the disks.
- *
- * @returns The description, and the disks with their places in the file.
- * @throws AppError `OVA_INVALID`.
- */
-export const describeOva = async ({ vm, notes, descriptor, diskFiles }: Ova, file: RandomAccessFile) => {
-  const { checksum } = descriptor;
-  if (checksum !== null) {
-    const content = new Uint8Array(await file.read(descriptor));
-    const digest = new Uint8Array(await crypto.subtle.digest(checksum.algorithm.replace('sha', 'SHA-'), content));
-    if (Array.from(digest, (byte) => byte.toString(16).padStart(2, '0')).join('') !== checksum.hex)
-      throw new AppError('OVA_INVALID', {
-        message: `checksum mismatch: ${descriptor.name} does not match the manifest of the export`,
-        hint: 'Download or export the VM again. If you edited the file, update or remove the manifest (.mf).',
-      });
-  }
-  const parts = vm.disks.flatMap(({ part: id }, index): { part: ImportPart; range: ByteRange }[] => {
-    const member = diskFiles[index];
-    if (id === null || !member) return [];
-    const part = { id, format: null, sizeBytes: member.length, checksum: member.checksum ?? undefined };
-    return [{ part, range: member }];
-  });
-  const hardware: ExportedHardware = { ...vm, notes: [...notes, ...vm.notes].slice(0, SOURCE_LIST_LIMITS.entries) };
-  return { hardware, parts };
+/** Opens a plain or compressed VMA file. Throws like `describeVmaStart`. */
+export const openVmaSource = async (file: SourceFile, decompress: DecompressStart): Promise<ImportSource> => {
+  const { sizeBytes, storedBytes } = file;
+  const start = await file.read({ offset: 0, length: Math.min(sizeBytes, COMPRESSED_START_BYTES) });
+  const read: ReadPart = (offset) => file.readPart({ offset: 0, length: sizeBytes }, offset);
+  return {
+    hardware: await describeVmaStart(start, decompress),
+    parts: [{ ...VMA_PART, sizeBytes, storedBytes, read }],
+  };
 };

@@ -1,11 +1,11 @@
-/** Opens an OVA file. An OVF descriptor and the files next to it are presented as one tar archive, without a copy. */
+/** Opens an OVA file, or an OVF descriptor and the files next to it. */
 
 import { existsSync } from 'node:fs';
 import path from 'node:path';
-import { describeOva } from '@quorate/client/import-sources';
-import { decodeOvfText, listFileNameCandidates, readOva } from '@quorate/core/ova/ova';
+import { openOvaSource } from '@quorate/client/import-ova';
+import { decodeOvfText, listFileNameCandidates } from '@quorate/core/ova/ova';
 import { MAX_DESCRIPTOR_BYTES, parseOvf } from '@quorate/core/ova/ovf';
-import { type ByteRange, layOutTar } from '@quorate/core/ova/tar';
+import { layOutTar } from '@quorate/core/ova/tar';
 import { type LocalFile, openLocalFile } from './local-file';
 import { joinVersions, type Source } from './source';
 
@@ -30,39 +30,8 @@ export const openOvf = async (descriptorPath: string, selection: Selection): Pro
   return openArchive(layOutTar([descriptor, ...(await Promise.all(names.map(open)))]), selection);
 };
 
-const getSize = (piece: Piece): number => (piece instanceof Uint8Array ? piece.length : piece.sizeBytes);
-
-/** Returns the pieces that a range of the archive covers, each with the range within the piece. */
-const locate = (pieces: readonly Piece[], { offset, length }: ByteRange) => {
-  let pieceOffset = 0;
-  return pieces.flatMap((piece) => {
-    const start = Math.max(0, offset - pieceOffset);
-    const end = Math.min(getSize(piece), offset + length - pieceOffset);
-    pieceOffset += getSize(piece);
-    return start < end ? [{ piece, range: { offset: start, length: end - start } }] : [];
-  });
-};
-
-const openArchive = async (pieces: readonly Piece[], selection: Selection): Promise<Source> => {
-  const read = async (wholeRange: ByteRange): Promise<Uint8Array> => {
-    const reads = locate(pieces, wholeRange).map(({ piece, range }) =>
-      piece instanceof Uint8Array ? piece.subarray(range.offset, range.offset + range.length) : piece.read(range),
-    );
-    return Buffer.concat(await Promise.all(reads));
-  };
-  const archive = { sizeBytes: pieces.reduce((sum: number, piece) => sum + getSize(piece), 0), read };
-  const { hardware, parts } = await describeOva(await readOva(archive, selection), archive);
-  return {
-    hardware,
-    // A member of the archive is always stored in one file.
-    parts: parts.flatMap(({ part, range: member }) =>
-      locate(pieces, member).flatMap(({ piece, range }) => {
-        if (piece instanceof Uint8Array) return [];
-        const storedBytes = Math.min(range.length, piece.storedBytes);
-        return { ...part, storedBytes, read: (offset: number) => piece.readPart(range, offset) };
-      }),
-    ),
-    version: joinVersions(pieces.flatMap((piece) => (piece instanceof Uint8Array ? [] : piece))),
-    namedFiles: [],
-  };
-};
+const openArchive = async (pieces: readonly Piece[], selection: Selection): Promise<Source> => ({
+  ...(await openOvaSource(pieces, selection)),
+  version: joinVersions(pieces.flatMap((piece) => (piece instanceof Uint8Array ? [] : piece))),
+  namedFiles: [],
+});

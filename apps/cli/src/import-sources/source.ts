@@ -1,11 +1,7 @@
-import type { ReadPart } from '@quorate/client/upload-import';
-import type { ExportedHardware } from '@quorate/core/api/vm-import';
-import type { ImportPart } from '@quorate/core/compute/vm-import-calls';
+import type { ImportSource } from '@quorate/client/import-sources';
 
 /** A VM that `quorate vm import` has found on this computer or on standard input. */
-export type Source = {
-  readonly hardware: ExportedHardware;
-  readonly parts: readonly (ImportPart & { readonly read: ReadPart })[];
+export type Source = ImportSource & {
   /** Changes when the content changes. Null if that cannot be detected, so that a later command must not resume. */
   readonly version: string | null;
   /** The files that the source itself has named, which the user must approve. */

@@ -1,6 +1,6 @@
 /** Opens a backup of Proxmox VE, from a file or from a stream such as the output of `vzdump --stdout`. */
 import type { Readable } from 'node:stream';
-import { type DecompressStart, describeVmaStart } from '@quorate/client/import-sources';
+import { type DecompressStart, describeVmaStart, openVmaSource, VMA_PART } from '@quorate/client/import-sources';
 import type { ReadPart } from '@quorate/client/upload-import';
 import { COMPRESSED_START_BYTES } from '@quorate/core/compute/vm-import-calls';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -8,16 +8,13 @@ import type { Extent } from '@quorate/core/vm-import/extents';
 import type { LocalFile } from './local-file';
 import type { Source } from './source';
 
-const PART = { id: 'the backup', format: 'vma' } as const;
 const KEEP_ALIVE_MS = 10_000;
 
-export const openVmaFile = async (file: LocalFile, decompress: DecompressStart): Promise<Source> => {
-  const { sizeBytes, storedBytes, version } = file;
-  const start = await file.read({ offset: 0, length: Math.min(sizeBytes, COMPRESSED_START_BYTES) });
-  const read: ReadPart = (offset) => file.readPart({ offset: 0, length: sizeBytes }, offset);
-  const hardware = await describeVmaStart(start, decompress);
-  return { hardware, parts: [{ ...PART, sizeBytes, storedBytes, read }], version, namedFiles: [] };
-};
+export const openVmaFile = async (file: LocalFile, decompress: DecompressStart): Promise<Source> => ({
+  ...(await openVmaSource(file, decompress)),
+  version: file.version,
+  namedFiles: [],
+});
 
 /** Reads only the start of the stream. The rest is read during the upload, which slows the writer down as needed. */
 export const openVmaStream = async (input: Readable, decompress: DecompressStart): Promise<Source> => {
@@ -44,7 +41,7 @@ export const openVmaStream = async (input: Readable, decompress: DecompressStart
     return readStream(start, chunks);
   };
   const hardware = await describeVmaStart(start.subarray(0, COMPRESSED_START_BYTES), decompress);
-  return { hardware, parts: [{ ...PART, sizeBytes: null, read }], version: null, namedFiles: [] };
+  return { hardware, parts: [{ ...VMA_PART, sizeBytes: null, read }], version: null, namedFiles: [] };
 };
 
 async function* readStream(start: Buffer, chunks: AsyncIterator<Buffer>): AsyncGenerator<Extent> {

@@ -164,10 +164,14 @@ export const VM_FORMS: readonly FormCase[] = [
     procedure: 'vmBackups.copy',
   }),
   {
-    form: 'vms/ImportVmDialog',
-    prepare: async ({ dir }) => ({ 'OVA file': buildOvaFile(dir) }),
+    form: 'vms/ImportSettingsStep',
+    prepare: async ({ dir }) => ({ Source: 'ova', 'OVA file, or OVF files': buildOvaFile(dir) }),
     path: '/vms',
     open: byButton('Import VM'),
+    beforeSubmit: async (form) => {
+      await form.getByRole('button', { name: 'Next' }).click();
+      await form.getByRole('button', { name: 'Preview' }).click();
+    },
     submit: 'Import',
     procedure: 'vms.import',
   },

@@ -46,17 +46,7 @@ const parseManifest = (text: string): ReadonlyMap<string, OvaChecksum> => {
 /** Returns the names under which a referenced file may be stored. A reference is a URI, but few exporters escape it. */
 export const listFileNameCandidates = (reference: string): string[] => [reference, reference.replaceAll('%20', ' ')];
 
-/**
- * Reads the descriptor and the manifest, and locates the disks. It does not read the disks or verify a checksum.
- *
- * @param parseDescriptor - Replaces `parseOvf`, so that a replica can parse the descriptor in another process.
- * @throws AppError `OVA_INVALID`, and the errors of `file.read`.
- */
-export const readOva = async (
-  file: RandomAccessFile,
-  selection: OvfSelection = {},
-  parseDescriptor: (text: string, selection: OvfSelection) => ExportedHardware | Promise<ExportedHardware> = parseOvf,
-): Promise<Ova> => {
+const openArchive = async (file: RandomAccessFile) => {
   const files = await listTarFiles(file);
   const readText = async ([name, range]: readonly [string, ByteRange], maxBytes: number): Promise<string> => {
     if (range.length > maxBytes) throw invalidOvaError(`${toSafeText(name)} is larger than ${maxBytes / 1024} KiB`);
@@ -70,6 +60,24 @@ export const readOva = async (
   if (otherDescriptors.length > 0)
     throw invalidOvaError('the archive contains several OVF descriptors', 'Export each VM to its own OVA file.');
   const text = await readText(descriptor, MAX_DESCRIPTOR_BYTES);
+  return { files, findBySuffix, readText, descriptor, text };
+};
+
+/** Returns the text of the archive's descriptor. Throws like `readOva`. */
+export const readOvaDescriptor = async (file: RandomAccessFile): Promise<string> => (await openArchive(file)).text;
+
+/**
+ * Reads the descriptor and the manifest, and locates the disks. It does not read the disks or verify a checksum.
+ *
+ * @param parseDescriptor - Replaces `parseOvf`, so that a replica can parse the descriptor in another process.
+ * @throws AppError `OVA_INVALID`, and the errors of `file.read`.
+ */
+export const readOva = async (
+  file: RandomAccessFile,
+  selection: OvfSelection = {},
+  parseDescriptor: (text: string, selection: OvfSelection) => ExportedHardware | Promise<ExportedHardware> = parseOvf,
+): Promise<Ova> => {
+  const { files, findBySuffix, readText, descriptor, text } = await openArchive(file);
   const vm = await parseDescriptor(text, selection);
   const [manifest] = findBySuffix('.mf');
   const checksums = parseManifest(manifest === undefined ? '' : await readText(manifest, MAX_MANIFEST_BYTES));

@@ -58,7 +58,12 @@ const WINDOWS_IDS = [
   15, 16, 17, 18, 19, 58, 63, 67, 69, 70, 71, 72, 73, 74, 75, 76, 77, 103, 105, 111, 112, 113, 114, 115,
 ];
 
-const chooseSystem = (envelope: XmlNode, requested: string | undefined) => {
+const parseEnvelope = (text: string): XmlNode => {
+  if (text.length > MAX_DESCRIPTOR_BYTES) throw invalidOvaError('the OVF descriptor is larger than 1 MiB');
+  return parseXmlTree(text, (problem) => invalidOvaError(`the OVF descriptor ${problem}`));
+};
+
+const listSystems = (envelope: XmlNode): XmlNode[] => {
   const collect = ({ children }: XmlNode): XmlNode[] =>
     children.flatMap((child) => {
       if (child.name === 'virtualsystemcollection') return collect(child);
@@ -66,6 +71,11 @@ const chooseSystem = (envelope: XmlNode, requested: string | undefined) => {
     });
   const systems = envelope.name === 'envelope' ? collect(envelope) : [];
   if (systems.length === 0) throw invalidOvaError('the OVF descriptor does not describe a VM');
+  return systems;
+};
+
+const chooseSystem = (envelope: XmlNode, requested: string | undefined) => {
+  const systems = listSystems(envelope);
   const getId = (system: XmlNode) => getAttribute(system, 'id');
   const byId = systems.filter((system) => requested === undefined || getId(system) === requested);
   const [system, ...ambiguous] =
@@ -205,13 +215,27 @@ const readDevices = (vm: OvfSystem, descriptor: Parameters<typeof listDisks>[0])
 };
 
 /**
+ * Lists the values that an `OvfSelection` can have for a descriptor. The preferred deployment option comes first.
+ *
+ * @throws AppError `OVA_INVALID`.
+ */
+export const listOvfChoices = (text: string) => {
+  const envelope = parseEnvelope(text);
+  const { chosen, all } = chooseConfiguration(envelope, undefined);
+  const vms = listSystems(envelope).map((system) => {
+    const id = getAttribute(system, 'id');
+    return { id, name: toSafeText(getText(system, 'name') || id) };
+  });
+  return { vms, configurations: chosen === null ? [] : [...new Set([chosen, ...all])] };
+};
+
+/**
  * Parses a descriptor. The `part` of a disk is the name of its file.
  *
  * @throws AppError `OVA_INVALID` if the descriptor is invalid, refers to a disk by URL, or does not match `selection`.
  */
 export const parseOvf = (text: string, { configuration, sourceVm }: OvfSelection = {}): ExportedHardware => {
-  if (text.length > MAX_DESCRIPTOR_BYTES) throw invalidOvaError('the OVF descriptor is larger than 1 MiB');
-  const envelope = parseXmlTree(text, (problem) => invalidOvaError(`the OVF descriptor ${problem}`));
+  const envelope = parseEnvelope(text);
   const { system, otherVms } = chooseSystem(envelope, sourceVm);
   const hardware = find(system, 'virtualhardwaresection');
   if (hardware === undefined) throw invalidOvaError('the OVF descriptor does not describe the hardware of the VM');

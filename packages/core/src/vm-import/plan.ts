@@ -45,7 +45,7 @@ const chooseBus = ({ bus }: ExportedDisk, { isArm, profile }: Guest): DiskBus =>
 };
 
 const describeDriver = (bus: DiskBus, { profile }: Guest): string => {
-  if (bus !== 'sata') return 'If the guest has no virtio driver at boot, import it with --disk-bus sata.';
+  if (bus !== 'sata') return 'If the guest has no virtio driver at boot, choose the disk bus SATA (--disk-bus sata).';
   return profile === 'windows'
     ? 'Windows must load its AHCI driver (storahci) at boot. If the boot fails, start Windows once in Safe Mode.'
     : 'The guest needs the AHCI driver at boot.';

@@ -106,6 +106,7 @@ export const GUIDES: readonly PaletteLink[] = [
   ['Add or detach a VM disk', 'guides/vm-disks', 'hotplug hot-plug iops cdrom rescue', 'member'],
   ['Configure a VM with cloud-init', 'guides/virtual-machines', 'cloudinit ssh keys user password', 'member'],
   ['VM high availability (HA) and failover', 'guides/vm-high-availability', 'fencing watchdog split brain'],
+  ['Moving from Proxmox VE', 'guides/moving-from-proxmox', 'pve vzdump vma qm'],
   ['Replicated storage guide', 'guides/replicated-storage', 'ceph osd monitor shared hyperconverged'],
   ['VM placement and anti-affinity', 'guides/vm-placement', 'scheduler selector overcommit rebalance'],
   ['SSH and port forwarding by VM name', 'guides/ssh', 'scp tunnel ansible', 'member'],

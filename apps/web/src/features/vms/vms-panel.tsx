@@ -30,7 +30,7 @@ import { VmTable } from './vm-table';
 /** Once a node is ready, the list needs only the nodes' names, which rarely change. */
 const READY_NODES_POLL_MS = 30_000;
 
-const lazyImportDialog = createLazyDialog(async () => (await import('./import-vm-dialog')).ImportVmDialog);
+const lazyImportDialog = createLazyDialog(async () => (await import('./import-wizard')).ImportWizard);
 
 /** The list of the current project's VMs, with filters, pages and bulk actions. */
 export const VmsPanel = () => {
