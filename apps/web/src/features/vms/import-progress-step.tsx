@@ -5,8 +5,8 @@
 import type { VmTask } from '@quorate/core/api/vms';
 import { describeImportResult } from '@quorate/core/compute/import-confirmation';
 import { IMPORT_IDLE_TIMEOUT_MS } from '@quorate/core/compute/vm-import-calls';
-import { formatDuration } from '@quorate/core/text/duration';
 import { isJobSettled } from '@quorate/core/jobs/phase';
+import { formatDuration } from '@quorate/core/text/duration';
 import { Check } from 'lucide-react';
 import { useState } from 'react';
 import { JobNotice, vmPagePath } from '../../components/compute-components';
@@ -69,7 +69,13 @@ export const ImportProgressStep = ({ task, upload, onBack, onClose }: ProgressSt
     >
       <JobNotice jobId={task.jobId} title={`Importing ${task.name}`} />
       <ReadFailure error={error} subject="The progress" hasStaleData={job !== undefined} />
-      {isInterrupted && <FailureNotice failure={toApiFailure(upload.error)} errorTitle="The upload was interrupted" hint={RESUME_HINT} />}
+      {isInterrupted && (
+        <FailureNotice
+          failure={toApiFailure(upload.error)}
+          errorTitle="The upload was interrupted"
+          hint={RESUME_HINT}
+        />
+      )}
       <p role="status" className="text-soft empty:hidden">
         {job?.phase === 'cancelled' && 'The import was canceled. The source is unchanged.'}
         {!hasEnded && upload.isPending && 'Keep this browser tab open until the upload is complete.'}
