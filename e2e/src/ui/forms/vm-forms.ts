@@ -170,6 +170,9 @@ export const VM_FORMS: readonly FormCase[] = [
     open: byButton('Import VM'),
     beforeSubmit: async (form) => {
       await form.getByRole('button', { name: 'Next' }).click();
+      // The disk has no operating system, so a boot test would run until its timeout.
+      await form.getByText('Advanced options').click();
+      await form.getByRole('checkbox', { name: /^Boot a temporary copy/ }).uncheck();
       await form.getByRole('button', { name: 'Preview' }).click();
     },
     submit: 'Import',
