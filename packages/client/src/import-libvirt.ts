@@ -3,11 +3,29 @@ import { findHeaderProblem, IMAGE_HEADER_BYTES, readQcow2Header } from '@quorate
 import { ImportPartSchema } from '@quorate/core/compute/vm-import-calls';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type LibvirtDomain, MAX_DOMAIN_XML_LENGTH, parseLibvirtDomain } from '@quorate/core/vm-import/libvirt';
-import type { LibvirtPart } from '@quorate/core/vm-import/libvirt-devices';
+import type { LibvirtLocation, LibvirtPart } from '@quorate/core/vm-import/libvirt-devices';
 import type { ImportSource, SourceFile } from './import-sources';
 
 /** Returns the end of a hint that says how the user selects a file for a part. A `name` of null selects no file. */
 type DescribeChoice = (id: string, name: string | null) => string;
+
+/** `isNamedByXml` is true if the file was opened at the path in the XML. Otherwise the user has supplied it. */
+type PartFile = SourceFile & { readonly isNamedByXml?: boolean };
+
+/** Files that would be useless as a raw disk: the position of the magic bytes, the bytes, and the format's name. */
+const CONTAINERS: readonly (readonly [number, string, string])[] = [
+  [0, 'QFI\xfb', 'qcow2'],
+  [0, 'QED\0', 'QED'],
+  [0, 'KDMV', 'VMDK'],
+  [0, '# Disk DescriptorFile', 'VMDK'],
+  [0, 'vhdxfile', 'VHDX'],
+  [0, 'conectix', 'VHD'],
+  [0x40, '\x7f\x10\xda\xbe', 'VDI'],
+  [0, '\x1f\x8b\x08', 'gzip'],
+  [0, '\xfd7zXZ\0', 'xz'],
+  [0, '\x28\xb5\x2f\xfd', 'zstd'],
+];
+const MAGIC_BYTES = 512;
 
 /** @throws AppError `IMPORT_SOURCE_INVALID`, and the errors of the file. */
 export const readLibvirtDomain = async ({ path, sizeBytes, read }: SourceFile): Promise<LibvirtDomain> => {
@@ -24,7 +42,7 @@ export const readLibvirtDomain = async ({ path, sizeBytes, read }: SourceFile): 
  */
 export const openLibvirtSource = async (
   { hardware, parts }: LibvirtDomain,
-  files: ReadonlyMap<string, SourceFile>,
+  files: ReadonlyMap<string, PartFile>,
   describeChoice: DescribeChoice,
 ): Promise<ImportSource> => {
   const omitted = parts.filter(({ id, kind }) => kind !== 'disk' && !files.has(id));
@@ -44,7 +62,7 @@ export const openLibvirtSource = async (
   };
 };
 
-const openPart = async (part: LibvirtPart, file: SourceFile | undefined, describeChoice: DescribeChoice) => {
+const openPart = async (part: LibvirtPart, file: PartFile | undefined, describeChoice: DescribeChoice) => {
   const { id, kind, format: driver } = part;
   if (!file?.sizeBytes) {
     const omission = kind === 'disk' ? '' : ` To start with new state instead, ${describeChoice(id, null)}.`;
@@ -61,10 +79,45 @@ const openPart = async (part: LibvirtPart, file: SourceFile | undefined, describ
       message: `${id} has the format ${driver}, which cannot be imported`,
       hint: `Convert the file with "qemu-img convert -O qcow2", and set its driver type to qcow2 in a copy of the XML.`,
     });
+  if (format === 'raw' && (driver === null || !file.isNamedByXml)) await rejectContainer(id, file);
   const read = (offset: number) => file.readPart({ offset: 0, length: sizeBytes }, offset);
   const rawBytes = format === 'raw' ? sizeBytes : undefined;
   const capacityBytes = format === 'qcow2' ? await readQcow2Capacity(id, file, describeChoice) : rawBytes;
+  requireMergedCopy(part, file, describeChoice);
   return { capacityBytes, part: { id, format, sizeBytes, storedBytes, read } };
+};
+
+/** The content never selects the format, but it can show that the user's file does not have the format of the XML. */
+const rejectContainer = async (id: string, { read, path, sizeBytes }: SourceFile): Promise<void> => {
+  const start = String.fromCharCode(...(await read({ offset: 0, length: Math.min(sizeBytes, MAGIC_BYTES) })));
+  const [, , name] = CONTAINERS.find(([offset, magic]) => start.startsWith(magic, offset)) ?? [];
+  if (name === undefined) return;
+  throw new AppError('IMPORT_SOURCE_INVALID', {
+    message: `${path} is a ${name} file, but ${id} is raw according to the XML`,
+    hint: `Decompress a compressed file. For an image, state its format in a copy of the XML, as in <driver type='qcow2'/>. If the guest itself has written this header to a raw disk, convert the disk with "qemu-img convert -f raw -O qcow2" first.`,
+  });
+};
+
+const getLocationName = (location: LibvirtLocation): string => {
+  if (location.type === 'path') return location.path;
+  return location.type === 'volume' ? location.volume : location.name;
+};
+
+const getBaseName = (path: string): string | undefined => path.split(/[/\\]/).at(-1);
+
+/** Rejects the top layer of a disk. A supplied file with the original's name is taken for a plain copy of that layer. */
+const requireMergedCopy = (
+  { id, format, location, dependsOn }: LibvirtPart,
+  file: PartFile,
+  describeChoice: DescribeChoice,
+) => {
+  if (dependsOn === undefined) return;
+  if (!file.isNamedByXml && getBaseName(file.path) !== getBaseName(getLocationName(location))) return;
+  const copy = `${id}-merged.img`;
+  throw new AppError('IMPORT_SOURCE_INVALID', {
+    message: `${file.path} is only a part of the disk ${id}, because the XML names another file in <${dependsOn}>`,
+    hint: `Make sure that "qemu-img info --backing-chain" lists every file of the disk. Add a missing backing file to a copy of the image with "qemu-img rebase -u -b BACKING_FILE -F FORMAT COPY". Then merge the files under a new name with "qemu-img convert -O ${format ?? 'raw'} COPY ${copy}", and ${describeChoice(id, copy)}.`,
+  });
 };
 
 /** Rejects a file that refers to other files before it is uploaded. The node checks that again. */

@@ -229,7 +229,7 @@ export const vmImportCommand: CommandFactory = (run) =>
       .option('--no-boot-test', 'do not boot a temporary copy without a network after the upload')
       .option('--source-is-off', 'confirm now that the source VM is off and stays off, so that the new VM can start')
       .option('--start', 'start the VM after the import; requires --source-is-off')
-      .option('--yes', 'upload the files that the XML of a domain names without a confirmation prompt')
+      .option('--yes', 'upload the files that the XML or OVF file names without a confirmation prompt')
       .option('--no-wait', 'print the job ID and exit after the upload, without waiting for the job to finish'),
   ).action(run((session, options: ImportOptions, [source = '']) => importVm(session, options, source)));
 

@@ -25,8 +25,9 @@ export const openLibvirtDomain = async (xml: LocalFile, overrides: ReadonlyMap<s
       .filter(({ id, kind }) => kind === 'disk' || overrides.get(id) !== NO_FILE)
       .map(async (part) => [part.id, await openPart(part, overrides.get(part.id) ?? locate(part, xml))] as const),
   );
+  const files = new Map(opened.map(([id, file]) => [id, { ...file, isNamedByXml: !overrides.has(id) }]));
   return {
-    ...(await openLibvirtSource(domain, new Map(opened), (id, name) => `add --path ${id}=${name ?? NO_FILE}`)),
+    ...(await openLibvirtSource(domain, files, (id, name) => `add --path ${id}=${name ?? NO_FILE}`)),
     version: joinVersions([xml, ...opened.map(([, file]) => file)]),
     namedFiles: opened.flatMap(([id, file]) => (overrides.has(id) ? [] : `${id}: ${file.path}`)),
   };

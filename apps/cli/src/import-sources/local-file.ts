@@ -42,6 +42,7 @@ export const openLocalFile = async (name: string, hint: string) => {
   return {
     path,
     sizeBytes,
+    isDevice: stats.isBlockDevice(),
     /** The size without holes, or 0 if it is unknown. */
     storedBytes,
     version: stats.isFile() ? `${path} ${stats.ino} ${stats.size} ${stats.mtimeMs}` : null,

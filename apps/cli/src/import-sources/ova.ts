@@ -1,6 +1,7 @@
 /** Opens an OVA file, or an OVF descriptor and the files next to it. */
 
 import { existsSync } from 'node:fs';
+import { realpath } from 'node:fs/promises';
 import path from 'node:path';
 import { openOvaSource } from '@quorate/client/import-ova';
 import { decodeOvfText, listFileNameCandidates } from '@quorate/core/ova/ova';
@@ -27,7 +28,14 @@ export const openOvf = async (descriptorPath: string, selection: Selection): Pro
   const diskNames = parseOvf(text, selection).disks.flatMap(({ part }) => (part ? listFileNameCandidates(part) : []));
   const base = descriptor.name.slice(0, -'.ovf'.length);
   const names = [...new Set([`${base}.mf`, `${base}.cert`, ...diskNames])].filter((name) => existsSync(toPath(name)));
-  return openArchive(layOutTar([descriptor, ...(await Promise.all(names.map(open)))]), selection);
+  const files = await Promise.all(names.map(open));
+  // An unpacked archive can contain device nodes, and links to any file that this user may read.
+  const dir = await realpath(path.dirname(descriptorPath));
+  const foreign = files.filter((file) => file.isDevice || path.dirname(file.path) !== dir);
+  return {
+    ...(await openArchive(layOutTar([descriptor, ...files]), selection)),
+    namedFiles: foreign.map((file) => `${file.name}: ${file.path}`),
+  };
 };
 
 const openArchive = async (pieces: readonly Piece[], selection: Selection): Promise<Source> => ({

@@ -16,6 +16,8 @@ export type LibvirtPart = {
   readonly kind: 'disk' | 'firmwareVars' | 'tpmState';
   readonly format: string | null;
   readonly location: LibvirtLocation;
+  /** The element that names another file with a part of the disk's content. The header of the image need not name it. */
+  readonly dependsOn?: 'backingStore' | 'dataStore' | undefined;
 };
 
 const ANY = /^/;
@@ -63,6 +65,12 @@ const readBus = (disk: XmlNode, devices: XmlNode | undefined): Pick<ExportedDisk
   return { bus: 'virtio-scsi', serial: serial ?? driveName };
 };
 
+const findDependency = (disk: XmlNode): LibvirtPart['dependsOn'] => {
+  // An empty <backingStore/> only marks the end of a chain.
+  if (find(disk, 'backingstore', 'source') !== undefined) return 'backingStore';
+  return find(disk, 'source', 'datastore') === undefined ? undefined : 'dataStore';
+};
+
 const readDisk = (disk: XmlNode, devices: XmlNode | undefined) => {
   const name = getName(disk);
   const source = find(disk, 'source');
@@ -78,11 +86,12 @@ const readDisk = (disk: XmlNode, devices: XmlNode | undefined) => {
     );
   take(disk, { type: ANY, device: /^disk$/ });
   take(find(disk, 'target'), { dev: ANY, bus: ANY });
-  // The import copies the disk's content, including that of its backing files.
+  // The import copies the disk's content. For a disk with `dependsOn`, the client requires a merged copy.
   takeSubtrees([...findAll(disk, 'source'), ...findAll(disk, 'backingstore'), ...findAll(disk, 'auth')]);
   const driver = find(disk, 'driver');
   take(driver, { name: /^qemu$/, discard: /^unmap$/ });
-  const part: LibvirtPart = { id: name, kind: 'disk', format: takeAttribute(driver, 'type') || null, location };
+  const format = takeAttribute(driver, 'type') || null;
+  const part: LibvirtPart = { id: name, kind: 'disk', format, location, dependsOn: findDependency(disk) };
   return { part, disk: { name, part: name, capacityBytes: null, ...readBus(disk, devices) } };
 };
 
