@@ -46,16 +46,20 @@ const OTHER_DRILLS: Readonly<Record<string, Readonly<Record<string, string>>>> =
  * submits each of these forms to a fake replica, and the release tests call the same procedure on an emulated host.
  */
 const NEEDS_HOST_SERVICE = 'It changes the disks or the network of a host, which requires the root host service.';
+const NEEDS_DEVICES = 'It requires the PCI and USB devices of a host, which only the root host service reports.';
 
 /** The forms that no drill submits, with the reason. */
 const EXCEPTIONS = {
   'hosts/CreatePoolDialog': NEEDS_HOST_SERVICE,
+  'hosts/EditDeviceDialog': NEEDS_DEVICES,
   'hosts/InterfaceDialog': NEEDS_HOST_SERVICE,
   'hosts/MountNfsDialog': NEEDS_HOST_SERVICE,
+  'hosts/NameDeviceDialog': NEEDS_DEVICES,
   'hosts/ReplaceDiskDialog': NEEDS_HOST_SERVICE,
   'hosts/WipeDisksDialog': NEEDS_HOST_SERVICE,
   'metrics/PeriodForm': 'It only sets the time range in the URL.',
   'replicated-storage/SelectDisksStep': NEEDS_HOST_SERVICE,
+  'vms/AddDeviceDialog': NEEDS_DEVICES,
 };
 
 /** The components from which other components build their forms. */
