@@ -87,6 +87,12 @@ describe.each(Object.entries(HOST_USES))('a device that %s', (problem, use) => {
 });
 
 describe('PCI devices', () => {
+  it('are refused if only their driver shows that they are a watchdog', async () => {
+    const { host, claim } = setUp();
+    host.addPci('0000:02:00.0', { group: 1, driver: 'i6300ESB timer' });
+    await expect(claim('a', CARD)).rejects.toThrow("is the host's watchdog");
+  });
+
   it('are unusable on a host without an IOMMU, unlike USB devices', async () => {
     const { host, card, handlers } = setUp();
     rmSync(join(card, 'iommu_group'));

@@ -17,6 +17,8 @@ const HID_POWER_DEVICE = Buffer.from([0x05, 0x84]);
 /** Memory controllers, bridges, interrupt and DMA controllers, timers, clocks, IOMMUs, CPUs and SMBus controllers. */
 const SYSTEM_CLASS = /^(05|06|080[0-36]|0b|0c05)/;
 const USB_HUB_CLASS = '09';
+/** Some drivers do not link their watchdog to its PCI device in sysfs. Seen with i6300esb on Linux 6.12. */
+const WATCHDOG_DRIVER = /wdt|watchdog|^i6300esb/i;
 const ESSENTIAL_CLASSES = {
   watchdog: "is the host's watchdog",
   mtd: "holds the host's firmware",
@@ -120,6 +122,7 @@ const findNetworkUses = async ({ kernel, includes }: Scope): Promise<Use[]> => {
 
 const findPciUses = async (devices: readonly SysfsDevice[], openFiles: ReadonlyMap<string, string>): Promise<Use[]> => {
   const findReason = async ({ path, driver, file }: SysfsDevice): Promise<string | undefined> => {
+    if (WATCHDOG_DRIVER.test(driver ?? '')) return ESSENTIAL_CLASSES.watchdog;
     if ((await readText(path, 'boot_vga')) === '1') return "is the host's boot display";
     if (Number(await readText(path, 'sriov_numvfs')) > 0) return 'provides SR-IOV virtual functions';
     // sysfs hides the interfaces of other namespaces, but not their directory.
