@@ -237,9 +237,14 @@ test.describe('networking in the dashboard', () => {
     expect(await submit(page, 'Create')).toMatchObject({ metadata: { name: 'api' }, spec });
     await selectAction(page, 'api', 'Edit…');
     await field(page, 'Backend port').fill('8080');
+    await page.getByRole('dialog').getByText('Advanced').click();
+    await field(page, 'Health check port').fill('8008');
+    for (const label of ['Use TLS', 'Close the connections', 'PROXY protocol']) await page.getByLabel(label).check();
+    await expectAccessibleAndResponsive(page, 'load-balancer-edit');
+    const healthCheck = { port: 8_008, tls: true, closeConnections: true };
     expect(await submit(page, 'Save')).toMatchObject({
       metadata: { resourceVersion: '1' },
-      spec: { ...spec, targetPort: 8_080 },
+      spec: { ...spec, targetPort: 8_080, healthCheck, proxyProtocol: true },
     });
     await press(page, 'api');
     await expect(page.getByRole('dialog')).toContainText(/api\.default\.internal:80.*192\.0\.2\.10:30443/);
