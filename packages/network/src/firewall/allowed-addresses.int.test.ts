@@ -112,7 +112,8 @@ describe.runIf(skipReason === null)('allowed addresses', { timeout: 90_000 }, ()
       };
       const start = async (guest: TestGuest, peer: TestGuest, priority: number) => {
         const unicast = mode === 'unicast' ? `unicast_peer {\n${peer.address}\n}` : '';
-        const config = `vrrp_instance test {\ninterface eth0\nvirtual_router_id 51\npriority ${priority}\nversion 3
+        // Without a router ID, keepalived looks up its hostname, and the test's hosts have no name server.
+        const config = `global_defs {\nrouter_id ${guest.name}\n}\nvrrp_instance test {\ninterface eth0\nvirtual_router_id 51\npriority ${priority}\nversion 3
           advert_int 0.2\n${unicast}\nvirtual_ipaddress {\n${VIP}\n}\n}`;
         await guest.sh(`echo '${config}' >/run/keepalived.conf; keepalived --vrrp -f /run/keepalived.conf`);
         // The parent process would restart its child.
