@@ -155,7 +155,7 @@ export const startComputeModule = (context: ComputeContext, deps: ComputeDeps) =
   const { checkDestination } = backups;
   const policies = startVmBackupPoliciesService(context, { queue, checkDestination, budgets });
 
-  const nodesApi = startNodeOperations(context, { nodes, pools, networks, backups, vms });
+  const nodesApi = startNodeOperations(context, { nodes, pools, networks, backups, vms, ...deps.storageGuards });
   startReadinessChecks(context, { links, nodes: () => nodes.last() ?? [] });
   const loadBalancers = startLoadBalancersService(context, {
     links,
@@ -245,13 +245,15 @@ type NodeOperationsDeps = {
   readonly networks: ReturnType<typeof startNetworksService>;
   readonly backups: ReturnType<typeof createVmBackupsService>;
   readonly vms: ReturnType<typeof startVmsService>;
+  readonly requireNoStorage: ComputeDeps['storageGuards']['requireNoStorage'];
 };
 
 /** Listing, draining and deleting nodes depend on most other compute services. */
-const startNodeOperations = (context: ComputeContext, { nodes, pools, networks, backups, vms }: NodeOperationsDeps) => {
+const startNodeOperations = (context: ComputeContext, deps: NodeOperationsDeps) => {
+  const { nodes, pools, networks, backups, vms, requireNoStorage } = deps;
   const { links, store } = nodes;
   const contents = { store, backupsOn: backups.backupsOn, imagesOnlyOn: pools.imagesOnlyOn };
-  watchDepartures(context, contents);
+  watchDepartures(context, { ...contents, requireNoStorage });
   return createNodesApi({
     ...context,
     ...contents,

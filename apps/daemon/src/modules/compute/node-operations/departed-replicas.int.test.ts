@@ -3,6 +3,7 @@
 import { randomUUID } from 'node:crypto';
 import type { JoinProgress } from '@quorate/core/cluster/join-saga';
 import type { Member } from '@quorate/core/cluster/member';
+import { AppError } from '@quorate/core/errors/app-error';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createResources } from '../../../platform/resources/resource-store';
@@ -32,6 +33,12 @@ beforeAll(async () => {
 });
 afterAll(() => server?.stop());
 
+const hostsWithCeph = new Set<string>();
+const outcomes = new Map<string, string>();
+const requireNoStorage = async (node: string): Promise<void> => {
+  if (hostsWithCeph.has(node)) throw new AppError('STORAGE_AT_RISK');
+};
+
 /**
  * Stores a node, simulates the departure of the member with the same name, and returns whether the node still exists.
  */
@@ -48,7 +55,8 @@ const staysAfter = async (
   const events = { toPut: async () => ({ kind: 'put' as const, key: `event/${name}`, value: Buffer.from(name) }) };
   const backupsOn = async (node: string) => (node === 'with-backup' ? [{ vm: 'web' }] : []);
   const imagesOnlyOn = async (node: string) => (node === 'with-image' ? ['golden'] : []);
-  await removeDepartedNode({ etcd, events, resources, store, backupsOn, imagesOnlyOn }, { name, ...member }, signal);
+  const deps = { etcd, events, resources, store, backupsOn, imagesOnlyOn, requireNoStorage };
+  outcomes.set(name, await removeDepartedNode(deps, { name, ...member }, signal));
   return (await store.get(name, signal)) !== null;
 };
 
@@ -96,6 +104,16 @@ describe('the node of a replica that has left', () => {
 
   it('stays when it may have the last copy of an image', async () => {
     expect(await staysAfter('with-image', VOTER)).toBe(true);
+  });
+
+  it('stays while Ceph runs on its host, and is removed afterward', async () => {
+    hostsWithCeph.add('with-ceph');
+    expect(await staysAfter('with-ceph', VOTER)).toBe(true);
+    expect(outcomes.get('with-ceph')).toBe('postponed');
+
+    hostsWithCeph.delete('with-ceph');
+    expect(await staysAfter('with-ceph', VOTER)).toBe(false);
+    expect(outcomes.get('with-ceph')).toBe('done');
   });
 
   it('stays when it has VM backups, is drained, has its own key, or its name is a member again', async () => {

@@ -6,6 +6,7 @@
  * `quorate node delete` removes the node.
  */
 import type { Member } from '@quorate/core/cluster/member';
+import { isAppError } from '@quorate/core/errors/app-error';
 import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../../platform/context';
 import type { PlanWrite } from '../../../platform/resources/resource-store';
@@ -19,11 +20,15 @@ type DeparturesContext = Pick<
   'etcd' | 'resources' | 'events' | 'logger' | 'observer' | 'signal' | 'untilServing'
 >;
 type DeparturesDeps = Pick<VmBackupsService, 'backupsOn'> &
-  Pick<PoolsService, 'imagesOnlyOn'> & { readonly store: NodesStore };
+  Pick<PoolsService, 'imagesOnlyOn'> & {
+    readonly store: NodesStore;
+    /** Rejects with `STORAGE_AT_RISK` while the host must remain a node for replicated storage. */
+    readonly requireNoStorage: (node: string, signal: AbortSignal, options: { isForced: boolean }) => Promise<void>;
+  };
 type Departed = Pick<Member, 'name' | 'role' | 'join'>;
 
-/** The interval when there is nothing to do. Each departure wakes the loop. */
-const IDLE_MS = 3_600_000;
+/** How often a postponed removal is tried again. Each departure also wakes the loop. */
+const RETRY_MS = 15_000;
 
 /**
  * Watches for departed replicas until this replica stops. Every replica does this, and one of them wins the
@@ -33,14 +38,12 @@ export const watchDepartures = (context: DeparturesContext, deps: DeparturesDeps
   const { logger, observer, signal } = context;
   const departed = new Set<Departed>();
   const removeAll = async (runSignal: AbortSignal): Promise<void> => {
-    for (const member of departed) {
-      await removeDepartedNode({ ...context, ...deps }, member, runSignal);
-      departed.delete(member);
-    }
+    for (const member of departed)
+      if ((await removeDepartedNode({ ...context, ...deps }, member, runSignal)) === 'done') departed.delete(member);
   };
   const removalLoop = runLoop({
     name: 'node cleanup after replica removal',
-    everyMs: IDLE_MS,
+    everyMs: RETRY_MS,
     backoff: { baseMs: 1_000, maxMs: 30_000 },
     signal,
     logger,
@@ -78,14 +81,17 @@ type RemovalDeps = DeparturesDeps &
 /**
  * Removes the departed member's node, unless a member has its name again, or the node has VMs, VM backups or the last
  * copy of an image.
+ *
+ * @returns `postponed` while Ceph runs on the host. The packet filter never drops a running monitor or OSD, so the host
+ *   would keep its access to replicated storage without being a node.
  */
 export const removeDepartedNode = async (
-  { backupsOn, etcd, events, imagesOnlyOn, resources, store }: RemovalDeps,
+  { backupsOn, etcd, events, imagesOnlyOn, requireNoStorage, resources, store }: RemovalDeps,
   member: Departed,
   signal: AbortSignal,
-): Promise<void> => {
+): Promise<'done' | 'postponed'> => {
   const { name } = member;
-  if (name === '') return;
+  if (name === '') return 'done';
   const plan: PlanWrite<NodeRecord> = async (found) => {
     if (found === null || !isNodeOfDeparted(found.value, member)) return null;
     const [members, inventory, backups, images] = await Promise.all([
@@ -97,6 +103,7 @@ export const removeDepartedNode = async (
     const isInUse =
       inventory.unreadable.length > 0 || inventory.vms.some(({ value }) => value.node === name) || backups.length > 0;
     if (isInUse || images.length > 0 || members.some((other) => other.name === name)) return null;
+    await requireNoStorage(name, signal, { isForced: true });
     const event = await events.toPut(
       { type: 'node.removed', subject: name, detail: 'The node was removed because its replica left the cluster' },
       signal,
@@ -105,5 +112,11 @@ export const removeDepartedNode = async (
     const { compares, then } = inventory.allocationGuard;
     return { record: null, compares, then: [event, ...then, store.removeLiveness(name)] };
   };
-  await store.modify(name, plan, { signal });
+  try {
+    await store.modify(name, plan, { signal });
+    return 'done';
+  } catch (error) {
+    if (isAppError(error, 'STORAGE_AT_RISK')) return 'postponed';
+    throw error;
+  }
 };
