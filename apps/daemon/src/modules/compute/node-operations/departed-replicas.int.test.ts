@@ -36,7 +36,7 @@ afterAll(() => server?.stop());
 const hostsWithCeph = new Set<string>();
 const outcomes = new Map<string, string>();
 const requireNoStorage = async (node: string): Promise<void> => {
-  if (hostsWithCeph.has(node)) throw new AppError('STORAGE_AT_RISK');
+  if (hostsWithCeph.has(node)) throw new AppError('STORAGE_AT_RISK', { message: 'Ceph still runs' });
 };
 
 /**
