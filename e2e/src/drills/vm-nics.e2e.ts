@@ -179,7 +179,7 @@ describe.runIf(hasQemu() && hasLinuxImage() && canRunOverlay())('overlay NICs', 
 
     await runCli('network set lan --mtu 1300');
     await runCli('network set default --search-domains corp.example');
-    await runCli('vm nic set both 0 --default-route on');
+    expect(await runCli('vm nic set both 0 --default-route on')).toContain('pending changes');
     await runCli('vm reboot both');
     await guest('both').signIn();
     await expect.poll(readRoutes, POLL).toContain('default via 10.92.0.1 dev eth0');

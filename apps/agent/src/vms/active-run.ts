@@ -3,6 +3,7 @@
  * how QEMU's states map to VM states.
  */
 
+import { getDefaultRouteMac } from '@quorate/core/compute/default-route';
 import { hasOverlayNic } from '@quorate/core/compute/network-backend';
 import type { ProcessState, VmSpec } from '@quorate/core/compute/vm';
 import { findDifferingSlots, findDisk } from '@quorate/core/compute/vm-disks';
@@ -82,7 +83,8 @@ export const compareWithRun = (activeRun: ActiveRun | null, spec: VmSpec, { qemu
   if (activeRun === null) return { isRestartNeeded: false };
   const { run } = activeRun;
   const pendingDiskSlots = findDifferingSlots(run.spec, spec);
-  const isRestartNeeded = !isSameVmConfig(run.spec, spec) || isAwaitingKvm(qemu, run);
+  const isRouteMoved = run.defaultRouteMac !== getDefaultRouteMac(spec.nics);
+  const isRestartNeeded = !isSameVmConfig(run.spec, spec) || isRouteMoved || isAwaitingKvm(qemu, run);
   const { cpus, memoryBytes } = run.spec;
   const nics = networks.describeNics(run);
   return {

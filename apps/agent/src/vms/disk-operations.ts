@@ -154,6 +154,7 @@ const describeProcess = async (
   settings: getVmSettings(run.spec),
   accel: run.accel,
   nics: getNicAddresses(run.spec.nics),
+  defaultRouteMac: run.defaultRouteMac,
   networkBackend: run.networkBackend,
 });
 

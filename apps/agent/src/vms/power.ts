@@ -2,6 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { getDefaultRouteMac } from '@quorate/core/compute/default-route';
 import { needsClientRecords } from '@quorate/core/compute/devices';
 import { bootMemoryBytes } from '@quorate/core/compute/guest-memory';
 import { requireSourceIsOff } from '@quorate/core/compute/import-confirmation';
@@ -67,6 +68,8 @@ type LaunchOptions = {
   readonly defersIncoming?: boolean;
   /** The ISO image to boot from. An incoming process uses the image that the migration mark names. */
   readonly bootIso?: VmIso | undefined;
+  /** The NIC with the default route in the memory that the process will load. Default: as in the spec. */
+  readonly defaultRouteMac?: string | null | undefined;
   /** Reports what the start is waiting for. */
   readonly progress?: CallContext['progress'] | undefined;
   /** Runs after QEMU has started with the guest paused. By default, the guest is resumed. */
@@ -93,6 +96,7 @@ export const launch = async (
     });
   const bootIso = isIncoming ? vm.record.migration?.bootIso : options.bootIso;
   const network = getRequiredNetworkAccess(context, spec);
+  const { defaultRouteMac = getDefaultRouteMac(spec.nics) } = options;
   const run = {
     // This name identifies the process in HA claims and in the watchdog, and must not contain a dot.
     name: `quorate-vm-${spec.name.replace('.', '_')}-${randomBytes(3).toString('hex')}`,
@@ -102,6 +106,7 @@ export const launch = async (
     bootIso,
     networkBackend: context.networks.backend,
     networkAccess: context.launcher.getNetworkAccess?.(network) ?? 'ip',
+    defaultRouteMac,
   };
   const others = context.runs();
   vm.setTransientState('starting');

@@ -45,6 +45,8 @@ const RecordSchema = z.object({
       bootIso: VmIsoSchema.optional(),
       networkBackend: NetworkBackendSchema,
       networkAccess: z.enum(NETWORK_ACCESS_LEVELS),
+      /** The NIC that had the default route when the guest got that NIC. Null if the guest has no such NIC. */
+      defaultRouteMac: z.string().nullable().default(null),
       /** The pools that reject a fenced node's writes. An agent that starts during an outage cannot ask them. */
       fencingPools: z.array(z.string()).optional(),
       /** True while a snapshot saves the memory. The VM keeps its state, although QEMU pauses the guest at the end. */

@@ -26,6 +26,7 @@ type NewProcess = {
   readonly machineType?: string;
   readonly memoryBytes?: number;
   readonly volumeName?: string;
+  readonly defaultRouteMac?: SnapshotMemory['defaultRouteMac'];
 };
 type RevertPlan = {
   readonly name: string;
@@ -127,8 +128,8 @@ const planProcess = async (
   const bootReason = await findBootReason(context, { spec: savedSpec, memory }, signal);
   if (bootReason !== null) return { process: { spec }, bootReason };
   requireSameSize(spec, name, memory);
-  const { machineType, sizeBytes: memoryBytes, volumeName } = memory;
-  return { process: { spec: savedSpec, machineType, memoryBytes, volumeName }, bootReason };
+  const { machineType, sizeBytes: memoryBytes, volumeName, defaultRouteMac } = memory;
+  return { process: { spec: savedSpec, machineType, memoryBytes, volumeName, defaultRouteMac }, bootReason };
 };
 
 /** Returns why this node cannot load the saved memory, or null if no reason is known. */

@@ -840,11 +840,12 @@ type VmStatus struct {
 		} `json:"disks"`
 		HasMemory bool `json:"hasMemory"`
 		Memory    *struct {
-			Accel          string `json:"accel"`
-			Cpus           int64  `json:"cpus"`
-			MachineType    string `json:"machineType"`
-			NetworkBackend string `json:"networkBackend"`
-			Nics           []struct {
+			Accel           string                    `json:"accel"`
+			Cpus            int64                     `json:"cpus"`
+			DefaultRouteMac nullable.Nullable[string] `json:"defaultRouteMac,omitempty"`
+			MachineType     string                    `json:"machineType"`
+			NetworkBackend  string                    `json:"networkBackend"`
+			Nics            []struct {
 				Address nullable.Nullable[string] `json:"address"`
 				Mac     string                    `json:"mac"`
 				Model   *string                   `json:"model,omitempty"`

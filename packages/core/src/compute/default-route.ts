@@ -28,6 +28,9 @@ export const findDefaultRouteNic = <T extends Nic>(nics: readonly T[]): T | unde
   );
 };
 
+/** Returns the MAC address of the NIC that has the default route, or null if no NIC can have it. */
+export const getDefaultRouteMac = (nics: readonly VmNic[]): string | null => findDefaultRouteNic(nics)?.mac ?? null;
+
 /**
  * Returns the NICs with at most one mark. The route stays with its current NIC unless a request moves it, because a
  * running guest may not have configured a new NIC.
@@ -52,7 +55,7 @@ export const planDefaultRoute = (
       message: `a NIC in network ${requested.network.name} cannot have the default route, because the network has no gateway`,
       hint: `Set a gateway with "quorate network set ${requested.network.name} --gateway ADDRESS", or choose another NIC.`,
     });
-  const currentMac = findDefaultRouteNic(currentNics)?.mac;
+  const currentMac = getDefaultRouteMac(currentNics);
   const chosen = requested ?? findDefaultRouteNic(nics.filter(({ mac }) => mac === currentMac));
   return nics.map((nic) => {
     if (nic === chosen) return nic === findDefaultRouteNic(nics) ? nic : { ...nic, defaultRoute: true };

@@ -176,6 +176,8 @@ const SnapshotMemorySchema = z.object({
   accel: z.enum(['kvm', 'tcg']),
   /** The NICs that the guest has configured. */
   nics: z.array(VmNicSchema.pick({ mac: true, address: true, slot: true, model: true })).max(MAX_NICS),
+  /** The NIC through which the guest has its default route, or null for none. Default: as in the VM's spec. */
+  defaultRouteMac: VmNicSchema.shape.mac.nullish(),
   networkBackend: NetworkBackendSchema,
 });
 export type SnapshotMemory = z.infer<typeof SnapshotMemorySchema>;

@@ -152,6 +152,27 @@ describe.skipIf(installedQemu === null)('the NICs of a running VM', () => {
     await (await node.serial(vm)).type('C', 'count 2');
   });
 
+  it('keep their default route until a restart, also in the memory of a snapshot', async () => {
+    const { node, setNics } = await setUp();
+    const vm = await node.boot();
+    expect(await setNics(vm, [natNic(0), natNic(1)])).toEqual(APPLIED);
+    const moved = [natNic(0), natNic(1, { defaultRoute: true })];
+    expect(await setNics(vm, moved)).toEqual(RESTART_NEEDED);
+    expect(await setNics(vm, [natNic(0, { defaultRoute: false }), natNic(1)])).toEqual(RESTART_NEEDED);
+    expect(await setNics(vm, [natNic(0, { defaultRoute: true }), natNic(1)])).toEqual(APPLIED);
+    const snapshot = await node.call(vmCalls.snapshot, { ...vm, name: 'before', hasMemory: true });
+
+    expect(await setNics(vm, [natNic(0), natNic(1), natNic(2, { defaultRoute: true })])).toEqual(RESTART_NEEDED);
+    await node.restart();
+    expect(await node.status(vm)).toMatchObject({ state: 'running', isRestartNeeded: true });
+    const edited = { ...vm, spec: { ...vm.spec, nics: moved, snapshots: [snapshot] } };
+    await node.call(vmCalls.stop, { ...vm, waitMs: 0, isForced: true });
+    await node.call(vmCalls.start, edited);
+    expect(await node.status(vm)).toMatchObject({ state: 'running', isRestartNeeded: false });
+    await node.call(vmCalls.revert, { ...edited, name: 'before', hasMemory: true });
+    expect(await node.status(vm)).toMatchObject({ state: 'running', isRestartNeeded: true });
+  });
+
   it.runIf(canHotPlugTaps)('are connected to their bridge only while the VM is not isolated', async () => {
     const { node, setNics, listLinks } = await setUp({ hasBridge: true });
     const vm = await node.boot({ nics: [BRIDGED_NIC], isolated: true });
@@ -208,6 +229,16 @@ describe.skipIf(installedQemu === null)('the NICs of a running VM', () => {
     expect(await monitor(vm, 'info usernet')).not.toContain('18105');
     await node.restart(() => monitor(vm, 'system_reset'));
     await expect.poll(() => node.status(vm), POLL).toMatchObject({ state: 'running', isRestartNeeded: false });
+  });
+
+  it('pass the default route of a removed NIC only to a new NIC', { tags: ['extended'] }, async () => {
+    const { node, setNics, monitor } = await setUp();
+    const vm = await node.boot({ nics: [natNic(0), natNic(1, { defaultRoute: true })] });
+    await setNics(vm, [natNic(0)]);
+    await node.restart(() => monitor(vm, 'system_reset'));
+    await expect.poll(() => monitor(vm, 'info network'), POLL).not.toContain('nic-device1');
+    expect(await setNics(vm, [natNic(0)])).toEqual(RESTART_NEEDED);
+    expect(await setNics(vm, [natNic(0), natNic(2, { defaultRoute: true })])).toEqual(APPLIED);
   });
 
   it.skipIf(!canHotPlugTaps)('leave their bridge before the guest releases them', { tags: ['extended'] }, async () => {

@@ -4,6 +4,7 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
+import { getDefaultRouteMac } from '@quorate/core/compute/default-route';
 import type { Forward } from '@quorate/core/compute/forward';
 import { findBackendMismatch, hasOverlayNic } from '@quorate/core/compute/network-backend';
 import { getNicModel } from '@quorate/core/compute/nic-options';
@@ -105,9 +106,21 @@ const retryNicsInBackground = (vm: DeviceVm): void => {
 const saveRunSpec = async (vm: DeviceVm, activeRun: ActiveRun, changes: Pick<VmSpec, 'nics' | 'isolated'>) => {
   if (vm.activeRun !== activeRun || activeRun.exitHandled !== null) vm.throwInvalidState('the QEMU process has exited');
   const run = { ...activeRun.run, spec: { ...activeRun.run.spec, ...changes } };
+  run.defaultRouteMac = followDefaultRoute(activeRun.run, changes.nics, getDefaultRouteMac(vm.record.spec.nics));
   if (JSON.stringify(activeRun.run.spec) === JSON.stringify(run.spec)) return;
   await vm.save({ run });
   activeRun.run = run;
+};
+
+/**
+ * Returns the NIC through which the guest has its default route once the process has `nics`. A guest sets its routes
+ * when it configures a NIC, so a route can pass only from a removed NIC to a new one.
+ */
+const followDefaultRoute = (run: ActiveRun['run'], nics: VmSpec['nics'], desiredMac: string | null): string | null => {
+  const isAttached = (list: VmSpec['nics'], mac: string | null): boolean =>
+    list.some((nic) => nic.mac === mac && !nic.isDetaching);
+  if (isAttached(nics, run.defaultRouteMac)) return run.defaultRouteMac;
+  return isAttached(nics, desiredMac) && !isAttached(run.spec.nics, desiredMac) ? desiredMac : null;
 };
 
 const openSession = (
