@@ -32,6 +32,12 @@ const MAX_HOST_RECORDS = 1_000;
 export const listOutsideServers = ({ cidr, upstreamDns }: Overlay): string[] =>
   upstreamDns.filter((server) => !cidrContains(cidr, server));
 
+/**
+ * Without `strict-order`, dnsmasq prefers the fastest server, which may not know the names that the first one has. With
+ * it, dnsmasq discards a SERVFAIL or REFUSED response of the last server, so the guest waits for its timeout.
+ */
+export const listOrderOptions = (servers: readonly string[]): string[] => (servers.length > 1 ? ['strict-order'] : []);
+
 /** Returns a member's line in `dhcp-hostsfile`. */
 export const formatDhcpHost = ({ vm, mac, address, isSecondary }: Member, ipv6Cidr: string): string =>
   [
@@ -89,6 +95,7 @@ export const renderNetwork = (overlay: Overlay, { resolver, order, local }: Netw
     options: [
       `interface=${DEVICES.bridge}`,
       `local=/${domain}/`,
+      ...listOrderOptions(servers),
       // The cache only absorbs bursts, because the host's answers change with its servers and its VPN connections.
       ...['cache-size=1000', 'max-cache-ttl=5', 'no-negcache'],
       ...['no-ping', 'quiet-dhcp', 'quiet-dhcp6', 'quiet-ra'],

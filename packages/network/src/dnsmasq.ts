@@ -8,7 +8,7 @@ import { getEui64Address } from '@quorate/core/compute/ip-ranges';
 import type { LocalPort, Member, Overlay } from '@quorate/core/compute/network-state';
 import { getLocalName } from '@quorate/core/resources/names';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
-import { formatDhcpHost, listHostRecords, renderNetwork } from './dnsmasq-network';
+import { formatDhcpHost, listHostRecords, listOrderOptions, renderNetwork } from './dnsmasq-network';
 import type { Host } from './host';
 import type { HostResolver } from './host-resolver';
 import { HOST_ADDRESS, type Namespace, RESOLVER_PORT } from './layout';
@@ -33,8 +33,7 @@ const MIN_MEMBERS_TO_WATCH = 500;
 /** dnsmasq searches all names for each name in a new file, so a reload is faster for a larger change. */
 const MAX_ADDED_MEMBERS = 32;
 const MAX_ADDED_FILES = 500;
-/** Without `strict-order`, dnsmasq prefers the fastest server, which may not know the names that the first one has. */
-const COMMON_OPTIONS = ['keep-in-foreground', 'log-facility=-', 'pid-file=', 'no-hosts', 'no-resolv', 'strict-order'];
+const COMMON_OPTIONS = ['keep-in-foreground', 'log-facility=-', 'pid-file=', 'no-hosts', 'no-resolv'];
 
 /** Runs the forwarder on the host. It has no cache, so networks cannot observe each other's queries through it. */
 export const applyResolver = (host: Host, { servers, hosts }: Omit<HostResolver, 'searchDomains'>): Promise<void> =>
@@ -45,6 +44,7 @@ export const applyResolver = (host: Host, { servers, hosts }: Omit<HostResolver,
       'bind-dynamic',
       'cache-size=0',
       'dns-forward-max=900',
+      ...listOrderOptions(servers),
     ],
     files: {
       'servers-file': servers.map((server) => `server=${server}`),

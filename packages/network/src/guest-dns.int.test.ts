@@ -28,6 +28,10 @@ let serial = 0;
 const resolve = (from: TestNamespace, name: string, options = '') =>
   from.sh(`RES_OPTIONS='attempts:1 timeout:3 ${options}' getent ahostsv4 ${name} | head -1 | cut -d' ' -f1`);
 const resolveNew = (domain: string) => resolve(guest, `name${++serial}.${domain}`);
+/** Returns the address of a new name, or an error code. The code is ETIMEOUT if the guest gets no response. */
+const queryNew = () =>
+  guest.sh(`'${process.execPath}' -e "new dns.Resolver({ tries: 1, timeout: 3000 })
+    .resolve4('name${++serial}.example', (error, found) => console.log(error?.code ?? found[0]))"`);
 const resolveAddress = (address: string) => guest.sh(`getent hosts ${address} | awk '{ print $2 }'`);
 const writeHostFile = (file: string, lines: readonly string[]) =>
   network.host(1).sh(`echo '${lines.join('\n')}' >${network.host(1).dir}/${file}`);
@@ -97,6 +101,26 @@ describe('with changing settings', { tags: ['extended'], timeout: 180_000 }, () 
     await expect.poll(() => resolveNew('corp.example'), POLL).toBe('203.0.113.1');
     await useServers(...servers);
     await expectCompanyNames();
+  });
+
+  it.each([
+    ['reports a failure', [FAILING], 'ESERVFAIL'],
+    ['has no route', ['2001:db8::53'], 'EREFUSED'],
+    ['is not running', [CLOSED], 'EREFUSED'],
+    ['reports a failure, and the next one is not running', [FAILING, CLOSED], 'ESERVFAIL'],
+  ])("responds with an error if the host's server %s", async (_, servers, code) => {
+    await useServers(PUBLIC);
+    await expect.poll(queryNew, POLL).toBe('203.0.113.1');
+    await useServers(...servers);
+    await expect.poll(queryNew, POLL).toBe(code);
+    expect(await queryNew()).toBe(code);
+  });
+
+  it("uses the host's only server again when that server has started", async () => {
+    await useServers('127.0.0.54');
+    await expect.poll(queryNew, POLL).toBe('EREFUSED');
+    await network.host(1).start(`${DNSMASQ} --listen-address=127.0.0.54 --address=/example/203.0.113.2`, 'started');
+    await expect.poll(queryNew, POLL).toBe('203.0.113.2');
   });
 
   it('fails over without the network service, and returns to the first server when it responds again', async () => {

@@ -76,7 +76,7 @@ describe('changes and faults', { tags: ['extended'] }, () => {
     const dnsmasq = 'exec dnsmasq --no-daemon --conf-file=/dev/null --no-resolv --bind-interfaces --listen-address';
     await network.host(1).start(`${dnsmasq}=127.0.0.53 --address=/example.org/192.0.2.77`, 'started');
     await network.lan.start(`${dnsmasq}=${ROUTER_ADDRESS} --address=/example.org/192.0.2.88`, 'started');
-    expect(await resolve(web, 'example.org')).toBe('192.0.2.77');
+    await expect.poll(() => resolve(web, 'example.org')).toBe('192.0.2.77');
     await network.host(1).sh(`echo nameserver ${ROUTER_ADDRESS} >${network.host(1).dir}/resolv.conf`);
     await expect.poll(() => resolve(web, 'example.org')).toBe('192.0.2.88');
   });

@@ -29,7 +29,9 @@ export const createSupervisor = (host: Host, getReconciler: () => Reconciler | n
     hostResolver = await dns.readHost();
     if (hostResolver !== previous) wakeAll();
     const { servers } = hostResolver;
-    dns.probe((getMesh()?.overlays ?? []).map(listOutsideServers).map((own) => (own.length > 0 ? own : servers)));
+    const ownServers = (getMesh()?.overlays ?? []).map(listOutsideServers);
+    // A network's own servers are only reordered, so the state of the last one does not matter.
+    dns.probe(new Set(ownServers.flatMap((own) => (own.length > 0 ? own.slice(0, -1) : servers))));
   };
 
   return {

@@ -62,7 +62,7 @@ export const createTransit = (node: NodeState, options: TransitOptions) => {
     };
     await run({ subject: 'WireGuard', input: tunnel }, () => applyTunnel(host, tunnel));
     const { servers, hosts } = await node.dns.readHost();
-    const forwarder = { servers: node.dns.order(servers), hosts };
+    const forwarder = { servers: node.dns.order(servers.filter(node.dns.isOpen)), hosts };
     await run({ subject: 'the DNS forwarder', input: forwarder }, () => applyResolver(host, forwarder));
   };
   const remove = async (): Promise<void> => {
