@@ -201,7 +201,7 @@ groups:
           summary: "A node has VMs that the cluster has not adopted"
           description: 'Run "quorate vm unmanaged list", and adopt or discard each VM.'
       - alert: QuorateNetworkDegraded
-        expr: max by (code) (quorate_health_check_status{code=~"NETWORK_PEER_UNREACHABLE|NETWORK_PATH_MTU_LOW|NETWORK_OUTBOUND_BLOCKED|NETWORK_SERVICE_FAILED|NETWORK_APPLY_FAILED|NETWORK_FALLBACK|NETWORK_RANGE_CONFLICT|VM_NETWORK_RESTART_NEEDED"}) == 1
+        expr: max by (code) (quorate_health_check_status{code=~"NETWORK_PEER_UNREACHABLE|NETWORK_PATH_MTU_LOW|NETWORK_OUTBOUND_BLOCKED|NETWORK_SERVICE_FAILED|NETWORK_APPLY_FAILED|NETWORK_FALLBACK|NETWORK_RANGE_CONFLICT|NETWORK_PROXY_CONFLICT|VM_NETWORK_RESTART_NEEDED"}) == 1
         for: 5m
         labels: { severity: warning }
         annotations:

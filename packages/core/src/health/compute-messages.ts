@@ -37,6 +37,11 @@ export type NetworkFacts = {
     readonly missing: readonly string[];
   }[];
   NETWORK_RANGE_CONFLICT: readonly Readonly<Record<'network' | 'cidr' | 'node' | 'route', string>>[];
+  NETWORK_PROXY_CONFLICT: readonly {
+    readonly vm: string;
+    readonly node: string;
+    readonly networks: readonly string[];
+  }[];
   VM_NETWORK_RESTART_NEEDED: readonly { readonly vm: string; readonly node: string }[];
 };
 

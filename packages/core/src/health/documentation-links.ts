@@ -84,6 +84,7 @@ export const healthCheckDocumentationLinks = {
   NETWORK_APPLY_FAILED: 'guides/vm-networking#health-checks',
   NETWORK_FALLBACK: 'guides/vm-networking#health-checks',
   NETWORK_RANGE_CONFLICT: 'guides/vm-networking#health-checks',
+  NETWORK_PROXY_CONFLICT: 'guides/vm-networking#client-addresses',
   VM_NETWORK_RESTART_NEEDED: 'guides/vm-networking#health-checks',
   POOL_UNUSABLE: 'guides/storage-and-images#health-checks',
   VM_BACKUP_REPOSITORY_CORRUPT: 'guides/vm-backup-repositories#corrupt-backups',

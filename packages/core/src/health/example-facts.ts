@@ -188,6 +188,7 @@ export const exampleFacts: { readonly [Code in HealthCheckCode]: HealthCheckFact
   ],
   NETWORK_FALLBACK: [{ node: 'host-4', mode: 'user', missing: ['dnsmasq'] }],
   NETWORK_RANGE_CONFLICT: [{ network: 'default', cidr: '10.92.0.0/16', node: 'host-4', route: '10.92.7.0/24' }],
+  NETWORK_PROXY_CONFLICT: [{ vm: 'web', node: 'host-4', networks: ['default', 'backend'] }],
   VM_NETWORK_RESTART_NEEDED: [{ vm: 'web', node: 'host-4' }],
   POOL_UNUSABLE: [{ pool: 'nas', node: 'host-4', reason: 'its file system may not be mounted' }],
   VM_BACKUP_REPOSITORY_CORRUPT: [

@@ -101,6 +101,15 @@ export const networkMessages = {
       'Create a network with another subnet ("quorate network create NAME"), and move the VMs to that network with "quorate vm nic set".',
     subject: null,
   }),
+  NETWORK_PROXY_CONFLICT: (conflicts) => ({
+    severity: 'warning',
+    title: 'A VM has NICs in overlay networks that share their proxy addresses.',
+    impact: 'Port forwards, load balancers and tunnels can reach the VM in only one of these networks.',
+    evidence: describeFirst(conflicts, ({ vm, networks }) => `${vm} in ${networks.join(' and ')}`),
+    remedy:
+      'Move one of the NICs to another network with "quorate vm nic set". A new network gets its own proxy addresses if its project has fewer than 16 overlay networks.',
+    subject: null,
+  }),
   VM_NETWORK_RESTART_NEEDED: (vms) => ({
     severity: 'warning',
     title:

@@ -45,6 +45,7 @@ const FIX_LINKS: Partial<Record<HealthCheckCode, { readonly label: string; reado
   NETWORK_SERVICE_FAILED: { label: 'View nodes', href: '/hosts' },
   NETWORK_FALLBACK: { label: 'View nodes', href: '/hosts' },
   NETWORK_RANGE_CONFLICT: { label: 'View networks', href: '/networks' },
+  NETWORK_PROXY_CONFLICT: { label: 'View networks', href: '/networks' },
   VM_NETWORK_RESTART_NEEDED: { label: 'View networks', href: '/networks' },
   STORAGE_NOT_RESPONDING: { label: 'View storage', href: '/storage' },
   STORAGE_DATA_UNAVAILABLE: { label: 'View storage', href: '/storage' },

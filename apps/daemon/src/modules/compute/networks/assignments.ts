@@ -7,7 +7,7 @@ import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
 import type { NetworkReport } from '@quorate/core/compute/network-report';
 import { NodeIndexSchema, VniSchema } from '@quorate/core/compute/network-state';
 import { getProxyCidr, PROXY_BLOCK_COUNT } from '@quorate/core/compute/overlay-addresses';
-import type { NetworkConfig } from '@quorate/core/compute/vm';
+import type { NetworkConfig, VmNic } from '@quorate/core/compute/vm';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { z } from 'zod';
 import { createIndexedCopy } from '../../../platform/resources/indexed-copy';
@@ -86,6 +86,20 @@ const findFreeVni = (assigned: Vnis, isInProject: (network: string) => boolean, 
   let vni = firstVni;
   while (taken.has(vni) || (hasFreeBlock && usedBlocks.has(getProxyCidr(vni)))) vni += 1;
   return vni;
+};
+
+/**
+ * Returns each group of a VM's overlay networks that share a block of proxy addresses. A guest routes a block through
+ * only one of its NICs.
+ */
+export const findProxyConflicts = (nics: readonly Pick<VmNic, 'network'>[], vnis: Vnis): string[][] => {
+  if (nics.length < 2) return [];
+  const byBlock = new Map<string, string[]>();
+  for (const name of new Set(nics.map(({ network }) => network.name))) {
+    const vni = vnis.get(name);
+    if (vni !== undefined) byBlock.set(getProxyCidr(vni), [...(byBlock.get(getProxyCidr(vni)) ?? []), name]);
+  }
+  return [...byBlock.values()].filter((networks) => networks.length > 1);
 };
 
 /**

@@ -1,8 +1,10 @@
 import { networkKind } from '@quorate/core/api/networks';
 import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
 import { type NetworkReport, NetworkReportSchema } from '@quorate/core/compute/network-report';
+import { PROXY_BLOCK_COUNT } from '@quorate/core/compute/overlay-addresses';
 import { evaluateCompute } from '@quorate/core/health/compute-checks';
 import { expect, it } from 'vitest';
+import { planVnis } from './assignments';
 import { createLastingProblemFilter, findNetworkProblems, renderNetworkMetrics } from './health';
 import { listHostRoutes, planNetwork } from './plan-network';
 import type { ReportingNode } from './topology';
@@ -15,8 +17,9 @@ const node = (name: string, overrides: Partial<NetworkReport> = {}): ReportingNo
   const report = NetworkReportSchema.parse({ mode: 'kernel', identity, ...overrides });
   return { name, isAlive: true, overlay: { index: 1, identity, generation: 1 }, report };
 };
+const EMPTY = { networks: [], vms: [], vnis: new Map() };
 const listChecks = (...nodes: ReportingNode[]) =>
-  evaluateCompute({ compute: findNetworkProblems(nodes, [DEFAULT_NETWORK]) });
+  evaluateCompute({ compute: findNetworkProblems(nodes, { ...EMPTY, networks: [DEFAULT_NETWORK] }) });
 const UNREACHABLE: Partial<NetworkReport> = { probes: [{ node: 'b', result: 'unreachable' }] };
 
 it.each<[string, Partial<NetworkReport>, string]>([
@@ -44,6 +47,23 @@ it('names the network and the project that a node fails to apply, and a failure 
   ]);
 });
 
+it('names a VM whose networks share their proxy addresses', () => {
+  const networks = Array.from({ length: PROXY_BLOCK_COUNT }, (_, index) => ({
+    ...DEFAULT_NETWORK,
+    name: `net${index + 1}`,
+  }));
+  const vnis = planVnis(new Map(), networks, 1);
+  const check = (...names: string[]) => {
+    const nics = names.map((name) => ({ network: { ...DEFAULT_NETWORK, name }, mac: '', address: null, forwards: [] }));
+    const vms = [{ node: 'a', spec: { name: 'web', nics } }];
+    return evaluateCompute({ compute: findNetworkProblems([], { ...EMPTY, vms, vnis }) });
+  };
+  expect(check('default', 'net1', 'net16')).toMatchObject([
+    { code: 'NETWORK_PROXY_CONFLICT', evidence: expect.stringContaining('web in default and net16') },
+  ]);
+  expect(check('default', 'default', 'net1', 'net15', 'unassigned')).toEqual([]);
+});
+
 it('raises nothing for an accepted fallback, or for the probe of a node that is down', () => {
   const lab = node('a', { ...UNREACHABLE, mode: 'wireguard-go', isFallbackAllowed: true });
   expect(listChecks(lab, { ...node('b'), isAlive: false, report: undefined })).toEqual([]);
@@ -52,7 +72,7 @@ it('raises nothing for an accepted fallback, or for the probe of a node that is 
 it('reports a problem only after it has lasted without interruption', () => {
   const keepLasting = createLastingProblemFilter();
   const count = (failures: string[], seconds: number) =>
-    keepLasting(findNetworkProblems([node('a', { failures })], []), seconds * 1_000).NETWORK_SERVICE_FAILED?.length;
+    keepLasting(findNetworkProblems([node('a', { failures })], EMPTY), seconds * 1_000).NETWORK_SERVICE_FAILED?.length;
   expect([count(['x'], 0), count(['y'], 30), count([], 40), count(['x'], 50)]).toEqual([0, 1, 0, 0]);
 });
 

@@ -1,21 +1,25 @@
 /** Derives the health checks and the metrics of overlay networks from the nodes' reports. */
-import type { NetworkConfig } from '@quorate/core/compute/vm';
+import type { NetworkConfig, VmSpec } from '@quorate/core/compute/vm';
 import type { NetworkFacts } from '@quorate/core/health/compute-messages';
 import { Gauge, Registry } from 'prom-client';
+import { findProxyConflicts, type Vnis } from './assignments';
 import { findHiddenRoute, listHostRoutes } from './plan-network';
 import { formatEndpoint, listServiceFailures, type ReportingNode } from './topology';
+
+type Inventory = {
+  /** The networks that have VMs. An unused network hides no route from any guest. */
+  readonly networks: readonly NetworkConfig[];
+  readonly vms: readonly { readonly node: string; readonly spec: Pick<VmSpec, 'name' | 'nics'> }[];
+  readonly vnis: Vnis;
+};
 
 /** A node that starts, joins or fails causes brief problems, so a problem must last for more than two reports. */
 const MIN_PROBLEM_DURATION_MS = 25_000;
 
-/**
- * Lists the current problems.
- *
- * @param networks - The networks that have VMs. An unused network hides no route from any guest.
- */
+/** Lists the current problems. */
 export const findNetworkProblems = (
   nodes: readonly ReportingNode[],
-  networks: readonly NetworkConfig[],
+  { networks, vms, vnis }: Inventory,
 ): NetworkFacts => {
   const reports = nodes.flatMap(({ name, report }) =>
     report?.serviceError === null ? [{ ...report, node: name }] : [],
@@ -51,6 +55,11 @@ export const findNetworkProblems = (
       const hidden = findHiddenRoute(cidr, routes);
       return hidden === undefined ? [] : [{ network: name, cidr, ...hidden }];
     }),
+    NETWORK_PROXY_CONFLICT: vms
+      .flatMap(({ node, spec }) =>
+        findProxyConflicts(spec.nics, vnis).map((names) => ({ vm: spec.name, node, networks: names })),
+      )
+      .sort((a, b) => a.vm.localeCompare(b.vm)),
     // A restart does not help on a node that has no overlay networks.
     VM_NETWORK_RESTART_NEEDED: reports.flatMap(({ node, mode, vmsNeedingRestart }) =>
       mode === 'user' ? [] : [...vmsNeedingRestart].sort().map((vm) => ({ vm, node })),

@@ -55,10 +55,15 @@ export const startOverlayControl = (
     ).values(),
   ]);
   const keepLasting = createLastingProblemFilter();
-  const evaluate = (): void =>
-    publishProblems(
-      keepLasting(findNetworkProblems(listNodes(), listUsedNetworks(vms.cache.all())), clock.monotonic()),
-    );
+  const evaluate = (): void => {
+    const all = vms.cache.all();
+    const inventory = {
+      networks: listUsedNetworks(all),
+      vms: all.map(({ value }) => value),
+      vnis: enforcement.getVnis(),
+    };
+    publishProblems(keepLasting(findNetworkProblems(listNodes(), inventory), clock.monotonic()));
+  };
   reports.subscribe(coalesce(evaluate, { everyMs: HEALTH_DEBOUNCE_MS, signal: context.signal }));
 
   return {

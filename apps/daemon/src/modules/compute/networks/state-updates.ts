@@ -39,7 +39,7 @@ const serveManagedVms = ({ generation, resources }: StateUpdatesContext, links: 
   });
 };
 
-/** Starts the updates. They read nothing until a node has reported. Returns the queries about their enforcement. */
+/** Starts the updates. They read nothing until a node has reported. Returns the VNIs and the enforcement. */
 export const startStateUpdates = (context: StateUpdatesContext, links: Links, reports: NetworkReports) => {
   const { etcd, generation, logger, signal } = context;
   const wake = coalesce(() => loop.wake(), { everyMs: BATCH_MS, signal });
@@ -119,5 +119,5 @@ export const startStateUpdates = (context: StateUpdatesContext, links: Links, re
     return {};
   });
   serveManagedVms(context, links);
-  return enforcement;
+  return { ...enforcement, getVnis: cache.vnis.get };
 };

@@ -5,11 +5,10 @@ import type { UpdateVmInput } from '@quorate/core/api/vms';
 import type { Warning } from '@quorate/core/api/warnings';
 import { findDefaultRouteNic, preservesClients } from '@quorate/core/compute/default-route';
 import { findBridgeProblem, getVlan } from '@quorate/core/compute/nic-options';
-import { getProxyCidr } from '@quorate/core/compute/overlay-addresses';
 import { getSlot, MAX_NICS, type VmNic, type VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { VmRecord } from '../../definitions/vm';
-import { readVnis } from '../../networks/assignments';
+import { findProxyConflicts, readVnis } from '../../networks/assignments';
 import type { PlacementState } from '../placement/placement-state';
 import type { VmsDeps } from '../state/deps';
 
@@ -72,17 +71,11 @@ export const readProxyWarnings = async (
   { name, nics }: Pick<VmSpec, 'name' | 'nics'>,
   signal: AbortSignal,
 ): Promise<Warning[]> => {
-  const overlays = new Set(nics.flatMap(({ network }) => (network.type === 'overlay' ? network.name : [])));
-  if (overlays.size < 2) return [];
-  const byBlock = new Map<string, string[]>();
-  for (const [network, vni] of await readVnis(etcd, signal))
-    if (overlays.has(network)) byBlock.set(getProxyCidr(vni), [...(byBlock.get(getProxyCidr(vni)) ?? []), network]);
-  return [...byBlock.values()]
-    .filter((networks) => networks.length > 1)
-    .map((networks) => ({
-      code: 'SHARED_PROXY_ADDRESSES',
-      message: `Port forwards, load balancers and tunnels can reach VM ${name} in only one of the networks ${networks.join(' and ')}, because these networks share their proxy addresses. To use them on every NIC, move a NIC to another network.`,
-    }));
+  if (nics.filter(({ network }) => network.type === 'overlay').length < 2) return [];
+  return findProxyConflicts(nics, await readVnis(etcd, signal)).map((networks) => ({
+    code: 'SHARED_PROXY_ADDRESSES',
+    message: `Port forwards, load balancers and tunnels can reach VM ${name} in only one of the networks ${networks.join(' and ')}, because these networks share their proxy addresses. To use them on every NIC, move a NIC to another network.`,
+  }));
 };
 
 /** Returns the complete list of NICs that an edit requests, or null if the edit does not concern the NICs. */
