@@ -2,11 +2,13 @@
  * Tests PCI and USB passthrough on a real host with an emulated IOMMU, the packaged agent and the host service. The
  * VM's own disk is empty, so the `tiny` guest can only have booted from the device.
  */
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { ListHostDevicesOutputSchema } from '@quorate/core/api/host-devices';
+import { ListHostDisksOutputSchema } from '@quorate/core/api/host-disks';
+import { MIN_DISK_BYTES } from '@quorate/core/hosts/disks';
 import { openQmp } from '@quorate/qemu/qmp';
 import { TINY_GREETING, tinyGuestImage } from '@quorate/qemu/tiny-guest';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -34,6 +36,8 @@ describe('passthrough on a real host', { timeout: 3 * STEP_TIMEOUT_MS }, () => {
   beforeAll(() => {
     dir = mkdtempSync(path.join(tmpdir(), 'quorate-passthrough-'));
     for (const name of ['nvme', 'stick']) writeFileSync(path.join(dir, `${name}.raw`), tinyGuestImage());
+    // The host would not offer a smaller disk for a pool.
+    truncateSync(path.join(dir, 'nvme.raw'), MIN_DISK_BYTES);
   });
   afterAll(() => rmSync(dir, { recursive: true, force: true }));
 
@@ -107,6 +111,15 @@ describe('passthrough on a real host', { timeout: 3 * STEP_TIMEOUT_MS }, () => {
     await type('pci', 'D', 'disk 1');
     await cli('vm poweroff pci');
     await waitForDriver('nvme');
+  });
+
+  it('does not erase the drive of the stopped VM', async () => {
+    await host.run('until [ -b /dev/nvme0n1 ]; do sleep 1; done; udevadm settle');
+    const { disks } = ListHostDisksOutputSchema.parse(await replica().query('hostDisks.list', { name: 'h1' }));
+    const drive = disks.find((disk) => disk.path === '/dev/nvme0n1');
+    expect(drive).toMatchObject({ use: { kind: 'reserved' }, fingerprint: null });
+    const selection = `--disk ${drive?.id}@${'0'.repeat(32)} --yes`;
+    expect(await readError(`host disk create-pool h1 one ${selection}`)).toContain('is reserved for VM pci');
   });
 
   it('boots a guest from a USB disk, and again after the disk was moved to another port', async () => {

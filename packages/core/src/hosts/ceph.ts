@@ -6,6 +6,7 @@ import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { CephConnectionSchema } from '../compute/rbd';
 import { HostTextSchema, hostCall } from './call';
+import { RESERVED_FIELD } from './devices';
 import { DiskSelectionSchema } from './disks';
 
 /** The only pool in Ceph. The storage pool that refers to it can have any name. */
@@ -219,7 +220,7 @@ export const cephCalls = {
    * has become an OSD. Throws the errors of `createDiskPool`.
    */
   createOsd: hostCall(
-    ClusterSchema.extend({ disk: DiskSelectionSchema }),
+    ClusterSchema.extend({ disk: DiskSelectionSchema, ...RESERVED_FIELD }),
     z.object({ id: CountSchema, uuid: OsdUuidSchema }),
     TIMEOUT_MS,
   ),

@@ -50,6 +50,15 @@ const DeviceClaimSchema = z.object({
 });
 export type DeviceClaim = z.infer<typeof DeviceClaimSchema>;
 
+const DeviceReservationSchema = z.strictObject({ vm: FullNameSchema, selector: DeviceSelectorSchema });
+export type DeviceReservation = z.infer<typeof DeviceReservationSchema>;
+
+/**
+ * The field of each call that lists or erases disks: the hardware of the host's VMs, running or not. The replica's
+ * client fills it in (`withReservations`), and the host treats the disks of that hardware as in use.
+ */
+export const RESERVED_FIELD = { reserved: z.array(DeviceReservationSchema).max(MAX_HOST_DEVICES).default([]) };
+
 export const deviceCalls = {
   listDevices: hostCall(z.strictObject({}), HostDevicesSchema, 60_000),
   /**

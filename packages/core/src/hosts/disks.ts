@@ -5,6 +5,7 @@
 import { z } from 'zod';
 import { ComputeNameSchema } from '../compute/vm';
 import { HostTextSchema, hostCall } from './call';
+import { RESERVED_FIELD } from './devices';
 
 /** The units of the daemon and the agent can write below /mnt. */
 const MOUNT_ROOT = '/mnt/quorate';
@@ -88,7 +89,7 @@ const SmartSchema = z.object({
 export type Smart = z.infer<typeof SmartSchema>;
 
 const DiskUseSchema = z.object({
-  kind: z.enum(['system', 'pool', 'mounted', 'swap', 'member', 'old', 'open', 'unusable']),
+  kind: z.enum(['system', 'pool', 'mounted', 'swap', 'member', 'old', 'open', 'reserved', 'unusable']),
   /** A clause that follows the disk's name, such as "is mounted at /srv". */
   message: HostTextSchema,
 });
@@ -178,17 +179,21 @@ const PresenceSchema = z.object({ wasPresent: z.boolean() });
 const TIMEOUT_MS = 180_000;
 
 export const diskCalls = {
-  listDisks: hostCall(z.strictObject({}), HostDisksSchema, 60_000),
+  listDisks: hostCall(z.strictObject(RESERVED_FIELD), HostDisksSchema, 60_000),
   /** Erases the disks, and mounts a new XFS file system. A repeated call only mounts it. */
-  createDiskPool: hostCall(PoolInputSchema.extend({ disks: DiskSelectionsSchema }), DoneSchema, TIMEOUT_MS),
+  createDiskPool: hostCall(
+    PoolInputSchema.extend({ disks: DiskSelectionsSchema, ...RESERVED_FIELD }),
+    DoneSchema,
+    TIMEOUT_MS,
+  ),
   /** Erases a disk and adds it to a mirror. `old` is required if both of the mirror's disks still work. */
   replaceMirrorDisk: hostCall(
-    PoolInputSchema.extend({ disk: DiskSelectionSchema, old: DiskIdSchema.optional() }),
+    PoolInputSchema.extend({ disk: DiskSelectionSchema, old: DiskIdSchema.optional(), ...RESERVED_FIELD }),
     DoneSchema,
     TIMEOUT_MS,
   ),
   /** Stops the idle volume groups and arrays on the disks, and removes all signatures. Blank disks are skipped. */
-  wipeDisks: hostCall(WipeRequestSchema, DoneSchema, TIMEOUT_MS),
+  wipeDisks: hostCall(WipeRequestSchema.extend(RESERVED_FIELD), DoneSchema, TIMEOUT_MS),
   /** Unmounts the file system with this UUID, and erases its disks. With `dryRun`, only the checks run. */
   deleteDiskPool: hostCall(
     PoolInputSchema.extend({ uuid: z.uuid(), eraseFiles: z.boolean(), dryRun: z.boolean() }),

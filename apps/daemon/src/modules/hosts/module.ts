@@ -9,6 +9,7 @@ import { joinHosts, type ListClusterHosts } from './definitions/cluster-hosts';
 import { createHostLock } from './definitions/lock';
 import { createStorageGuards, type StorageGuards } from './definitions/storage-guards';
 import { startDeviceHealth } from './devices/health';
+import { withReservations } from './devices/reservations';
 import { createDevicesServices } from './devices/service';
 import { startHostDisks } from './disks/service';
 import { startInventory } from './inventory/service';
@@ -52,7 +53,7 @@ export type StoragePort = Pick<StorageGuards, 'findBlockers' | 'requireNoStorage
 /** Starts the module's background loops, and returns its API services. */
 export const startHostsModule = (context: HostsContext, { cluster, compute, queue }: HostsDeps) => {
   const { links, listNodes, pools, publishProblems } = compute.forHosts;
-  const calls = createHostCalls(context, links);
+  const calls = withReservations(createHostCalls(context, links), context.resources);
   const lock = createHostLock(context, queue);
   const listHosts: ListClusterHosts = async (signal) => {
     const nodes = await listNodes(signal);

@@ -3,6 +3,7 @@ import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import { CEPH_MONITOR_PORT, type CephPreflight, MoveStateSchema } from '@quorate/core/hosts/ceph';
+import type { DeviceReservation } from '@quorate/core/hosts/devices';
 import type { DiskSelection } from '@quorate/core/hosts/disks';
 import { MONITOR_MEMORY_BYTES } from '@quorate/core/storage/memory';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
@@ -53,6 +54,7 @@ export type CephRuntime = {
   readonly withErasedDisk: (
     selection: DiskSelection,
     steps: { readonly beforeErase: (disk: OsdDisk) => Promise<void>; readonly use: (disk: OsdDisk) => Promise<void> },
+    reserved: readonly DeviceReservation[],
   ) => Promise<void>;
 };
 

@@ -2,6 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { mkdir, open, rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
+import type { DeviceReservation } from '@quorate/core/hosts/devices';
 import type { DiskSelection } from '@quorate/core/hosts/disks';
 import { planOsdMemory } from '@quorate/core/storage/memory';
 import { writeFileAtomic } from '@quorate/kit/atomic-file';
@@ -61,10 +62,16 @@ const format = async (runtime: CephRuntime, { uuid, id }: LocalOsd, disk: OsdDis
   await run('sync', ['--file-system', dir]);
 };
 
+type OsdRequest = {
+  readonly member: Member;
+  readonly selection: DiskSelection;
+  readonly reserved: readonly DeviceReservation[];
+};
+
 /** Implements `createOsd`. The label on the disk shows whether a request is a repeated one. */
 export const createOsd = async (
   runtime: CephRuntime,
-  { member, selection }: { readonly member: Member; readonly selection: DiskSelection },
+  { member, selection, reserved }: OsdRequest,
   signal: AbortSignal,
 ) => {
   const found = await runtime.findDisk(selection.id);
@@ -82,7 +89,7 @@ export const createOsd = async (
     await writeFileAtomic(join(dir, 'keyring'), renderKeyring(entity, await ensureUser(runtime, entity, OSD_CAPS)));
   };
   const use = (disk: OsdDisk): Promise<void> => format(runtime, osd, disk);
-  if (labeled === undefined) await runtime.withErasedDisk(selection, { beforeErase, use });
+  if (labeled === undefined) await runtime.withErasedDisk(selection, { beforeErase, use }, reserved);
   else if (!labeled.isComplete) await beforeErase(found).then(() => use(found));
   const complete = { ...osd, isComplete: true };
   await shareMemory(runtime, await saveOsd(runtime, member, complete));

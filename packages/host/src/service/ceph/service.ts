@@ -57,7 +57,8 @@ export const createCeph = (runtime: CephRuntime, signal: AbortSignal) => {
     readCephMonitorMap: ({ fsid }) => change(fsid, async (member) => ({ map: await readStoredMap(runtime, member) })),
     moveCeph: (input) => change(input.fsid, (member) => moveMember(runtime, member, input)).then(done),
     addCephMonitor: ({ fsid }) => change(fsid, (member) => addMonitor(runtime, member, signal)).then(done),
-    createOsd: ({ fsid, disk }) => change(fsid, (member) => createOsd(runtime, { member, selection: disk }, signal)),
+    createOsd: ({ fsid, disk, reserved }) =>
+      change(fsid, (member) => createOsd(runtime, { member, selection: disk, reserved }, signal)),
     cleanUpCeph: ({ fsid, mayLeave }) => change(fsid, (member) => cleanUp(runtime, member, mayLeave)).then(done),
     abandonCeph: ({ fsid }) => change(fsid, (member) => abandon(runtime, member)).then(done),
     readCeph: ({ fsid }) => read(fsid, readSharedState),

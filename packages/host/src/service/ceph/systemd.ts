@@ -181,10 +181,14 @@ export const createSystemdRuntime = ({ eraseDisk, listLinks }: Deps): CephRuntim
     disable: (daemon) => removeUnit(getUnitName(daemon)),
     filter,
     findDisk: async (id) => toOsdDisk(findDisk(await listBlockDisks(), id)),
-    withErasedDisk: (selection, { beforeErase, use }) =>
-      eraseDisk(selection, {
-        beforeErase: (disk) => beforeErase(toOsdDisk(disk)),
-        use: (disk) => use(toOsdDisk(disk)),
-      }),
+    withErasedDisk: (selection, { beforeErase, use }, reserved) =>
+      eraseDisk(
+        selection,
+        {
+          beforeErase: (disk) => beforeErase(toOsdDisk(disk)),
+          use: (disk) => use(toOsdDisk(disk)),
+        },
+        reserved,
+      ),
   };
 };

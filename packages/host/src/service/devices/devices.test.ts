@@ -7,6 +7,7 @@ import { createFakeKernel, type FakeKernel } from '../../testing/fake-kernel';
 import { type BlockDisk, identifyDisks } from '../disks/block-devices';
 import { findHostNeed } from '../disks/needed-disks';
 import type { StorageFacts } from '../disks/old-storage';
+import { findReservedDisks } from '../disks/reserved-disks';
 import { CLAIM_GRACE_MS, startDevices } from './service';
 
 const CARD = { type: 'pci', address: '0000:01:00.0', id: '1b36:0010' } as const;
@@ -208,6 +209,22 @@ describe('USB devices', () => {
     expect(statSync(file).uid).toBe(0);
     expect(await listDrivers()).toEqual(['nvme', 'usb-storage']);
   });
+});
+
+it('reserves the disks below the hardware of a VM, and no others', async () => {
+  const { host, card } = setUp();
+  host.add(join(card, 'nvme/nvme3'), 'block/nvme2c3n1');
+  host.add(host.addPci('0000:01:00.1', { id: '8086:a352' }), 'block/sda');
+  const controller = host.addPci('0000:02:00.0');
+  host.add(host.addUsb(controller, '1-1', { number: 2, files: { serial: 'A' } }), 'block/sdb');
+  host.add(host.addUsb(controller, '1-2', { number: 3, files: { serial: 'B' } }), 'block/sdc');
+  const find = (selector: DeviceSelector) => findReservedDisks([{ vm: 'nas', selector }], host.kernel.root);
+  const listPaths = async (selector: DeviceSelector) => [...(await find(selector)).keys()];
+  expect([...(await find(CARD))]).toEqual([['/dev/nvme2n1', { kind: 'reserved', message: 'is reserved for VM nas' }]]);
+  expect(await listPaths({ ...CARD, address: '0000:01:00' })).toEqual(['/dev/nvme2n1', '/dev/sda']);
+  expect(await listPaths({ ...CARD, id: '10de:2204' })).toEqual([]);
+  expect(await listPaths({ ...STICK, serial: 'B' })).toEqual(['/dev/sdc']);
+  expect(await listPaths(STICK)).toEqual(['/dev/sdb', '/dev/sdc']);
 });
 
 describe('the disks of a controller', () => {

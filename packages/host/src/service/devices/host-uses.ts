@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Kernel } from './kernel';
-import { isWithin, listLinked, listNames, readLinkName, readText, type SysfsDevice } from './sysfs';
+import { isWithin, listLinked, listNames, listSysfsDisks, readLinkName, readText, type SysfsDevice } from './sysfs';
 
 /** The host needs the sysfs directory `path`, and therefore every device above it. `reason` has no subject. */
 type Use = { readonly path: string; readonly reason: string };
@@ -88,10 +88,7 @@ const findEssentialUses = async ({ kernel: { root } }: Scope): Promise<Use[]> =>
 };
 
 const findDiskUses = async ({ kernel, includes }: Scope): Promise<Use[]> => {
-  const disks = (await listLinked(kernel.root, 'sys/block'))
-    .filter(({ path }) => includes(path))
-    // With NVMe multipath, only the hidden disk nvme0c1n1 is below the controller. The host uses it as nvme0n1.
-    .map(({ name, path }) => ({ path, file: `/dev/${name.replace(/^(nvme\d+)c\d+/, '$1')}` }));
+  const disks = (await listSysfsDisks(kernel.root)).filter(({ path }) => includes(path));
   if (disks.length === 0) return [];
   const uses = await kernel.findDiskUses([...new Set(disks.map(({ file }) => file))]);
   return disks.flatMap(({ path, file }) =>

@@ -47,6 +47,12 @@ export const listLinked = async (root: string, directory: string): Promise<{ nam
   return entries;
 };
 
+/** Lists the whole disks, each with its directory in sysfs and its file in /dev. */
+export const listSysfsDisks = async (root: string): Promise<{ path: string; file: string }[]> =>
+  (await listLinked(root, 'sys/block'))
+    // With NVMe multipath, only the hidden disk nvme0c1n1 is below the controller. The host uses it as nvme0n1.
+    .map(({ name, path }) => ({ path, file: `/dev/${name.replace(/^(nvme\d+)c\d+/, '$1')}` }));
+
 export const isWithin = (path: string, directory: string): boolean => `${path}/`.startsWith(`${directory}/`);
 
 /** Lists the PCI functions and then the USB devices, each by address. `root` is "/" except in tests. */

@@ -39,8 +39,9 @@ const select = async (device: string): Promise<DiskSelection> => {
   await result.claim.close();
   return { id: result.disk.id, fingerprint: result.fingerprint };
 };
+const HOST = { listDisks: () => listBlockDisks(devices), owned: [], reserved: new Map() };
 const erase = (selections: DiskSelection[], beforeErase = async () => undefined) =>
-  withErasedDisks({ selections, listDisks: () => listBlockDisks(devices), owned: [], beforeErase, use: async () => 1 });
+  withErasedDisks({ ...HOST, selections, beforeErase, use: async () => 1 });
 const readTypes = async (...paths: string[]) => (await readSignatures(paths)).map(({ type }) => type);
 
 describe.skipIf(process.getuid?.() !== 0 || !existsSync('/dev/loop-control'))('erasing a disk', () => {
@@ -90,8 +91,8 @@ describe.skipIf(process.getuid?.() !== 0 || !existsSync('/dev/loop-control'))('e
     const device = createDisk();
     run('wipefs', '--all', device);
     writeFileSync(device, 'bluestore block device\n', { flag: 'r+', flush: true });
-    const host = { listDisks: () => listBlockDisks(devices), owned: [], usedStorage: createUsedStorage(dir) };
-    const facts = await readStorageFacts(await host.listDisks(), []);
+    const host = { ...HOST, usedStorage: createUsedStorage(dir) };
+    const facts = await readStorageFacts(await host.listDisks(), [], new Map());
     const [old] = await Promise.all(facts.disks.map((disk) => inspectOldStorage(disk, facts)));
     if (old === undefined || 'kind' in old) throw new Error(old?.message);
     const selection = { id: old.disk.id, fingerprint: old.fingerprint };
@@ -110,6 +111,22 @@ describe.skipIf(process.getuid?.() !== 0 || !existsSync('/dev/loop-control'))('e
     await wipe(['ceph']);
     run('mke2fs', '-q', '-t', 'ext4', device, '16M');
     await expect(wipe(['ceph'])).rejects.toMatchObject({ code: 'DISK_CHANGED' });
+  });
+
+  it('neither erases nor wipes a disk that a stopped VM has reserved', async () => {
+    const device = createDisk();
+    const selections = [await select(device)];
+    const reserved = new Map([[device, { kind: 'reserved', message: 'is reserved for VM nas' } as const]]);
+    const error = { code: 'DISK_IN_USE', message: expect.stringContaining('is reserved for VM nas') };
+    const steps = { beforeErase: async () => undefined, use: async () => undefined };
+    await expect(withErasedDisks({ ...HOST, ...steps, reserved, selections })).rejects.toMatchObject(error);
+    expect(await readTypes(device)).toEqual(['ext4']);
+
+    run('wipefs', '--all', device);
+    writeFileSync(device, 'bluestore block device\n', { flag: 'r+', flush: true });
+    const host = { ...HOST, reserved, usedStorage: createUsedStorage(dir) };
+    await expect(wipeDisks(host, { disks: selections, destroy: ['ceph'] })).rejects.toMatchObject(error);
+    expect(await readTypes(device)).toEqual(['ceph_bluestore']);
   });
 
   it('fails if the disk has come into use since it was listed', async () => {

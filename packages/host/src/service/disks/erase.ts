@@ -6,11 +6,13 @@ import { requireNoBackupsOn } from './backups';
 import { type BlockDisk, getDevicePaths } from './block-devices';
 import { type ClaimedDisk, claimDisk, findOtherUses, type OwnedStorage } from './inspect';
 import { run } from './programs';
+import type { ReservedDisks } from './reserved-disks';
 
 type EraseRequest<T> = {
   readonly selections: readonly DiskSelection[];
   readonly listDisks: () => Promise<readonly BlockDisk[]>;
   readonly owned: OwnedStorage;
+  readonly reserved: ReservedDisks;
   /** The kinds of storage that the user has agreed to destroy. Only `wipe.ts` sets this, after its own checks. */
   readonly destroy?: readonly OldStorageKind[];
   /** Runs after all checks have passed. If it throws, no disk is erased. */
@@ -55,13 +57,13 @@ const dropPartitions = async (path: string, attempts = 5): Promise<unknown> => {
 };
 
 const withClaims = async <T>(
-  { selections, listDisks, owned, destroy = [] }: Omit<EraseRequest<T>, 'beforeErase' | 'use'>,
+  { selections, listDisks, owned, reserved, destroy = [] }: Omit<EraseRequest<T>, 'beforeErase' | 'use'>,
   use: (claimed: readonly ClaimedDisk[]) => Promise<T>,
 ): Promise<T> => {
   const claimed: ClaimedDisk[] = [];
   try {
     const disks = await listDisks();
-    const otherUses = await findOtherUses();
+    const otherUses = await findOtherUses(reserved);
     for (const { id, fingerprint } of selections) {
       const disk = findDisk(disks, id);
       const result = await claimDisk(disk, owned, { otherUses, destroy });

@@ -7,6 +7,7 @@ import { z } from 'zod';
 import { type BlockDisk, findListedUse, findMemberUse, getDevicePaths } from './block-devices';
 import { listOsdDevices } from './osd-disks';
 import { run } from './programs';
+import type { ReservedDisks } from './reserved-disks';
 
 const SignatureSchema = z.object({
   device: z.string(),
@@ -122,8 +123,8 @@ export const findOpenFiles = async (): Promise<ReadonlyMap<string, string>> => {
 };
 
 /** Finds the uses of devices that need no exclusive claim, by device path. QEMU, for example, opens a disk without one. */
-export const findOtherUses = async (): Promise<ReadonlyMap<string, DiskUse>> => {
-  const uses = new Map<string, DiskUse>();
+export const findOtherUses = async (reserved: ReservedDisks): Promise<ReadonlyMap<string, DiskUse>> => {
+  const uses = new Map(reserved);
   for (const [path, message] of await findOpenFiles()) uses.set(path, { kind: 'open', message });
   for (const name of (await readdir('/sys/block')).filter((entry) => entry.startsWith('loop'))) {
     const backingFile = await readFile(`/sys/block/${name}/loop/backing_file`, 'utf8').catch(() => '');

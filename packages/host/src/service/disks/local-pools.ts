@@ -20,6 +20,7 @@ import {
   stopMount,
 } from './mounts';
 import { exists, refreshUdev, requirePackages, run } from './programs';
+import { findReservedDisks } from './reserved-disks';
 
 export const listOwnedStorage = async (store: MountStore): Promise<OwnedStorage> => {
   const arrays = await listArrays();
@@ -50,6 +51,7 @@ export const createLocalPool = async (store: MountStore, input: DiskCallInput<'c
     selections,
     listDisks: listBlockDisks,
     owned: await listOwnedStorage(store),
+    reserved: await findReservedDisks(input.reserved),
     beforeErase: () => store.save(record),
     use: async (disks) => {
       const device = kind === 'mirror' ? await createMirror(record.source, disks) : (disks[0]?.kname ?? '');
@@ -93,6 +95,7 @@ export const replaceMirrorDisk = async (
       selections: [selection],
       listDisks: listBlockDisks,
       owned: await listOwnedStorage(store),
+      reserved: await findReservedDisks(input.reserved),
       beforeErase: async ([disk]) => {
         if ((disk?.size ?? 0) < array.memberBytes)
           throw new AppError('INVALID_INPUT', {

@@ -12,7 +12,7 @@ import { findStorageUse, readStorageFacts, type StorageFacts } from './old-stora
  * @throws AppError `HOST_COMMAND_FAILED` if the disks or LVM's state cannot be read.
  */
 export const findNeededDisks = async (paths: readonly string[], owned: OwnedStorage): Promise<Map<string, string>> => {
-  const facts = await readStorageFacts(await listBlockDisks(), owned);
+  const facts = await readStorageFacts(await listBlockDisks(), owned, new Map());
   const uses = new Map<string, string>();
   for (const path of paths) {
     // The list omits CD drives, which only the last two checks cover.

@@ -26,6 +26,7 @@ import {
   toUnreadableUse,
 } from './inspect';
 import { hasProgram, run } from './programs';
+import type { ReservedDisks } from './reserved-disks';
 
 /** What the host knows about all of its disks. */
 export type StorageFacts = {
@@ -66,7 +67,11 @@ export const isArray = ({ type }: Device): boolean => ARRAY_TYPE.test(type);
 const isStoppable = (device: Device): boolean => device.type === 'lvm' || isArray(device);
 
 /** Reads the facts for `inspectOldStorage`. Throws `HOST_COMMAND_FAILED` if LVM's state cannot be read. */
-export const readStorageFacts = async (disks: readonly BlockDisk[], owned: OwnedStorage): Promise<StorageFacts> => {
+export const readStorageFacts = async (
+  disks: readonly BlockDisk[],
+  owned: OwnedStorage,
+  reserved: ReservedDisks,
+): Promise<StorageFacts> => {
   const devices = disks.flatMap(flatten);
   const holderMembers = new Map<string, string[]>();
   for (const { kname } of devices.filter(isStoppable)) {
@@ -79,7 +84,7 @@ export const readStorageFacts = async (disks: readonly BlockDisk[], owned: Owned
   return {
     disks,
     owned,
-    otherUses: await findOtherUses(),
+    otherUses: await findOtherUses(reserved),
     volumeGroups: devices.some(({ fstype }) => fstype === 'LVM2_member') ? await readVolumeGroups() : new Map(),
     holderMembers,
     missingEntry: (await listConfiguredDevices()).find(({ path }) => path === null),

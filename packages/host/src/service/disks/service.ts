@@ -1,6 +1,7 @@
 /** The host service's operations on disks and mounts. See DESIGN.md. */
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
+import type { DeviceReservation } from '@quorate/core/hosts/devices';
 import {
   type Disk,
   type DiskCallInput,
@@ -34,6 +35,7 @@ import {
 import { findNeededDisks } from './needed-disks';
 import { inspectOldStorage, readStorageFacts, type StorageFacts } from './old-storage';
 import { listMissingPackages, requirePackages } from './programs';
+import { findReservedDisks } from './reserved-disks';
 import { createSmartReader } from './smart';
 import { createUsedStorage } from './used-storage';
 import { wipeDisks } from './wipe';
@@ -62,15 +64,16 @@ export const createDisks = ({ stateDir, signal }: Pick<HostContext, 'stateDir' |
     return blockDisks;
   };
 
-  const list = async (): Promise<HostDisks> => {
+  const list = async (reservations: readonly DeviceReservation[]): Promise<HostDisks> => {
     const blockDisks = await readDisks();
     const mounts = await describeMounts(store, blockDisks);
     const owned = await listOwnedStorage(store);
     await Promise.all(blockDisks.map((disk) => readSmart(disk, LIST_SMART_AGE_MS)));
-    const otherUses = await findOtherUses();
+    const reserved = await findReservedDisks(reservations);
+    const otherUses = await findOtherUses(reserved);
     // Most hosts have no old storage, and do not need these facts.
     let facts: Promise<StorageFacts> | undefined;
-    const readFacts = () => (facts ??= readStorageFacts(blockDisks, owned));
+    const readFacts = () => (facts ??= readStorageFacts(blockDisks, owned, reserved));
     const disks: Disk[] = [];
     for (const disk of blockDisks)
       disks.push({
@@ -92,10 +95,21 @@ export const createDisks = ({ stateDir, signal }: Pick<HostContext, 'stateDir' |
     // The schema removes the values that change often.
     return DisksReportSchema.parse({ problem: null, disks, mounts: await describeMounts(store, blockDisks) });
   };
+  const readHost = async (reservations: readonly DeviceReservation[]) => ({
+    listDisks: listBlockDisks,
+    owned: await listOwnedStorage(store),
+    reserved: await findReservedDisks(reservations),
+  });
   const wipe = async (input: DiskCallInput<'wipeDisks'>) =>
-    wipeDisks({ listDisks: listBlockDisks, owned: await listOwnedStorage(store), usedStorage }, input);
+    wipeDisks({ ...(await readHost(input.reserved)), usedStorage }, input);
+  // Concurrent requests share one list, which uses the reservations of the latest request.
+  let latestReservations: readonly DeviceReservation[] = [];
+  const listShared = shareNextRun(() => exclusively(() => list(latestReservations), signal));
   const handlers: HostHandlers<keyof typeof diskCalls> = {
-    listDisks: shareNextRun(() => exclusively(list, signal)),
+    listDisks: ({ reserved }) => {
+      latestReservations = reserved;
+      return listShared();
+    },
     createDiskPool: (input) => exclusively(() => createLocalPool(store, input), signal).then(() => ({})),
     replaceMirrorDisk: (input) => exclusively(() => replaceMirrorDisk(store, input), signal).then(() => ({})),
     wipeDisks: (input) => exclusively(() => wipe(input), signal).then(() => ({})),
@@ -106,13 +120,16 @@ export const createDisks = ({ stateDir, signal }: Pick<HostContext, 'stateDir' |
   return {
     handlers,
     /** Erases one disk for another topic. See `withErasedDisks`. */
-    eraseDisk: (selection: DiskSelection, steps: Record<'beforeErase' | 'use', (disk: BlockDisk) => Promise<void>>) => {
+    eraseDisk: (
+      selection: DiskSelection,
+      steps: Record<'beforeErase' | 'use', (disk: BlockDisk) => Promise<void>>,
+      reservations: readonly DeviceReservation[],
+    ) => {
       const forEach = (step: (disk: BlockDisk) => Promise<void>) => async (disks: readonly BlockDisk[]) => {
         for (const disk of disks) await step(disk);
       };
       const request = { selections: [selection], beforeErase: forEach(steps.beforeErase), use: forEach(steps.use) };
-      const erase = async () =>
-        withErasedDisks({ ...request, listDisks: listBlockDisks, owned: await listOwnedStorage(store) });
+      const erase = async () => withErasedDisks({ ...request, ...(await readHost(reservations)) });
       return exclusively(erase, signal);
     },
     /** See `findNeededDisks`. The lock keeps a pool that is being created from looking unused. */

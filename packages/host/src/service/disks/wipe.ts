@@ -7,12 +7,14 @@ import { changedError, findDisk, inUseError, withErasedDisks } from './erase';
 import type { OwnedStorage } from './inspect';
 import { inspectOldStorage, isArray, planDeactivation, readStorageFacts, type WipeableDisk } from './old-storage';
 import { refreshUdev, run } from './programs';
+import type { ReservedDisks } from './reserved-disks';
 import type { UsedStorage } from './used-storage';
 
-type WipeInput = DiskCallInput<'wipeDisks'>;
+type WipeInput = Omit<DiskCallInput<'wipeDisks'>, 'reserved'>;
 type Host = {
   readonly listDisks: () => Promise<readonly BlockDisk[]>;
   readonly owned: OwnedStorage;
+  readonly reserved: ReservedDisks;
   readonly usedStorage: UsedStorage;
 };
 
@@ -51,8 +53,8 @@ export const wipeDisks = async (host: Host, input: WipeInput): Promise<void> => 
   });
 };
 
-const checkRequest = async ({ listDisks, owned }: Host, { disks: selections, destroy }: WipeInput) => {
-  const facts = await readStorageFacts(await listDisks(), owned);
+const checkRequest = async ({ listDisks, owned, reserved }: Host, { disks: selections, destroy }: WipeInput) => {
+  const facts = await readStorageFacts(await listDisks(), owned, reserved);
   const wipeable: WipeableDisk[] = [];
   for (const { id, fingerprint } of selections) {
     const disk = findDisk(facts.disks, id);

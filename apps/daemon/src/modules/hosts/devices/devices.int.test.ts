@@ -4,6 +4,7 @@ import { deviceKind } from '@quorate/core/api/devices';
 import { projectKind } from '@quorate/core/api/projects';
 import { vmKind } from '@quorate/core/api/vms';
 import type { HostDevice } from '@quorate/core/hosts/devices';
+import { HOST_CALLS } from '@quorate/core/hosts/protocol';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { systemClock } from '@quorate/kit/clock';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
@@ -16,6 +17,7 @@ import { fakeNode, startReplica } from '../../compute/vms/testing/fake-nodes';
 import type { HostCalls } from '../definitions/calls';
 import type { ClusterHost } from '../definitions/cluster-hosts';
 import { findMissingDevices } from './mappings';
+import { withReservations } from './reservations';
 import { createDevicesServices } from './service';
 
 const { signal } = new AbortController();
@@ -150,6 +152,21 @@ describe('a VM with a device', () => {
     await settle('a');
     await remove();
     await devices.delete({ name: 'gpu' }, request());
+  });
+
+  it('is named in every call that lists or erases the disks of its host, while it is stopped', async () => {
+    const { name, create, settle, resources } = setUp();
+    await name('gpu');
+    await create('a', { powerState: 'stopped' });
+    await settle('a');
+    const echo = (() => ({ call: async (_: string, input: unknown) => input })) as unknown as HostCalls;
+    const calls = withReservations(echo, resources);
+    const reserved = [{ vm: 'a', selector: { type: 'pci', id: ID, address: '0000:01:00.0' } }];
+    for (const call of ['listDisks', 'createDiskPool', 'replaceMirrorDisk', 'wipeDisks', 'createOsd'] as const)
+      expect(await calls('n2').call(call, {}, signal)).toMatchObject({ reserved });
+    expect(HOST_CALLS.listDisks.input.parse(await calls('n2').call('listDisks', {}, signal))).toEqual({ reserved });
+    expect(await calls('n1').call('listDisks', {}, signal)).toEqual({ reserved: [] });
+    expect(await calls('n2').call('listDevices', {}, signal)).toEqual({});
   });
 
   it('says in advance that it cannot migrate, fail over or save its memory', async () => {
