@@ -245,6 +245,14 @@ describe('the disks of a controller', () => {
     expect(findNeed({ fstype: 'zfs_member', uuid: '17' })).toBeUndefined();
   });
 
+  it.each(['zfs_member', 'LVM2_member', 'crypto_LUKS', 'linux_raid_member'])(
+    'are free with the signature %s, even if a wipe could not rule out a use',
+    (fstype) => {
+      expect(findNeed({ fstype }, { missingEntry: { file: '/etc/fstab', source: 'UUID=1' } })).toBeUndefined();
+      expect(findNeed({ fstype, tran: 'fc' })).toBeUndefined();
+    },
+  );
+
   it('are needed for active or shared storage of the host', () => {
     expect(findNeed({ children: [buildDisk('/dev/md0', { type: 'raid1' })] })).toBe('is part of /dev/md0 (raid1)');
     expect(findNeed({ uuid: 'u' }, { owned: [{ pool: 'fast', uuid: 'u', isMirrorRunning: false }] })).toContain('fast');
@@ -252,6 +260,7 @@ describe('the disks of a controller', () => {
     expect(findNeed({ fstype: 'zfs_member', uuid: '17' }, { zfsCache })).toContain('ZFS pool');
     const volumeGroups = new Map(['/dev/sda', '/dev/sdb'].map((path) => [path, 'system']));
     expect(findNeed({ fstype: 'LVM2_member' }, { volumeGroups })).toContain('holds the operating system');
+    expect(findNeed({ fstype: 'LVM2_member', ro: true }, { volumeGroups })).toContain('holds the operating system');
     const otherUses = new Map([['/dev/sdb', { kind: 'pool', message: 'belongs to the replicated storage' } as const]]);
     expect(findNeed({ size: 2 ** 20 }, { otherUses })).toContain('replicated storage');
   });

@@ -2,9 +2,9 @@
 import { constants } from 'node:fs';
 import { open } from 'node:fs/promises';
 import type { DiskUse } from '@quorate/core/hosts/disks';
-import { type BlockDisk, findListedUse, flatten, listBlockDisks, listOldStorageKinds } from './block-devices';
+import { type BlockDisk, findListedUse, listBlockDisks } from './block-devices';
 import { type OwnedStorage, toUnreadableUse } from './inspect';
-import { findStorageUse, readStorageFacts, type StorageFacts } from './old-storage';
+import { findActualUse, findStorageUse, readStorageFacts, type StorageFacts } from './old-storage';
 
 /**
  * Returns a clause such as "is mounted at /srv" for each of the whole disks in `paths` that the host needs.
@@ -25,16 +25,8 @@ export const findNeededDisks = async (paths: readonly string[], owned: OwnedStor
 
 /** Unlike for an erase, a signature alone is no use, because a guest creates its own storage on its disks. */
 export const findHostNeed = (disk: BlockDisk, facts: StorageFacts): DiskUse | null => {
-  const devices = flatten(disk);
-  const owner = facts.owned.find(({ uuid }) => devices.some((device) => device.uuid === uuid));
-  const hasStorage = listOldStorageKinds(devices.map(({ fstype }) => fstype ?? '')).length > 0;
-  const uses = [
-    owner && ({ kind: 'pool', message: `belongs to storage pool ${owner.pool}` } as const),
-    findListedUse(disk),
-    ...devices.map(({ kname }) => facts.otherUses.get(kname)),
-    hasStorage ? findStorageUse(disk, facts) : null,
-  ];
-  return uses.find((use) => use && use.kind !== 'unusable') ?? null;
+  const use = findListedUse(disk);
+  return use?.kind === 'member' ? use : findStorageUse(disk, facts, findActualUse);
 };
 
 /** The kernel rejects O_EXCL for a disk of an imported ZFS pool, or one that is mounted in another namespace. */

@@ -121,11 +121,15 @@ export const findRelatedDisks = (disk: BlockDisk, { disks, volumeGroups }: Stora
   return [...related];
 };
 
-/** Returns why the host may still need a disk or the storage that it belongs to, or null. Reads no device. */
-export const findStorageUse = (disk: BlockDisk, facts: StorageFacts): DiskUse | null => {
+/**
+ * Returns why the host may still need a disk or the storage that it belongs to, or null. Reads no device.
+ *
+ * @param findUse - The check for each disk of that storage. The default is the check for a wipe.
+ */
+export const findStorageUse = (disk: BlockDisk, facts: StorageFacts, findUse = findPossibleUse): DiskUse | null => {
   const related = findRelatedDisks(disk, facts);
   for (const member of related) {
-    const use = findOwnUse(member, facts);
+    const use = findUse(member, facts);
     if (use === null) continue;
     if (member === disk) return use;
     return { kind: 'member', message: `shares its storage with disk ${member.id}, which ${use.message}`.slice(0, 256) };
@@ -140,14 +144,14 @@ export const findStorageUse = (disk: BlockDisk, facts: StorageFacts): DiskUse | 
   return { kind: 'member', message: `shares its storage with ${outsider}, which is not a physical disk` };
 };
 
-const findOwnUse = (disk: BlockDisk, facts: StorageFacts): DiskUse | null => {
+/** Returns the host's use of one disk, or null. An idle logical volume or array is not a use. */
+export const findActualUse = (disk: BlockDisk, facts: StorageFacts): DiskUse | null => {
   const devices = flatten(disk);
   const owner = facts.owned.find(({ uuid }) => devices.some((device) => device.uuid === uuid));
   if (owner !== undefined) return { kind: 'pool', message: `belongs to storage pool ${owner.pool}` };
-  const use = findListedUse(disk, isStoppable) ?? devices.flatMap(({ kname }) => facts.otherUses.get(kname) ?? [])[0];
-  if (use !== undefined) return use;
-  if (SAN_TRANSPORT.test(disk.tran ?? ''))
-    return { kind: 'member', message: `is connected over ${disk.tran}, so other hosts may use its storage` };
+  const uses = [findListedUse(disk, isStoppable), ...devices.map(({ kname }) => facts.otherUses.get(kname))];
+  const use = uses.find((candidate) => candidate && candidate.kind !== 'unusable');
+  if (use) return use;
   if (devices.some((device) => isInZfsCache(device, facts.zfsCache)))
     return { kind: 'member', message: 'belongs to a ZFS pool that this host imports' };
   const hasVolumes = (device: Device) => device.children?.some(({ type }) => type === 'lvm');
@@ -157,6 +161,15 @@ const findOwnUse = (disk: BlockDisk, facts: StorageFacts): DiskUse | null => {
     )
   )
     return { kind: 'member', message: 'has active logical volumes that LVM does not list' };
+  return null;
+};
+
+/** A wipe cannot be undone, so it also respects the uses that cannot be ruled out. */
+const findPossibleUse = (disk: BlockDisk, facts: StorageFacts): DiskUse | null => {
+  const use = findActualUse(disk, facts) ?? findListedUse(disk, isStoppable);
+  if (use !== null) return use;
+  if (SAN_TRANSPORT.test(disk.tran ?? ''))
+    return { kind: 'member', message: `is connected over ${disk.tran}, so other hosts may use its storage` };
   // The missing device may be inside a volume that is not running, for example after a failed boot.
   const { missingEntry } = facts;
   if (missingEntry === undefined) return null;
