@@ -122,6 +122,19 @@ describe('passthrough on a real host', { timeout: 3 * STEP_TIMEOUT_MS }, () => {
     expect(await readError(`host disk create-pool h1 one ${selection}`)).toContain('is reserved for VM pci');
   });
 
+  it('stops an idle RAID array on the drive when the VM starts', async () => {
+    // This format keeps the superblock at the end of the drive, so the guest's first sectors do not change.
+    await host.run(
+      'mdadm --create /dev/md9 --run --force --assume-clean -e 1.0 -l 1 -n 1 /dev/nvme0n1; udevadm settle',
+    );
+    expect(await host.run('cat /proc/mdstat')).toContain('nvme0n1');
+    await cli('vm start pci');
+    await waitForBoots('pci', 3);
+    expect(await host.run('cat /proc/mdstat')).not.toContain('md9');
+    await cli('vm poweroff pci');
+    await waitForDriver('nvme');
+  });
+
   it('boots a guest from a USB disk, and again after the disk was moved to another port', async () => {
     await cli(`device create stick --map h1=${USB_ID} --grant default`);
     await cli('vm create usb --memory 32M --disk 16M --network none --device stick,boot');

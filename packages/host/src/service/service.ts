@@ -47,8 +47,9 @@ const startTopics = async (context: HostContext): Promise<HostHandlers> => {
   const updates = await startUpdates(context);
   const listLinks = async () => (await network.observe()).links;
   const ceph = createCeph(createSystemdRuntime({ eraseDisk: disks.eraseDisk, listLinks }), context.signal);
-  const findDiskUses = disks.findNeededDisks;
-  const devices = startDevices(context, { ...createKernelWriter(context), findOpenFiles, findDiskUses, listLinks });
+  const { findNeededDisks: findDiskUses, deactivateDisks } = disks;
+  const kernel = { ...createKernelWriter(context), findOpenFiles, findDiskUses, deactivateDisks, listLinks };
+  const devices = startDevices(context, kernel);
   return {
     observe: async () => ({
       ...(await ceph.observe().then((membership) => membership && { ceph: membership })),

@@ -28,6 +28,8 @@ export const createFakeKernel = () => {
   const nativeDrivers = new Map<string, string>();
   const openFiles = new Map<string, string>();
   const diskUses = new Map<string, string>();
+  /** The disks that have an active logical volume or array. */
+  const activeDisks = new Set<string>();
   const links: { name: string; addresses: string[] }[] = [];
   /** The addresses that `vfio-pci` does not accept. */
   const rejected = new Set<string>();
@@ -67,10 +69,13 @@ export const createFakeKernel = () => {
     loadVfio: async () => undefined,
     findOpenFiles: async () => openFiles,
     findDiskUses: async (paths) => new Map([...diskUses].filter(([path]) => paths.includes(path))),
+    deactivateDisks: async (paths) => {
+      for (const path of paths) activeDisks.delete(path);
+    },
     listLinks: async () => links,
   };
   return {
-    ...{ kernel, openFiles, diskUses, links, rejected, add, link, writeFiles },
+    ...{ kernel, openFiles, diskUses, activeDisks, links, rejected, add, link, writeFiles },
     addPci: (address: string, { id = '1b36:0010', classCode = '010802', group, driver }: PciOptions = {}): string => {
       const [vendor, device] = id.split(':');
       const files = { vendor: `0x${vendor}\n`, device: `0x${device}\n`, class: `0x${classCode}\n` };

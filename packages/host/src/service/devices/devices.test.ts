@@ -5,7 +5,7 @@ import { silentLogger } from '@quorate/kit/logger';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { createFakeKernel, type FakeKernel } from '../../testing/fake-kernel';
 import { type BlockDisk, identifyDisks } from '../disks/block-devices';
-import { findHostNeed } from '../disks/needed-disks';
+import { findHostNeed, listTopDevices } from '../disks/needed-disks';
 import type { StorageFacts } from '../disks/old-storage';
 import { findReservedDisks } from '../disks/reserved-disks';
 import { CLAIM_GRACE_MS, startDevices } from './service';
@@ -211,6 +211,22 @@ describe('USB devices', () => {
   });
 });
 
+it("stops the idle volumes on the disks that leave the host, and only after the device's checks", async () => {
+  const { host, card, claim } = setUp();
+  host.add(card, 'block/nvme0n1');
+  host.add(host.addPci('0000:01:00.1', { group: 1 }), 'block/sda');
+  host.add(host.addUsb(host.addPci('0000:02:00.0', { group: 2 }), '1-1', { number: 2 }), 'block/sdb');
+  for (const path of ['/dev/nvme0n1', '/dev/sda', '/dev/sdb']) host.activeDisks.add(path);
+  host.diskUses.set('/dev/sda', 'is mounted at /srv');
+  await expect(claim('a', CARD)).rejects.toThrow('is mounted at /srv');
+  expect(host.activeDisks.size).toBe(3);
+  host.diskUses.clear();
+  await claim('a', CARD);
+  expect([...host.activeDisks]).toEqual(['/dev/sdb']);
+  await claim('b', STICK);
+  expect(host.activeDisks.size).toBe(0);
+});
+
 it('reserves the disks below the hardware of a VM, and no others', async () => {
   const { host, card } = setUp();
   host.add(join(card, 'nvme/nvme3'), 'block/nvme2c3n1');
@@ -232,13 +248,39 @@ describe('the disks of a controller', () => {
     ...{ kname, type: 'disk', size: 2 ** 40, ro: false, rota: false, model: null, serial: kname, wwn: null },
     ...{ tran: null, pttype: null, fstype: null, label: null, uuid: null, mountpoints: [], ...fields },
   });
-  const findNeed = (fields: Partial<BlockDisk>, changes: Partial<StorageFacts> = {}) => {
+  const inspect = (fields: Partial<BlockDisk>, changes: Partial<StorageFacts> = {}) => {
     const system = buildDisk('/dev/sda', { fstype: 'LVM2_member', mountpoints: ['/'] });
     const disks = identifyDisks([buildDisk('/dev/sdb', fields), system]);
     const empty = { owned: [], otherUses: new Map(), volumeGroups: new Map(), holderMembers: new Map() };
     const facts = { ...empty, disks, missingEntry: undefined, zfsCache: Buffer.alloc(0), ...changes };
-    return findHostNeed(disks[0] as BlockDisk, facts)?.message;
+    return [disks[0] as BlockDisk, facts] as const;
   };
+  const findNeed = (...args: Parameters<typeof inspect>) => findHostNeed(...inspect(...args))?.message;
+  /** Returns the fields of a disk with an active array, which has an active logical volume. */
+  const withVolume = (fields: Partial<BlockDisk> = {}) => {
+    const children = [buildDisk('/dev/dm-0', { type: 'lvm', ...fields })];
+    const array = buildDisk('/dev/md0', { type: 'raid1', fstype: 'LVM2_member', children });
+    return { fstype: 'linux_raid_member', uuid: 'u', children: [array] };
+  };
+  const LISTED = { volumeGroups: new Map([['/dev/md0', 'guest']]) };
+
+  it("are free if the host has only activated a guest's volumes", () => {
+    expect(findNeed(withVolume(), LISTED)).toBeUndefined();
+    expect(listTopDevices(...inspect(withVolume(), LISTED))).toEqual(['/dev/dm-0']);
+    expect(listTopDevices(...inspect({ children: [buildDisk('/dev/sdb1', { type: 'part' })] }))).toEqual(['/dev/sdb']);
+  });
+
+  it.each<[string, Partial<BlockDisk>, Partial<StorageFacts>]>([
+    ['is mounted at /srv', { mountpoints: ['/srv'] }, {}],
+    ['is part of /dev/dm-1 (crypt)', { children: [buildDisk('/dev/dm-1', { type: 'crypt' })] }, {}],
+    ['fstab', {}, { otherUses: new Map([['/dev/dm-0', { kind: 'system', message: 'is listed in /etc/fstab' }]]) }],
+    ['storage pool safe', {}, { owned: [{ pool: 'safe', uuid: 'u', isMirrorRunning: true }] }],
+    ['ZFS pool', { fstype: 'zfs_member', uuid: '17' }, { zfsCache: Buffer.from('0000000000000011', 'hex') }],
+    ['operating system', {}, { volumeGroups: new Map(['/dev/sda', '/dev/md0'].map((path) => [path, 'system'])) }],
+    ['LVM does not list', {}, { volumeGroups: new Map() }],
+  ])('are needed with active volumes for the reason "%s"', (reason, volume, facts) => {
+    expect(findNeed(withVolume(volume), { ...LISTED, ...facts })).toContain(reason);
+  });
 
   it("are free if they are small, or only have a guest's storage", () => {
     expect(findNeed({ size: 2 ** 20 })).toBeUndefined();
@@ -253,8 +295,7 @@ describe('the disks of a controller', () => {
     },
   );
 
-  it('are needed for active or shared storage of the host', () => {
-    expect(findNeed({ children: [buildDisk('/dev/md0', { type: 'raid1' })] })).toBe('is part of /dev/md0 (raid1)');
+  it('are needed for stopped or shared storage of the host', () => {
     expect(findNeed({ uuid: 'u' }, { owned: [{ pool: 'fast', uuid: 'u', isMirrorRunning: false }] })).toContain('fast');
     const zfsCache = Buffer.from('0000000000000011', 'hex');
     expect(findNeed({ fstype: 'zfs_member', uuid: '17' }, { zfsCache })).toContain('ZFS pool');

@@ -18,7 +18,7 @@ import type { HostContext, HostHandlers } from '../context';
 import { type Claim, createClaimStore, returnDevices, takeDevices, VFIO_DRIVER } from './claims';
 import { inspectHostUses, listGroupMembers } from './host-uses';
 import type { Kernel } from './kernel';
-import { isWithin, readSysfsDevices, type SysfsDevice } from './sysfs';
+import { isWithin, listSysfsDisks, readSysfsDevices, type SysfsDevice } from './sysfs';
 
 type ClaimRequest = z.output<typeof deviceCalls.claimDevice.input>;
 type Deps = { readonly kernel: Kernel; readonly store: ReturnType<typeof createClaimStore> };
@@ -138,6 +138,8 @@ const claimDevice = async (deps: Deps, request: ClaimRequest, getUptimeMs: () =>
   const unbound = members.filter(({ type, driver }) => type === 'pci' && driver !== VFIO_DRIVER);
   const rebound = [...new Set([...(isRepeated ? previous.rebound : []), ...unbound.map(({ path }) => path)])];
   const paths = members.map(({ path }) => path);
+  const disks = (await listSysfsDisks(kernel.root)).filter((disk) => paths.some((path) => isWithin(disk.path, path)));
+  if (disks.length > 0) await kernel.deactivateDisks(disks.map(({ file }) => file));
   const claim: Claim = { v: 1, vm, slot, type: selector.type, paths, rebound, files, claimedAtMs: getUptimeMs() };
   // The claim is stored first, so that a later release also undoes a change that was interrupted.
   await store.save(claim);

@@ -32,7 +32,7 @@ import {
   startMount,
   stopMount,
 } from './mounts';
-import { findNeededDisks } from './needed-disks';
+import { deactivateDisks, findNeededDisks } from './needed-disks';
 import { inspectOldStorage, readStorageFacts, type StorageFacts } from './old-storage';
 import { listMissingPackages, requirePackages } from './programs';
 import { findReservedDisks } from './reserved-disks';
@@ -135,6 +135,9 @@ export const createDisks = ({ stateDir, signal }: Pick<HostContext, 'stateDir' |
     /** See `findNeededDisks`. The lock keeps a pool that is being created from looking unused. */
     findNeededDisks: (paths: readonly string[]) =>
       exclusively(async () => findNeededDisks(paths, await listOwnedStorage(store)), signal),
+    /** See `deactivateDisks`. */
+    deactivateDisks: (paths: readonly string[]) =>
+      exclusively(async () => deactivateDisks(paths, await listOwnedStorage(store)), signal),
     /** Never throws, so that a failing disk does not hide the other topics of the report. */
     observe: (): Promise<DisksReport> =>
       observe().catch((error: Error) => ({ problem: error.message.slice(0, 200), disks: [], mounts: [] })),
