@@ -7,7 +7,7 @@ import type { LocalPort, ResolvedGroup, ResolvedRule } from '@quorate/core/compu
 import { DIRECTIONS, type Direction } from '@quorate/core/compute/security-rules';
 import { RARP } from './anti-spoofing';
 import { type Chain, filterHook, formatRange, formatSet, matchAny, quoteTap, type Table } from './syntax';
-import { acceptEstablished, type Tracking } from './tracking';
+import { acceptEstablished, matchEstablished, type Tracking } from './tracking';
 
 /** A group with the local ports that it applies to, of which there is at least one. */
 export type LocalGroup = Pick<ResolvedGroup, Direction> & {
@@ -23,6 +23,14 @@ type GroupsInput = {
 };
 /** An expression that identifies a port in a packet, and its values for a port. */
 type PortKey = readonly [expression: string, getValues: (port: LocalPort) => string | string[]];
+/** The chain of one group for one direction. */
+type Restriction = {
+  readonly name: string;
+  readonly ports: readonly LocalPort[];
+  readonly rules: readonly ResolvedRule[];
+};
+
+const BY_TAP: Record<Direction, PortKey> = { inbound: ['oifname', quoteTap], outbound: ['iifname', quoteTap] };
 
 /** The IP protocol and the multicast groups of VRRP (RFC 9568). nft knows the name only from /etc/protocols. */
 const VRRP_PROTOCOL = 112;
@@ -63,13 +71,18 @@ export const listAddressSets = (groups: readonly LocalGroup[]): NonNullable<Tabl
 const withVrrpGroup = (rule: ResolvedRule, direction: Direction): ResolvedRule =>
   rule.protocol === 'vrrp' && direction === 'outbound' ? { ...rule, peers: [...rule.peers, ...VRRP_GROUPS] } : rule;
 
-const renderRule = ({ protocol, ports, peers, selector }: ResolvedRule, direction: Direction): string[] =>
+/** `direction` is that of the packet. With `portField` set to `sport`, the result matches the replies of a rule. */
+const renderRule = (
+  { protocol, ports, peers, selector }: ResolvedRule,
+  direction: Direction,
+  portField: 'dport' | 'sport' = 'dport',
+): string[] =>
   (['ip', 'ip6'] as const).flatMap((family) => {
     const transport = protocol === 'icmp' && family === 'ip6' ? 'icmpv6' : protocol;
     const ranges = ports.map(({ first, last }) => formatRange(first, last));
     const action = [
       ...(protocol === 'any' ? [] : [`meta l4proto ${protocol === 'vrrp' ? VRRP_PROTOCOL : transport}`]),
-      ...(ranges.length === 0 ? [] : [`th dport ${formatSet(ranges)}`]),
+      ...(ranges.length === 0 ? [] : [`th ${portField} ${formatSet(ranges)}`]),
       'accept',
     ];
     const blocks = peers.filter((peer) => isIpv6(peer) === (family === 'ip6'));
@@ -78,24 +91,71 @@ const renderRule = ({ protocol, ports, peers, selector }: ResolvedRule, directio
     return [...matchAny(key, blocks, action.join(' ')), ...bySelector];
   });
 
+const hasAllowedAddresses = ({ address, floatingAddresses = [], routedRanges = [] }: LocalPort): boolean =>
+  address !== null && floatingAddresses.length + routedRanges.length > 0;
+
+/**
+ * Checks every packet of a connection to a floating or routed address against the groups of the port that it uses. Such
+ * a connection can be tracked although that port has never accepted it. See "Allowed addresses" in DESIGN.md.
+ *
+ * @returns The first rules of the base chains `inbound` and `outbound`, and the chains that those rules use.
+ */
+const renderRechecks = (
+  inbound: readonly Restriction[],
+  tracking: Tracking,
+  checkNew: (direction: Direction, keys: readonly PortKey[]) => string[],
+): Record<Direction, string[]> & { readonly chains: Chain[] } => {
+  const groups = inbound
+    .map(({ name, ports, rules }) => ({ name: `${name}_replies`, ports: ports.filter(hasAllowedAddresses), rules }))
+    .filter(({ ports }) => ports.length > 0);
+  if (tracking === null || groups.length === 0) return { inbound: [], outbound: [], chains: [] };
+  const ports = groups.flatMap((group) => group.ports);
+  const ownAddresses = formatSet(ports.map((port) => `${quoteTap(port)} . ${port.address}`));
+  const matchOtherAddress = (tap: string, field: string) =>
+    `${tap} ${formatSet(ports.map(quoteTap))} meta protocol ip ${tap} . ip ${field} != ${ownAddresses}`;
+  return {
+    inbound: [`${matchEstablished(tracking, 'original')} ${matchOtherAddress('oifname', 'daddr')} goto inbound_again`],
+    outbound: [`${matchEstablished(tracking, 'reply')} ${matchOtherAddress('iifname', 'saddr')} goto outbound_again`],
+    chains: [
+      ...groups.map(({ name, rules }) => ({
+        name,
+        rules: rules.flatMap((rule) => renderRule(rule, 'outbound', 'sport')),
+      })),
+      { name: 'inbound_again', rules: checkNew('inbound', [BY_TAP.inbound]) },
+      {
+        name: 'outbound_again',
+        rules: [
+          ...groups.flatMap((group) => matchAny('iifname', group.ports.map(quoteTap), `jump ${group.name}`)),
+          ...checkNew('outbound', [BY_TAP.outbound]),
+        ],
+      },
+    ],
+  };
+};
+
 /** Returns the chains that enforce the groups of local ports. Connections are tracked even if there are no groups yet. */
 export const renderGroups = ({ groups, tracking, overlay }: GroupsInput): Chain[] => {
-  const getRestrictions = (direction: Direction) =>
+  const getRestrictions = (direction: Direction): Restriction[] =>
     groups
       .filter((group) => group[direction] !== null)
       .map((group, index) => ({ name: `${direction}_${index}`, ports: group.ports, rules: group[direction] ?? [] }));
-  const enforce = (direction: Direction, keys: readonly PortKey[]): string[] => {
+  const checkNew = (direction: Direction, keys: readonly PortKey[]): string[] => {
     const restrictions = getRestrictions(direction);
     const restricted = [...new Set(restrictions.flatMap((group) => group.ports))];
     const match = (members: readonly LocalPort[], action: string) =>
       keys.flatMap(([expression, getValues]) => matchAny(expression, members.flatMap(getValues), action));
     return [
-      ...acceptEstablished(tracking),
       `jump ${direction}_always`,
       ...restrictions.flatMap((group) => match(group.ports, `jump ${group.name}`)),
       ...match(restricted, 'drop'),
     ];
   };
+  const rechecks = renderRechecks(overlay === null ? [] : getRestrictions('inbound'), tracking, checkNew);
+  const enforce = (direction: Direction): string[] => [
+    ...rechecks[direction],
+    ...acceptEstablished(tracking),
+    ...checkNew(direction, [BY_TAP[direction]]),
+  ];
   const servers = overlay === null ? [] : [overlay.gateway, overlay.dns];
   const toServers = matchAny('ip daddr', servers, 'meta l4proto { tcp, udp } th dport { 53, 67 } accept');
   // An unlisted NIC can belong to an earlier project with the same name, and must not look up this project's VMs.
@@ -110,16 +170,18 @@ export const renderGroups = ({ groups, tracking, overlay }: GroupsInput): Chain[
         rules: rules.flatMap((rule) => renderRule(withVrrpGroup(rule, direction), direction)),
       })),
     ),
+    ...rechecks.chains,
     // br_netfilter runs at priority 0 of the prerouting hook.
-    { name: 'outbound', hook: filterHook('prerouting', 10), rules: enforce('outbound', [['iifname', quoteTap]]) },
-    { name: 'inbound', hook: filterHook('postrouting', -10), rules: enforce('inbound', [['oifname', quoteTap]]) },
+    { name: 'outbound', hook: filterHook('prerouting', 10), rules: enforce('outbound') },
+    { name: 'inbound', hook: filterHook('postrouting', -10), rules: enforce('inbound') },
   ];
   if (overlay === null) return chains;
   // A denied packet must not leave through any other port either. The kernel would then record its connection, and the
   // protected guest could send "replies" that its outbound rules do not allow.
-  const byAddress = enforce('inbound', [
+  const byAddress = checkNew('inbound', [
     ['ip daddr', ({ address }) => address ?? []],
     ['ip6 daddr', ({ mac }) => [overlay.ipv6Cidr, LINK_LOCAL_CIDR].map((cidr) => getEui64Address(cidr, mac))],
   ]);
-  return [...chains, { name: 'inbound_by_address', hook: filterHook('prerouting', 20), rules: byAddress }];
+  const rules = [...acceptEstablished(tracking), ...byAddress];
+  return [...chains, { name: 'inbound_by_address', hook: filterHook('prerouting', 20), rules }];
 };

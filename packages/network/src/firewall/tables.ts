@@ -139,7 +139,7 @@ export const renderNetworkTables = (
   return [
     { family: 'bridge', name: FILTER_TABLE, chains: bridgeChains, sets: listAddressSets(groups) },
     { ...router, chains: [...renderEgress(filter, overlay), ...router.chains] },
-    ...renderTrackingTables(tracking, FILTER_TABLE),
+    ...renderTrackingTables(tracking, FILTER_TABLE, { marksDirections: true }),
   ];
 };
 

@@ -11,6 +11,7 @@ import type { GroupDefinition } from '@quorate/core/compute/security-groups';
 import { type Direction, parseSecurityRule } from '@quorate/core/compute/security-rules';
 import { getUplinkAddress, HOST_ADDRESS } from '../../layout';
 import { ROUTER_ADDRESS, setTestGroups, type TestNetwork } from '../../testing/test-network';
+import { ALLOWED_PORT, expectNoForgedConnection } from './floating-replies';
 import { buildFrames } from './frames';
 import { ECHO_PORTS, type Probe, startTraffic, type Traffic } from './traffic';
 
@@ -239,6 +240,31 @@ const checkDrift = async ({ network, web, db, setGroups }: FirewallFixture): Pro
   await expectPorts(web, db.address, { 80: true, 81: false });
 };
 
+const checkAllowedAddresses = async ({ network, web, db, remote, setGroups }: FirewallFixture): Promise<void> => {
+  const floating = '10.92.200.1';
+  const routed = '10.50.0.5';
+  const setAddresses = (floatingAddresses: string[], routedRanges: { first: string; last: string }[]) => {
+    // The guest `web` may hold the addresses too, and has no groups.
+    for (const { port } of [db, web]) Object.assign(port, { floatingAddresses, routedRanges });
+  };
+  const changeAddresses = (command: string) =>
+    db.sh(`for address in ${floating} ${routed}; do ip address ${command} $address/32 dev eth0; done`);
+  setAddresses([floating], [{ first: routed, last: routed }]);
+  await changeAddresses('add');
+  try {
+    await setGroups(defineGroup('app=db', { inbound: [`udp:${ALLOWED_PORT} from app!=db`], outbound: [] }));
+    for (const client of [web, remote])
+      for (const address of [floating, routed]) await expectNoForgedConnection({ client, holder: db, address });
+    // The replies to the holder's own connections need no inbound rule.
+    await setGroups(defineGroup('app=db', { inbound: [], outbound: ['icmp to any'] }));
+    await db.sh(`ping -c 1 -w 15 -I ${floating} ${remote.address}`);
+  } finally {
+    await changeAddresses('delete');
+    setAddresses([], []);
+    await network.apply();
+  }
+};
+
 const checkHostBridge = async ({ network, host }: FirewallFixture): Promise<void> => {
   const node = network.host(1);
   await node.sh('ip link add office up address 02:00:00:00:07:01 type bridge; ip address add 10.7.0.1/24 dev office');
@@ -294,6 +320,7 @@ export const FIREWALL_CHECKS: Readonly<Record<string, (fixture: FirewallFixture)
   'sends nothing to a device whose port was removed': checkUnlistedPort,
   'changes only the elements of a set when a VM gets or loses a label': checkLabels,
   'keeps established connections when a guest migrates and returns': checkMigration,
+  'does not let guests forge a connection through a floating or routed address': checkAllowedAddresses,
   'restores rules that another program has changed': checkDrift,
   'filters only the selected NICs on a host bridge': checkHostBridge,
 };
