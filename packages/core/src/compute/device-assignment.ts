@@ -14,6 +14,8 @@ export type DeviceMapping = Omit<DeviceSelector, 'type'> & { readonly node: stri
 export type DeviceDefinition = Pick<DeviceSelector, 'type'> & {
   readonly mappings: readonly DeviceMapping[];
   readonly projects: readonly string[];
+  /** The ID of a restore that may have returned revoked grants. No grant applies until that restore is accepted. */
+  readonly heldByRestore?: string;
 };
 export type DeviceDefinitions = ReadonlyMap<string, DeviceDefinition>;
 /** A request by name accepts any free mapping. A `VmDevice` accepts only the hardware that it already has. */
@@ -37,9 +39,22 @@ export const isSameHardware = (a: Omit<DeviceSelector, 'type'>, b: Omit<DeviceSe
   a.id === b.id && a.address === b.address && a.serial === b.serial;
 
 /** The text does not reveal whether a device exists that the project may not use. */
-const findGrantProblem = ({ project, devices = [] }: RequestingVm, definitions: DeviceDefinitions): string | null => {
+const findGrantProblem = ({ project, devices = [] }: RequestingVm, definitions: DeviceDefinitions) => {
   const denied = devices.find(({ name }) => !definitions.get(name)?.projects.includes(project));
-  return denied === undefined ? null : `device ${denied.name} does not exist or is not granted to project ${project}`;
+  if (denied !== undefined)
+    return {
+      message: `device ${denied.name} does not exist or is not granted to project ${project}`,
+      hint: `Run "quorate device list". An administrator can run "quorate device grant DEVICE ${project}".`,
+    };
+  for (const { name } of devices) {
+    const restore = definitions.get(name)?.heldByRestore;
+    if (restore !== undefined)
+      return {
+        message: `the grant of device ${name} does not apply until an administrator accepts restore ${restore}`,
+        hint: `Ask an administrator to check "quorate device list" and run "quorate restore accept ${restore}".`,
+      };
+  }
+  return null;
 };
 
 /**
@@ -49,7 +64,7 @@ const findGrantProblem = ({ project, devices = [] }: RequestingVm, definitions: 
  */
 export const assignDevices = (vm: RequestingVm, node: Node): { devices: VmDevice[] } | { problem: string } => {
   const problem = findGrantProblem(vm, node.definitions);
-  if (problem !== null) return { problem };
+  if (problem !== null) return { problem: problem.message };
   const taken: VmDevice[] = [];
   const held: VmDevice[] = [];
   for (const { name, devices = [] } of node.vms) (name === vm.name ? held : taken).push(...devices.filter(isAssigned));
@@ -89,8 +104,7 @@ export const requireUsableDevices = (
   const problem = findGrantProblem(vm, definitions);
   if (problem !== null)
     throw new AppError('PROJECT_RESTRICTED', {
-      message: problem,
-      hint: `Run "quorate device list". An administrator can run "quorate device grant DEVICE ${project}".`,
+      ...problem,
       data: { project, limit: 'devices' },
     });
   if (ha && devices.length > 0)

@@ -16,7 +16,7 @@ export const describeChangeCounts = ({ counts, newerState }: ChangeSummary): str
 };
 
 const CHECK_ADVICE =
-  'Check the users, project members, API tokens, join tokens, passkeys, SSH keys and nodes, and revoke again what must not have access. Then check the security groups, network rules, load balancers and VM labels.';
+  'Check the users, project members, API tokens, join tokens, passkeys, SSH keys, device grants and nodes, and revoke again what must not have access. Then check the security groups, network rules, load balancers and VM labels.';
 const NEWER_STATE_WARNINGS = {
   known: [],
   partial: [

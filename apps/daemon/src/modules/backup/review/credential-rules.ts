@@ -6,7 +6,10 @@ import { hash } from 'node:crypto';
 import { type ProjectRoles, ROLES, type Role } from '@quorate/core/access/role';
 import { roleAllows } from '@quorate/core/access/role-allows';
 import { SshKeySchema } from '@quorate/core/api/cloud-init';
+import { deviceKind } from '@quorate/core/api/devices';
 import type { StoredKind } from '@quorate/core/browse/kinds';
+import type { DeviceMapping } from '@quorate/core/compute/device-assignment';
+import { formatSelector } from '@quorate/core/compute/passthrough';
 import type { ChangeKind } from '@quorate/core/restore/review';
 import { z } from 'zod';
 import { type Codec, createCodec } from '../../../platform/store/records';
@@ -194,4 +197,28 @@ export const sshKeysRule: CredentialRule<z.output<typeof SshKeysSchema>> = {
   codec: createCodec(SshKeysSchema),
   listGrants: ({ keys }) => keys.map(({ name, fingerprint }) => [fingerprint, `key ${name} (${fingerprint})`]),
   restrict: (target, { allows }) => ({ ...target, keys: target.keys.filter(({ fingerprint }) => allows(fingerprint)) }),
+};
+
+export const DeviceSchema = z.looseObject({ v: z.literal(1), name: z.string(), spec: deviceKind.responseSpec });
+
+const getMappingGrant = ({ node, id, address, serial }: DeviceMapping): string =>
+  `mapping:${JSON.stringify([node, id, address, serial])}`;
+
+/** A mapping gives hardware to the projects of its device, so it is a grant too, unless the device has no project. */
+export const deviceRule: CredentialRule<z.output<typeof DeviceSchema>> = {
+  storedKind: 'compute/devices',
+  kind: 'device',
+  codec: createCodec(DeviceSchema),
+  getName: ({ name }) => name,
+  listGrants: ({ spec: { projects, mappings } }) => [
+    ...projects.map((project): Grant => [`project:${project}`, `the grant to project ${project}`]),
+    ...(projects.length === 0 ? [] : mappings).map(
+      (mapping): Grant => [getMappingGrant(mapping), `the use of ${formatSelector(mapping)} on ${mapping.node}`],
+    ),
+  ],
+  restrict: (target, { allows }) => {
+    const projects = target.spec.projects.filter((project) => allows(`project:${project}`));
+    const mappings = target.spec.mappings.filter((entry) => projects.length === 0 || allows(getMappingGrant(entry)));
+    return { ...target, spec: { ...target.spec, projects, mappings } };
+  },
 };

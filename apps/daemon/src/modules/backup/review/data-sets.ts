@@ -38,6 +38,7 @@ const LIST_KINDS: readonly StoredKind[] = [
   'access/used-nonces',
   'access/users',
   'alerts/channels',
+  'compute/devices',
   'compute/ha-permits',
   'compute/ha-suspension',
   'compute/images',
@@ -60,10 +61,10 @@ const REVIEWED_KINDS: ReadonlySet<string> = new Set([...SINGLE_KINDS, ...LIST_KI
 const isReviewedKey = (key: string): boolean =>
   key.startsWith(keys.root) && REVIEWED_KINDS.has(getRecordKind(keyToPath(key)));
 
-/** A review writes nodes and SSH keys, so it must read their latest versions. */
+/** A review writes these records, so it must read their latest versions. */
+const WRITTEN_COMPUTE_PREFIXES = ['compute/devices/', 'compute/nodes/', 'compute/ssh-keys/'];
 const isOnlyDescribed = (prefix: string): boolean =>
-  prefix === 'restore-review/state' ||
-  (prefix.startsWith('compute/') && prefix !== 'compute/nodes/' && prefix !== 'compute/ssh-keys/');
+  prefix === 'restore-review/state' || (prefix.startsWith('compute/') && !WRITTEN_COMPUTE_PREFIXES.includes(prefix));
 
 /**
  * Reads the records at one revision that includes every acknowledged write. Throws the errors of an etcd read.

@@ -12,6 +12,7 @@ import { getAction, type RecordChange } from './change-list';
 import {
   apiTokenRule,
   type CredentialRule,
+  deviceRule,
   type Grant,
   groupRule,
   joinTokenRule,
@@ -60,6 +61,7 @@ export const keepRevocations = (input: MergeInput): MergeResult & { readonly has
     ...mergeKind(input, signInRule, isDeletedUser),
     ...mergeKind(input, sshKeysRule, isDeletedUser),
     ...mergeKind(input, groupRule),
+    ...mergeKind(input, deviceRule),
     ...mergeKind(input, joinTokenRule),
     ...mergeKind(input, apiTokenRule).map(withTokenRetention),
     ...users,

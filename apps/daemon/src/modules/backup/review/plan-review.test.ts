@@ -125,6 +125,32 @@ describe('revocations in a restore', () => {
   });
 });
 
+describe('device grants in a restore', () => {
+  const device = (projects: string[], nodes: string[]) => {
+    const mappings = nodes.map((node) => ({ node, address: '0000:01:00', id: '10de:2204' }));
+    return { 'compute/devices/gpu': { v: 1, id: 'a', name: 'gpu', spec: { type: 'pci', mappings, projects } } };
+  };
+  const expectDevice = ({ read }: ReturnType<typeof restore>, ...expected: Parameters<typeof device>) =>
+    expect({ 'compute/devices/gpu': read('compute/devices/gpu') }).toEqual(device(...expected));
+
+  it('keeps a grant revoked and a mapping removed, and returns the newer ones with the undo', () => {
+    const newer = device(['shop', 'new'], ['n1', 'n3']);
+    const restored = restore(newer, device(['shop', 'lab'], ['n1', 'n2']));
+    expectDevice(restored, ['shop'], ['n1']);
+    expect(restored.lines.toSorted()).toEqual(['device gpu changed', 'device gpu revoked']);
+    expect(restored.details).toContain('Stays revoked: the grant to project lab.');
+    expectDevice(switchData(restored.data, toDataSet(newer)), ['shop', 'new'], ['n1', 'n3']);
+  });
+
+  it('returns a deleted device without its grants, also in a second restore', () => {
+    const backup = device(['lab'], ['n1']);
+    const restored = restore({}, backup);
+    expectDevice(restored, [], ['n1']);
+    expect(restored.lines.toSorted()).toEqual(['device gpu added', 'device gpu revoked']);
+    expectDevice(switchData(restored.data, toDataSet(backup)), [], ['n1']);
+  });
+});
+
 describe('credentials that a restore has withheld', () => {
   const newer = toDataSet({
     ...user('bob', { role: 'admin' }),

@@ -21,6 +21,7 @@ import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import type { ChangeKind } from '@quorate/core/restore/review';
 import { z } from 'zod';
 import { getAction, type RecordChange } from './change-list';
+import { DeviceSchema } from './credential-rules';
 import { type DataSets, isUnchanged, pairRecords, parseRecord } from './data-sets';
 
 /** One difference of a record. */
@@ -43,7 +44,6 @@ const ServersSchema = z.object({
   ceph: z.object({ monitors: z.array(z.string()) }).nullish(),
   s3: z.object({ endpoint: z.string().nullish(), bucket: z.string().nullish() }).nullish(),
 });
-const DeviceSchema = z.object({ spec: z.looseObject({ projects: z.array(z.string()) }) });
 const SpecSchema = z.object({ spec: z.unknown() });
 /** The fields that say nothing about the effect of a record. */
 const BOOKKEEPING = /^(metadata|id|createdAt\w*|createdBy|updatedAt\w*|updatedBy)\b/;
@@ -89,16 +89,14 @@ export const describeResources = (data: DataSets): RecordChange[] => [
         ? describeFields(current.spec, target.spec)
         : [{ text: JSON.stringify((current ?? target)?.spec) }],
   }),
+  // `deviceRule` describes the grants, and the mappings of a device that is granted to a project now.
   ...describeKind(data, {
     storedKind: 'compute/devices',
     kind: 'device',
     schema: DeviceSchema,
-    compare: (current, target) => {
-      const added = (target?.spec.projects ?? []).filter((project) => !current?.spec.projects.includes(project));
-      const grants = added.map((project) => ({ text: `Project ${project} may use the device.`, opensAccess: true }));
-      return [...grants, ...describeFields(current?.spec ?? {}, target?.spec ?? {})];
-    },
-  }),
+    compare: (current, target) =>
+      describeFields({ mappings: current?.spec.mappings }, { mappings: target?.spec.mappings }),
+  }).filter(({ key }) => !parseRecord(DeviceSchema, data.current.get(key))?.spec.projects.length),
   // These kinds have secrets or URLs with passwords, so only the names of their fields are shown.
   ...describeFieldNames(data, 'compute/pools', 'pool'),
   ...describeFieldNames(data, 'compute/images', 'image'),
