@@ -159,6 +159,12 @@ describe('a restore request', () => {
     expect(await apply(second)).toEqual({ id: makeRequest().id });
   });
 
+  it('starts when the quorum has returned, although the status does not show that yet', async () => {
+    const first = await createService('n0', { hasQuorum: () => false });
+    await createService('n1');
+    expect(await apply(first)).toEqual({ id: makeRequest().id });
+  });
+
   it('is rejected if it reuses an expired idempotency key', async () => {
     const first = await createService('n0');
     await createService('n1');

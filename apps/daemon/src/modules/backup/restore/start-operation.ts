@@ -39,7 +39,8 @@ export const startRestore = (context: RestoreContext, name: string, request: Res
   startOnce(context, request, {
     snapshot: name,
     plan: async () => {
-      const { plan, source, voters } = await planLocally(context, name, context.signal);
+      // etcd has just stored the request, which proves the quorum. The observed status can be a second older.
+      const { plan, source, voters } = await planLocally({ ...context, hasQuorum: () => true }, name, context.signal);
       const failed = plan.checks.filter(({ outcome }) => outcome === 'failed');
       const [first] = failed;
       if (first !== undefined)
