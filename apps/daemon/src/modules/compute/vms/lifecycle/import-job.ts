@@ -22,6 +22,7 @@ import {
 } from '@quorate/core/compute/vm-import-calls';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
+import type { Clock } from '@quorate/kit/clock';
 import { z } from 'zod';
 import { findRemainingShare, remainingShareError } from '../../admission/pool-shares';
 import { hasLostItsNode } from '../ha/failover';
@@ -41,6 +42,10 @@ const PayloadSchema = z.object({
 });
 export type ImportPayload = z.infer<typeof PayloadSchema>;
 type Upload = { readonly node: string; readonly range: UploadRange; readonly body: Readable };
+
+/** Together with the attempts of `VM_JOB_RETRY`, an import survives about 30 minutes without its node. */
+const NODE_WAIT_MS = 2 * 60_000;
+const NODE_POLL_MS = 1_000;
 
 export const createImportTransfer = (deps: VmsDeps) => ({
   /** Throws `NOT_FOUND` unless a job is importing the VM, or `NODE_UNREACHABLE`. */
@@ -146,6 +151,25 @@ const runBootTest = async (deps: VmsDeps, task: TaskContext, spec: VmSpec): Prom
   }
 };
 
+/**
+ * Runs a step of an import. If the node is unreachable, the attempt fails only when the node responds again or after
+ * `NODE_WAIT_MS`. Otherwise the reboot of a node would use all attempts, and the undo would delete hours of work.
+ */
+export const delayFailureUntilNodeReturns = <T>(clock: Clock, task: TaskContext, step: Promise<T>): Promise<T> =>
+  step.catch(async (error: unknown) => {
+    const { record, run, call } = task;
+    if (run.signal.aborted || !isAppError(error, 'NODE_UNREACHABLE')) throw error;
+    run.progress({ percent: null, message: `waiting for node ${record.node}, which is unreachable` });
+    const isUnreachable = () =>
+      call(vmImportCalls.position, { jobId: run.id }).then(
+        () => false,
+        (cause: unknown) => isAppError(cause, 'NODE_UNREACHABLE'),
+      );
+    const deadline = clock.monotonic() + NODE_WAIT_MS;
+    while (clock.monotonic() < deadline && (await isUnreachable())) await clock.sleep(NODE_POLL_MS, run.signal);
+    throw error;
+  });
+
 export const createImportHandler = (deps: VmsDeps, watch: (task: VmTask) => void): TaskHandler =>
   defineProvisioningHandler(deps, {
     kind: 'vm.import',
@@ -156,7 +180,7 @@ export const createImportHandler = (deps: VmsDeps, watch: (task: VmTask) => void
       watch({ name, node: record.node, jobId: run.id });
       for (const note of payload.notes) run.log(note, 'note');
       const save = (spec: VmSpec) => updateTaskRecord(deps, { name, run }, (current) => ({ ...current, spec }));
-      const received = await receiveParts(deps, payload, task);
+      const received = await delayFailureUntilNodeReturns(deps.clock, task, receiveParts(deps, payload, task));
       // A description can understate the size of a disk, so this write can exceed a quota.
       await save(received);
       if (received.imported === undefined) return received;
