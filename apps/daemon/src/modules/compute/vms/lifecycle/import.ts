@@ -6,9 +6,10 @@ import type { ImportVmInput, PlanVmImportInput, VmImportPlan } from '@quorate/co
 import type { VmTask } from '@quorate/core/api/vms';
 import { getRequiredCapabilities } from '@quorate/core/compute/capabilities';
 import { listFirmwareKinds, listMissingFirmwareKinds, nameFirmwareVolumes } from '@quorate/core/compute/firmware';
+import { getPoolCapabilities, LOCAL_POOL } from '@quorate/core/compute/pool-types';
 import { isAllowed } from '@quorate/core/compute/project-limits';
-import type { VmSpec } from '@quorate/core/compute/vm';
-import type { ImportTarget, PlannedPart } from '@quorate/core/compute/vm-import-calls';
+import type { PoolLocation, VmSpec } from '@quorate/core/compute/vm';
+import type { ImportPart, ImportTarget, PlannedPart } from '@quorate/core/compute/vm-import-calls';
 import { pickVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
 import { planImportedHardware } from '@quorate/core/vm-import/plan';
@@ -65,6 +66,27 @@ const planParts = ({ hardware, parts }: PlanVmImportInput, spec: VmSpec): Planne
   });
 };
 
+/**
+ * Returns the most bytes that an import occupies in each pool at any time. A disk usually needs at least as much space
+ * as its file. The node receives one part after another, and stores an image until it has converted that image.
+ */
+export const estimateImportSpace = (parts: readonly ImportPart[], pool: Pick<PoolLocation, 'name' | 'type'>) => {
+  let diskBytes = 0;
+  let peakBytes = 0;
+  let largestImageBytes = 0;
+  for (const { format, storedBytes, sizeBytes } of parts) {
+    const bytes = storedBytes ?? sizeBytes ?? 0;
+    const imageBytes = format === 'raw' || format === 'vma' ? 0 : bytes;
+    diskBytes += bytes;
+    peakBytes = Math.max(peakBytes, diskBytes + imageBytes);
+    largestImageBytes = Math.max(largestImageBytes, imageBytes);
+  }
+  if (getPoolCapabilities(pool).storesFiles) return [{ name: pool.name, bytes: peakBytes }];
+  // The node's local pool holds both the image and its conversion.
+  const temporary = largestImageBytes === 0 ? [] : [{ name: LOCAL_POOL, bytes: 2 * largestImageBytes }];
+  return [{ name: pool.name, bytes: diskBytes }, ...temporary];
+};
+
 const planVm = async (deps: VmsDeps, options: PlanVmImportInput & InProject, context: RequestContext) => {
   const { name, project, start, hardware, parts, sourceIsOff } = options;
   if (hardware.disks.length === 0) throw invalidInput('the source VM has no disk');
@@ -95,10 +117,7 @@ const planVm = async (deps: VmsDeps, options: PlanVmImportInput & InProject, con
     project,
     cpus,
     memoryBytes: start ? memoryBytes : 0,
-    // The converted disks usually need at least as much space as their files.
-    pools: [
-      { name: pool.name, bytes: parts.reduce((sum, part) => sum + (part.storedBytes ?? part.sizeBytes ?? 0), 0) },
-    ],
+    pools: estimateImportSpace(parts, pool),
     nics,
     labels,
     node: options.node,
