@@ -110,6 +110,18 @@ it.each(['crashed', 'powered-off'] as const)('does not wait for a VM without HA 
   expect(await readRecord(db)).toMatchObject({ desired: 'running' });
 });
 
+it('does not wait for a VM that is still being imported', async () => {
+  const db = await recordVm(n1, { name: 'db', startOrder: 10 });
+  const web = await recordVm(n2, { name: 'web' });
+  const replica = start();
+  expect(await replica.findEarlier(web)).toBe(10);
+
+  const record = (await readRecord(db)) ?? expect.unreachable();
+  const task = { jobId: '1', kind: 'vm.import', isDone: false, requestId: '', generation: 1 } as const;
+  await server.client.txn({ compares: [], then: [vms().put({ ...record, task })] }, { signal });
+  await expect.poll(() => replica.findEarlier(web), { timeout: 10_000 }).toBeUndefined();
+});
+
 it('shares one time limit among the start orders, and then gives each order the time to start', async () => {
   await recordVm(n1, { name: 'dns', startOrder: 10 });
   await recordVm(n1, { name: 'db', startOrder: 20 });

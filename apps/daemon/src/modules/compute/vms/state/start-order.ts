@@ -5,7 +5,7 @@
 
 import type { NodeInfo } from '@quorate/core/compute/node';
 import { createStartBarrier, getMaxBootWaitMs } from '@quorate/core/compute/start-order';
-import type { TaskKindName } from '@quorate/core/compute/task-kinds';
+import { hasTaskTrait, type TaskKindName } from '@quorate/core/compute/task-kinds';
 import { hasProcess } from '@quorate/core/compute/vm';
 import type { StartTurns } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -140,7 +140,7 @@ const findWaitReason = (
   vm: VmResource,
   { info, awaitedNodes, connectedNodes }: NodeStates,
 ): Reason | null => {
-  const { node, spec } = vm.value;
+  const { node, spec, task } = vm.value;
   if (awaitedNodes?.includes(node)) return 'absent';
   if (!info?.isAlive) {
     if (awaitedNodes !== null) return spec.ha ? 'stopped' : null;
@@ -154,7 +154,8 @@ const findWaitReason = (
   const hasExited = report?.node === node && (report.state === 'crashed' || report.state === 'powered-off');
   if (hasExited && !willBeStarted(vm)) return null;
   const hasStarted = report?.node === node && hasProcess(report.state) && report.state !== 'starting';
-  // An instant restore can wait for its backup without a limit.
-  if (!hasStarted) return spec.restore === undefined ? 'stopped' : null;
+  // An instant restore can wait for its backup without a limit, and the disks of a new VM can take hours to write.
+  const isIncomplete = spec.restore !== undefined || (task?.isDone === false && hasTaskTrait(task.kind, 'createsVm'));
+  if (!hasStarted) return isIncomplete ? null : 'stopped';
   return findBooting(deps, vm);
 };
