@@ -121,11 +121,15 @@ const discardImage = async (context: ImageContext, name: string): Promise<void> 
   await deleteImage(context, name);
 };
 
-/** Deletes the incomplete images that a dead agent left behind. Their names contain the time of their creation. */
+/**
+ * Deletes the incomplete images that a dead agent left behind. Their names contain the time of their creation. An image
+ * that a client has open is kept, because the upload of an imported VM can take days.
+ */
 export const sweepImages = async (context: ImageContext): Promise<void> => {
   for (const name of await listNames(context)) {
     const ageMs = context.nowMs() - Number.parseInt(name.slice(INCOMPLETE_PREFIX.length), 10);
-    if (name.startsWith(INCOMPLETE_PREFIX) && ageMs > ABANDONED_MS) await discardImage(context, name);
+    const isOld = name.startsWith(INCOMPLETE_PREFIX) && ageMs > ABANDONED_MS;
+    if (isOld && (await context.ceph.listWatchers(name)).length === 0) await deleteImage(context, name);
   }
 };
 
