@@ -119,6 +119,7 @@ describe.skipIf(installedQemu === null)('importing an image on a node', () => {
     ['qcow2', 'qcow2'],
     ['qcow2 -c', 'qcow2'],
     ['qcow2 -o compat=0.10', 'qcow2'],
+    ['qcow2 -o extended_l2=on', 'qcow2'],
     ['vmdk', 'qcow2'],
     ['vmdk -o subformat=streamOptimized', 'qcow2'],
     ['vpc', 'qcow2'],

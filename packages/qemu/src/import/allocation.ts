@@ -14,6 +14,7 @@ const SECTOR = 512;
 /** The limit of QEMU for a qcow2 L1 table. It also bounds the memory that a hostile header can request here. */
 const MAX_TABLE_BYTES = 32 * 2 ** 20;
 const QCOW2 = { offsetMask: 0x00ff_ffff_ffff_fe00n, isCompressed: 1n << 62n, isZero: 1n, hasSubclusters: 16n };
+const SUBCLUSTERS = 32;
 const VMDK = { directoryAtEnd: 2n ** 64n - 1n, isCompressed: 1 << 16, maxTableEntries: 512, markerBytes: 12 };
 
 /**
@@ -22,12 +23,14 @@ const VMDK = { directoryAtEnd: 2n ** 64n - 1n, isCompressed: 1 << 16, maxTableEn
  */
 export const findQcow2End = async (file: ImageFile): Promise<number> => {
   const header = await file.read(0, SECTOR);
-  if (header.readUInt32BE(4) >= 3 && (header.readBigUInt64BE(72) & QCOW2.hasSubclusters) !== 0n) return 0;
+  const hasSubclusters = header.readUInt32BE(4) >= 3 && (header.readBigUInt64BE(72) & QCOW2.hasSubclusters) !== 0n;
+  const entryBytes = hasSubclusters ? 16 : 8;
   const clusterBits = header.readUInt32BE(20);
   const clusterBytes = 2 ** clusterBits;
   const virtualBytes = Number(header.readBigUInt64BE(24));
   const offsetBits = BigInt(62 - (clusterBits - 8));
-  const findClusterEnd = (entry: bigint, guestOffset: number): number => {
+  const findClusterEnd = (l2: Buffer, position: number, guestOffset: number): number => {
+    const entry = l2.readBigUInt64BE(position);
     if ((entry & QCOW2.isCompressed) !== 0n) {
       const start = Number(BigInt.asUintN(Number(offsetBits), entry));
       const moreSectors = Number(BigInt.asUintN(clusterBits - 8, entry >> offsetBits));
@@ -35,9 +38,11 @@ export const findQcow2End = async (file: ImageFile): Promise<number> => {
       return (Math.floor(start / SECTOR) + moreSectors) * SECTOR + 1;
     }
     const start = Number(entry & QCOW2.offsetMask);
-    return start === 0 || (entry & QCOW2.isZero) !== 0n
-      ? 0
-      : start + Math.min(clusterBytes, virtualBytes - guestOffset);
+    if (start === 0 || (entry & QCOW2.isZero) !== 0n) return 0;
+    // The last four bytes of an extended entry have a bit for each allocated subcluster.
+    const subclusters = hasSubclusters ? SUBCLUSTERS - Math.clz32(l2.readUInt32BE(position + 12)) : SUBCLUSTERS;
+    const dataBytes = (subclusters * clusterBytes) / SUBCLUSTERS;
+    return dataBytes === 0 ? 0 : start + Math.min(dataBytes, virtualBytes - guestOffset);
   };
   const l1Bytes = Math.min(header.readUInt32BE(36) * 8, MAX_TABLE_BYTES);
   const l1 = await file.read(Number(header.readBigUInt64BE(40)), l1Bytes);
@@ -47,9 +52,9 @@ export const findQcow2End = async (file: ImageFile): Promise<number> => {
     if (l2Offset === 0) continue;
     const l2 = await file.read(l2Offset, clusterBytes);
     end = Math.max(end, l2Offset + clusterBytes);
-    for (let position = 0; position < l2.length; position += 8) {
-      const guestOffset = ((l1Position / 8) * (clusterBytes / 8) + position / 8) * clusterBytes;
-      end = Math.max(end, findClusterEnd(l2.readBigUInt64BE(position), guestOffset));
+    for (let position = 0; position < l2.length; position += entryBytes) {
+      const guestOffset = ((l1Position / 8) * (clusterBytes / entryBytes) + position / entryBytes) * clusterBytes;
+      end = Math.max(end, findClusterEnd(l2, position, guestOffset));
     }
   }
   return end;
