@@ -19,10 +19,9 @@ import { followTask } from './vm-task';
 type Upload = { readonly task: VmTask; readonly source: Source };
 
 /**
- * Returns when the node has all parts or the job has ended. If the upload fails and could not be resumed either, the
- * job is canceled.
+ * Returns when the node has all parts. If the upload fails and could not be resumed either, the job is canceled.
  *
- * @throws The errors of `uploadImport`.
+ * @throws The errors of `uploadImport`, and the error of a job that has failed during the upload.
  */
 export const uploadSource = async (session: Session, client: QuorateClient, upload: Upload): Promise<void> => {
   const { name, jobId } = upload.task;
@@ -39,14 +38,17 @@ export const uploadSource = async (session: Session, client: QuorateClient, uplo
     sleep: (ms) => systemClock.sleep(ms, signal),
   };
   const readers = new Map(upload.source.parts.map(({ id, read }) => [id, read]));
+  let isReceived: boolean;
   try {
-    await uploadImport({ name, jobId, readers }, ports).finally(display.end);
+    isReceived = await uploadImport({ name, jobId, readers }, ports).finally(display.end);
   } catch (error) {
     const isClusterUnavailable = isAppError(error) && isRetryableQueryError(error);
     if (!signal.aborted && !isClusterUnavailable) await cancelImport(session, client, jobId);
     else if (!isJson) terminal.err(`${describeInterruption(upload)}\n`);
     throw error;
   }
+  // The job has ended or is being undone, and a command with `--no-wait` must report that too.
+  if (!isReceived) await followTask(session, client, jobId);
 };
 
 /** Waits for the undo, so that the VM's name is free when the command exits. A failure leaves that to the timeout. */
