@@ -61,3 +61,9 @@ describe('a disk whose other files only the XML names', () => {
     expect(hardware.disks).toMatchObject([{ capacityBytes: 2 ** 20 }]);
   });
 });
+
+it('lists the internal snapshots of a qcow2 file as not carried over', async () => {
+  const listOmitted = async (header: string) => (await open(QCOW2, header)).hardware.omitted.join('\n');
+  expect(await listOmitted(`${QCOW2_HEADER.padEnd(63, '\0')}\x02`)).toContain('internal snapshots of vda (2)');
+  expect(await listOmitted(QCOW2_HEADER)).not.toContain('snapshots');
+});

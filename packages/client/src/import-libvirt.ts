@@ -1,9 +1,15 @@
 /** Opens a libvirt domain for an import. The CLI and the dashboard each find the files of its parts. */
-import { findHeaderProblem, IMAGE_HEADER_BYTES, readQcow2Header } from '@quorate/core/compute/image-header';
+import {
+  findHeaderProblem,
+  IMAGE_HEADER_BYTES,
+  type Qcow2Header,
+  readQcow2Header,
+} from '@quorate/core/compute/image-header';
 import { ImportPartSchema } from '@quorate/core/compute/vm-import-calls';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type LibvirtDomain, MAX_DOMAIN_XML_LENGTH, parseLibvirtDomain } from '@quorate/core/vm-import/libvirt';
 import type { LibvirtLocation, LibvirtPart } from '@quorate/core/vm-import/libvirt-devices';
+import { toBoundedList } from '@quorate/core/vm-import/source-text';
 import type { ImportSource, SourceFile } from './import-sources';
 
 /** Returns the end of a hint that says how the user selects a file for a part. A `name` of null selects no file. */
@@ -51,11 +57,15 @@ export const openLibvirtSource = async (
   );
   const { disks, firmwareParts, notes } = hardware;
   const getCapacity = (id: string | null) => opened.find(({ part }) => part.id === id)?.capacityBytes;
+  const snapshots = opened.map(
+    ({ part, snapshotCount }) => snapshotCount > 0 && `internal snapshots of ${part.id} (${snapshotCount})`,
+  );
   return {
     hardware: {
       ...hardware,
       disks: disks.map((disk) => ({ ...disk, capacityBytes: getCapacity(disk.part) ?? disk.capacityBytes })),
       firmwareParts: { ...firmwareParts, ...Object.fromEntries(omitted.map(({ kind }) => [kind, null])) },
+      omitted: toBoundedList([...snapshots, ...hardware.omitted]),
       notes: [...omitted.map(({ id }) => `The ${id} file is not imported, so the VM gets new state.`), ...notes],
     },
     parts: opened.map(({ part }) => part),
@@ -82,9 +92,13 @@ const openPart = async (part: LibvirtPart, file: PartFile | undefined, describeC
   if (format === 'raw' && (driver === null || !file.isNamedByXml)) await rejectContainer(id, file);
   const read = (offset: number) => file.readPart({ offset: 0, length: sizeBytes }, offset);
   const rawBytes = format === 'raw' ? sizeBytes : undefined;
-  const capacityBytes = format === 'qcow2' ? await readQcow2Capacity(id, file, describeChoice) : rawBytes;
+  const header = format === 'qcow2' ? await readStandaloneHeader(id, file, describeChoice) : null;
   requireMergedCopy(part, file, describeChoice);
-  return { capacityBytes, part: { id, format, sizeBytes, storedBytes, read } };
+  return {
+    capacityBytes: header?.virtualBytes ?? rawBytes,
+    snapshotCount: header?.snapshotCount ?? 0,
+    part: { id, format, sizeBytes, storedBytes, read },
+  };
 };
 
 /** The content never selects the format, but it can show that the user's file does not have the format of the XML. */
@@ -121,14 +135,14 @@ const requireMergedCopy = (
 };
 
 /** Rejects a file that refers to other files before it is uploaded. The node checks that again. */
-const readQcow2Capacity = async (
+const readStandaloneHeader = async (
   id: string,
   { read, path, sizeBytes }: SourceFile,
   describeChoice: DescribeChoice,
-): Promise<number> => {
+): Promise<Qcow2Header> => {
   const header = readQcow2Header(await read({ offset: 0, length: Math.min(sizeBytes, IMAGE_HEADER_BYTES) }));
   const problem = header === null ? 'is not a qcow2 file, although the XML says so' : findHeaderProblem(header);
-  if (header !== null && problem === null) return header.virtualBytes;
+  if (header !== null && problem === null) return header;
   throw new AppError('IMPORT_SOURCE_INVALID', {
     message: `${path} ${problem}`,
     hint: `Create a standalone copy with "qemu-img convert -O qcow2 ${path} ${id}.qcow2", and ${describeChoice(id, `${id}.qcow2`)}.`,

@@ -35,6 +35,8 @@ export type Qcow2Header = {
   readonly hasDataFile: boolean;
   readonly isEncrypted: boolean;
   readonly isCorrupt: boolean;
+  /** The number of internal snapshots. */
+  readonly snapshotCount: number;
 };
 
 /** Parses the qcow2 header at the start of a file. Returns null if the file is not a qcow2 image. */
@@ -55,6 +57,7 @@ export const readQcow2Header = (head: Uint8Array): Qcow2Header | null => {
     hasDataFile: (features & QCOW2.hasDataFile) !== 0n,
     isEncrypted: view.getUint32(32) !== 0,
     isCorrupt: (features & QCOW2.isCorrupt) !== 0n,
+    snapshotCount: view.getUint32(60),
   };
 };
 

@@ -70,6 +70,11 @@ describe('parseLibvirtDomain', () => {
     });
   });
 
+  it('lists the vCPUs that are not plugged in', () => {
+    const vm = read(buildDomain().replace('<vcpu>', `<vcpu current='1'>`));
+    expect(vm).toMatchObject({ cpus: 1, omitted: ['vcpu (CPU hotplug up to 2 vCPUs)'] });
+  });
+
   it('lists every element and attribute that it does not consume, without secrets', () => {
     const extra = `<currentMemory>524288</currentMemory><future>hunter2</future>
       <qemu:commandline xmlns:qemu='x'><qemu:arg value='hunter2'/></qemu:commandline>`;

@@ -74,7 +74,7 @@ const readSize = (domain: XmlNode) => {
   take(vcpu, { placement: /^static$/ });
   const maximum = takeText(vcpu) || '1';
   const cpus = parseCount(takeAttribute(vcpu, 'current') || maximum, 'number of vCPUs');
-  return { cpus, memoryBytes: Math.ceil(bytes / MIB) * MIB };
+  return { cpus, maxCpus: Number(maximum), memoryBytes: Math.ceil(bytes / MIB) * MIB };
 };
 
 const readPlatform = (domain: XmlNode): Pick<ExportedHardware, 'arch' | 'chipset' | 'isWindows'> => {
@@ -203,6 +203,7 @@ export const parseLibvirtDomain = (xml: string): LibvirtDomain => {
   const { part: variables, ...firmware } = readUefi(domain, platform.arch);
   const { part: tpmState, tpm } = readTpm(domain, uuid);
   const { parts, ...devices } = readLibvirtDevices(domain);
+  const { maxCpus, ...size } = readSize(domain);
   const texts = [takeText(domain, 'title'), takeText(domain, 'description')];
   const vm = {
     format: 'libvirt' as const,
@@ -213,7 +214,7 @@ export const parseLibvirtDomain = (xml: string): LibvirtDomain => {
     settings: {},
     tpm,
     firmwareParts: { firmwareVars: variables?.id ?? null, tpmState: tpmState?.id ?? null },
-    ...readSize(domain),
+    ...size,
     ...platform,
     ...firmware,
     ...devices,
@@ -226,6 +227,7 @@ export const parseLibvirtDomain = (xml: string): LibvirtDomain => {
   const hasAddresses = find(domain, 'devices')?.children.some((device) => find(device, 'address') !== undefined);
   const omitted = toBoundedList([
     ...listUnconsumed(domain, listing),
+    maxCpus > size.cpus && `vcpu (CPU hotplug up to ${maxCpus} vCPUs)`,
     hasAddresses === true && 'address (of each device)',
   ]);
   return {

@@ -74,7 +74,7 @@ virtio1: local-lvm:vm-100-disk-1,discard=on,iothread=1,serial=DATA%2D1
           bootPosition: null,
         },
       ],
-      ...{ cdromBootPosition: 1, omitted: [], notes: [] },
+      ...{ cdromBootPosition: 1, omitted: ['sockets (CPU topology)'], notes: [] },
     });
   });
 
@@ -86,6 +86,11 @@ virtio1: local-lvm:vm-100-disk-1,discard=on,iothread=1,serial=DATA%2D1
       nics: [{ network: 'user', bootPosition: 1 }],
     });
     expect(vm.omitted).toEqual(['tpmstate0 (TPM 1.2)']);
+  });
+
+  it('lists the vCPUs that are not plugged in', () => {
+    const vm = read(`sockets: 1\ncores: 4\nvcpus: 3\n${DISK}`);
+    expect(vm).toMatchObject({ cpus: 3, omitted: ['cores (CPU hotplug up to 4 vCPUs)'] });
   });
 
   it('reads the old syntax of the boot order', () => {

@@ -18,12 +18,15 @@ const toCount = (name: string, text: string | undefined, fallback: number): numb
 };
 
 const readSize = (config: ProxmoxConfig) => {
-  const takeCount = (key: string, fallback: number) => toCount(key, config.take(key), fallback);
+  const maxCpus = toCount('sockets', config.get('sockets'), 1) * toCount('cores', config.get('cores'), 1);
+  const cpus = toCount('vcpus', config.take('vcpus'), maxCpus);
+  // A VM in Quorate has one socket, and no spare slots for vCPUs.
+  config.take('sockets', /^1$/);
+  config.explain('sockets', 'CPU topology');
+  if (cpus === maxCpus) config.take('cores');
+  else config.explain('cores', `CPU hotplug up to ${maxCpus} vCPUs`);
   const memoryMib = toCount('memory', config.open('memory', 'current').take('current'), DEFAULT_MEMORY_MIB);
-  return {
-    cpus: takeCount('vcpus', takeCount('sockets', 1) * takeCount('cores', 1)),
-    memoryBytes: memoryMib * 2 ** 20,
-  };
+  return { cpus, memoryBytes: memoryMib * 2 ** 20 };
 };
 
 const readPlatform = (config: ProxmoxConfig): Pick<ExportedHardware, 'arch' | 'chipset' | 'isWindows'> => {
