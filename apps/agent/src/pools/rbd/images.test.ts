@@ -4,7 +4,9 @@ import { sweepImages } from './images';
 
 it('sweeps an old incomplete image unless a client has it open', async () => {
   const nowMs = 30 * 3_600_000;
-  const [abandoned, uploading, recent] = ['.quorate-part-0-a', '.quorate-part-0-b', `.quorate-part-${nowMs}-c`];
+  const abandoned = '.quorate-part-0-a';
+  const uploading = '.quorate-part-0-b';
+  const recent = `.quorate-part-${nowMs}-c`;
   const images = new Set([abandoned, uploading, recent, 'web-disk0.raw']);
   const blocklisted: string[] = [];
   const ceph: Partial<CephTools> = {

@@ -101,6 +101,7 @@ const registerStorage: NonNullable<FakeNode['registerHandlers']> = (agent) => {
     ...addVolumes(...parts.flatMap(({ targets }) => targets.map(({ volume }) => volume))),
     notes: [],
   }));
+  handle(vmImportCalls.position, async () => ({ state: 'waiting' as const }));
   handle(vmImportCalls.discard, async () => ({}));
   handle(firmwareCalls.create, async ({ volumes }) => addVolumes(...Object.values(volumes)));
   handle(seedCalls.create, async ({ vm }) => addVolumes(vm.seed));
@@ -364,6 +365,21 @@ describe.each(CASES)('$kind', ({ kind, isStopped, request, lastCall = vmCalls.sp
     expect(wasChangedEarly).toBe(false);
     holdCalls(() => false);
   });
+});
+
+it('keeps an import in its attempt until its node is reachable again', async () => {
+  const replica = await start('running');
+  n1.afterCall = async (call) => {
+    if (call === vmImportCalls.receive || call === vmImportCalls.position)
+      throw new AppError('NODE_UNREACHABLE', { message: 'n1 is down' });
+  };
+  const { jobId } = await importVm(replica);
+  await untilJob(replica, jobId, {
+    attempts: 1,
+    progress: { message: expect.stringContaining('waiting for node n1') },
+  });
+  n1.afterCall = async () => undefined;
+  await untilJob(replica, jobId, { phase: 'succeeded', attempts: 2 });
 });
 
 /** Returns the ID of a job whose replica has died at the failpoint. */

@@ -17,7 +17,8 @@ it.each(['raw', 'vma'] as const)('needs no temporary space for the format %s', (
 });
 
 it('counts an image and its conversion, together with the disks that were received before', () => {
-  const [large, small] = [toPart('qcow2', 100), toPart(null, 10)];
+  const large = toPart('qcow2', 100);
+  const small = toPart(null, 10);
   expect(estimateImportSpace([large, small], NAS)).toEqual([{ name: 'nas', bytes: 200 }]);
   expect(estimateImportSpace([small, large], NAS)).toEqual([{ name: 'nas', bytes: 210 }]);
 });

@@ -241,6 +241,23 @@ describe('a default pool in Ceph', () => {
     expect(await plan({ pool: 'nas', ha: true })).toMatchObject({ pool: 'nas', ha: true });
   });
 
+  it('is not chosen for an import whose images do not fit into the local pool twice', async () => {
+    const local = { place: { name: 'local', type: 'dir', path: null } as const, nodes: ['n1'], isShared: false };
+    const node = Object.assign(fakeNode('n1'), { getFreeBytes: () => 15 * 2 ** 30 });
+    const { vms } = startReplica(server.client, {
+      nodes: [node],
+      pools: [...pools, { ...local, supportsLocks: null }],
+    });
+    const hardware = parseOvf(buildOvf({ memoryMib: 64, nics: [] }));
+    const plan = (format: string) => {
+      const parts = [{ id: 'disk0.vmdk', format, sizeBytes: 10 * 2 ** 30 }];
+      const input = PlanVmImportInputSchema.parse({ name: 'erp', hardware, parts });
+      return vms.planImport({ ...input, project: 'default' }, requestWithKey('erp'));
+    };
+    expect(await plan('raw')).toMatchObject({ pool: 'ceph' });
+    await expect(plan('vmdk')).rejects.toMatchObject({ code: 'POOL_FULL', message: expect.stringContaining('local') });
+  });
+
   it('is rejected in the plan of a migration if the VM has snapshots', async () => {
     const replica = start();
     await create(replica, { name: 'web', powerState: 'stopped' });
