@@ -37,17 +37,17 @@ const toggleCorruptFlag = (disk: string): void => {
 };
 
 describe.skipIf(installedQemu === null)('VM snapshots', () => {
-  it('boots the guest from the reverted disks if the memory was saved with other NICs', async () => {
+  const nic = { network: DEFAULT_NETWORK, mac: '52:54:00:00:00:01', address: null, forwards: [] };
+  it.each([
+    ['other NICs', [nic, { ...nic, mac: '52:54:00:00:00:02' }]],
+    ['another MTU', [{ ...nic, network: { ...DEFAULT_NETWORK, mtu: 1_280 } }]],
+  ])('boots the guest from the reverted disks if the memory was saved with %s', async (_, nics) => {
     const node = await openTestNode();
-    const nic = { network: DEFAULT_NETWORK, mac: '52:54:00:00:00:01', address: null, forwards: [] };
     const vm = await node.boot({ nics: [nic] });
     await vm.terminal.type('CW', 'disk 1');
     const snapshots = [await node.call(vmCalls.snapshot, { ...vm, name: 'before', hasMemory: true })];
     await vm.terminal.type('CW', 'disk 2');
-    await node.call(vmCalls.define, {
-      ...vm,
-      spec: { ...vm.spec, snapshots, nics: [nic, { ...nic, mac: '52:54:00:00:00:02' }] },
-    });
+    await node.call(vmCalls.define, { ...vm, spec: { ...vm.spec, snapshots, nics } });
 
     const status = await node.call(vmCalls.revert, { ...vm, name: 'before', hasMemory: true });
     expect(status).toMatchObject({

@@ -1,4 +1,5 @@
-import { getNicAddresses, type SnapshotMemory, type VmDisk, type VmSnapshot } from '@quorate/core/compute/vm';
+import { getGuestNics } from '@quorate/core/compute/overlay';
+import type { SnapshotMemory, VmDisk, VmSnapshot } from '@quorate/core/compute/vm';
 import {
   findDisk,
   getAllDisks,
@@ -153,7 +154,7 @@ const describeProcess = async (
   machineType: await queryMachineType(vm.requireMonitor('the QEMU process has exited')),
   settings: getVmSettings(run.spec),
   accel: run.accel,
-  nics: getNicAddresses(run.spec.nics),
+  nics: getGuestNics(run.spec.nics),
   defaultRouteMac: run.defaultRouteMac,
   networkBackend: run.networkBackend,
 });

@@ -849,6 +849,7 @@ type VmStatus struct {
 				Address nullable.Nullable[string] `json:"address"`
 				Mac     string                    `json:"mac"`
 				Model   *string                   `json:"model,omitempty"`
+				Mtu     *int64                    `json:"mtu,omitempty"`
 				Slot    *int64                    `json:"slot,omitempty"`
 			} `json:"nics"`
 			Settings struct {

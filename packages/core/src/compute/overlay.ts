@@ -6,7 +6,7 @@
 import { getLocalName } from '../resources/names';
 import { getEui64Address } from './ip-ranges';
 import { OVERLAY_MTU } from './network-state';
-import type { NetworkConfig, VmNic } from './vm';
+import { getSlot, type NetworkConfig, type SnapshotMemory, type VmNic } from './vm';
 
 /** The two halves of the offset basis of FNV, and the lower half of its prime, which is 2^40 + 0x1b3. */
 const FNV = { high: 0xcbf29ce4, low: 0x84222325, prime: 0x1b3 };
@@ -35,6 +35,19 @@ export const getOverlayMtu = ({ mtu }: Pick<NetworkConfig, 'mtu'>): number => mt
  */
 export const getGuestMtu = (network: Pick<NetworkConfig, 'mtu' | 'type'>): number | undefined =>
   network.type === 'overlay' ? getOverlayMtu(network) : network.mtu;
+
+/** Returns the addresses, the slot, the model and the MTU of each NIC, which a running guest holds in its memory. */
+export const getGuestNics = (nics: readonly VmNic[]): SnapshotMemory['nics'] =>
+  nics.map(({ mac, address, slot, model, network }, index) => {
+    const mtu = getGuestMtu(network);
+    return {
+      mac,
+      address,
+      ...(getSlot({ slot }, index) !== index && { slot }),
+      ...(model && { model }),
+      ...(mtu && { mtu }),
+    };
+  });
 
 /**
  * Returns the network's unique local /64 (RFC 4193), as four groups followed by `::/64`. The global ID is the FNV-1a

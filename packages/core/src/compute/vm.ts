@@ -174,8 +174,12 @@ const SnapshotMemorySchema = z.object({
   machineType: MachineTypeSchema,
   settings: z.object(VM_SETTING_FIELDS),
   accel: z.enum(['kvm', 'tcg']),
-  /** The NICs that the guest has configured. */
-  nics: z.array(VmNicSchema.pick({ mac: true, address: true, slot: true, model: true })).max(MAX_NICS),
+  /** The NICs that the guest has configured. `mtu` is absent for Ethernet's default. */
+  nics: z
+    .array(
+      VmNicSchema.pick({ mac: true, address: true, slot: true, model: true }).extend({ mtu: MtuSchema.optional() }),
+    )
+    .max(MAX_NICS),
   /** The NIC through which the guest has its default route, or null for none. Default: as in the VM's spec. */
   defaultRouteMac: VmNicSchema.shape.mac.nullish(),
   networkBackend: NetworkBackendSchema,
@@ -308,17 +312,6 @@ export const getOwnedVolumes = ({
   ...unusedDisks.map(({ volume }) => volume),
   ...snapshots.flatMap(({ memory }) => (memory && locateMemoryVolume({ disks }, memory.volumeName)) ?? []),
 ];
-
-/**
- * Returns the addresses, the slot and the model of each NIC, which a running guest holds in its memory.
- */
-export const getNicAddresses = (nics: readonly VmNic[]): SnapshotMemory['nics'] =>
-  nics.map(({ mac, address, slot, model }, index) => ({
-    mac,
-    address,
-    ...(getSlot({ slot }, index) !== index && { slot }),
-    ...(model && { model }),
-  }));
 
 /** Returns true if the list contains a volume with the same pool and name. */
 export const includesVolume = (volumes: readonly Volume[], { pool, name }: Volume): boolean =>

@@ -8,8 +8,8 @@ import { getDefaultRouteMac } from '@quorate/core/compute/default-route';
 import type { Forward } from '@quorate/core/compute/forward';
 import { findBackendMismatch, hasOverlayNic } from '@quorate/core/compute/network-backend';
 import { getNicModel } from '@quorate/core/compute/nic-options';
-import { getGuestMtu } from '@quorate/core/compute/overlay';
-import { getNicAddresses, type VmSpec } from '@quorate/core/compute/vm';
+import { getGuestMtu, getGuestNics } from '@quorate/core/compute/overlay';
+import type { VmSpec } from '@quorate/core/compute/vm';
 import { buildNicDevice, nicDeviceId } from '@quorate/qemu/hardware/devices';
 import { removeDevice } from '@quorate/qemu/hot-plug';
 import type { Qmp } from '@quorate/qemu/qmp';
@@ -53,7 +53,7 @@ export const NIC_DEVICE: Device = {
   // The guest in the memory is configured for the old network, and QEMU cannot load the state of a NIC into a NIC with
   // another backend.
   findMemoryMismatch: ({ networks }, spec, memory) => {
-    const hasOtherNics = !isDeepStrictEqual(memory.nics, getNicAddresses(spec.nics));
+    const hasOtherNics = !isDeepStrictEqual(memory.nics, getGuestNics(spec.nics));
     const hasOtherBackend = findBackendMismatch(spec, memory.networkBackend, networks.backend) !== null;
     return hasOtherNics || hasOtherBackend ? 'its network configuration has changed' : null;
   },

@@ -4,9 +4,10 @@ import type { VmMovePlan } from '@quorate/core/api/vm-move';
 import { toPlacementVm } from '@quorate/core/compute/cluster-load';
 import { listBackends } from '@quorate/core/compute/load-balancer';
 import { getVlan } from '@quorate/core/compute/nic-options';
+import { getGuestNics } from '@quorate/core/compute/overlay';
 import { findRuleViolations } from '@quorate/core/compute/placement';
 import { findVmGroups, usesSecurityGroups } from '@quorate/core/compute/security-groups';
-import { getNicAddresses, getSlot, type VmNic, type VmSpec } from '@quorate/core/compute/vm';
+import { getSlot, type VmNic, type VmSpec } from '@quorate/core/compute/vm';
 import { compileSelector } from '@quorate/core/resources/label-selector';
 import { createSchedulesStore } from '../../../jobs/schedules/store';
 import { isScheduleOf, readBackupSchedules } from '../../backup-policies/coverage';
@@ -75,12 +76,12 @@ export const describeMoveEffects = async (deps: VmsDeps, move: PlannedMove, sign
 
 const listNetworkNotes = ({ vm, spec, nics }: PlannedMove): string[] => {
   if (nics === null) return [];
-  const addresses = getNicAddresses(nics);
-  const hasNewAddresses = !isDeepStrictEqual(addresses, getNicAddresses(vm.value.spec.nics));
+  const guestNics = getGuestNics(nics);
+  const hasNewSettings = !isDeepStrictEqual(guestNics, getGuestNics(vm.value.spec.nics));
   const unfiltered = nics.flatMap((nic, index) =>
     nic.network.type === 'bridge' && !nic.antiSpoofing ? [getSlot(nic, index)] : [],
   );
-  const outdated = spec.snapshots.filter(({ memory }) => memory && !isDeepStrictEqual(memory.nics, addresses));
+  const outdated = spec.snapshots.filter(({ memory }) => memory && !isDeepStrictEqual(memory.nics, guestNics));
   return [
     ...unfiltered.map(
       (slot) =>
@@ -91,10 +92,10 @@ const listNetworkNotes = ({ vm, spec, nics }: PlannedMove): string[] => {
         .filter((entry) => !nics[index]?.allowedAddresses?.includes(entry))
         .map((entry) => `NIC ${getSlot(nic, index)} loses the allowed address ${entry}, which is not available to it.`),
     ),
-    ...(hasNewAddresses ? getCustomNetworkWarnings(spec) : []).map(({ message }) => message),
+    ...(hasNewSettings ? getCustomNetworkWarnings(spec) : []).map(({ message }) => message),
     ...outdated.map(
       ({ name }) =>
-        `The memory in snapshot ${name} has other addresses, so a revert restores only the disks and boots the VM.`,
+        `The memory in snapshot ${name} has other addresses or another MTU, so a revert restores only the disks and boots the VM.`,
     ),
   ];
 };
