@@ -55,6 +55,16 @@ describe.skipIf(installedQemu === null)('a named device', { timeout: 120_000 }, 
     expect((await admin.plan(documents)).resources.filter(({ action }) => action !== 'none')).toEqual([]);
   });
 
+  it('cannot be revoked, unmapped or deleted by a manifest while a VM has it', async () => {
+    expect(await admin.listProblems([device(['default']), vm({})])).toEqual(['0 spec IN_USE']);
+    const change = (spec: object) => [toDocument('Device', 'stick', { ...device(['shop']).spec, ...spec })];
+    expect(await admin.listProblems(change({ mappings: [{ ...MAPPING, serial: 'other' }] }))).toEqual([
+      '0 spec IN_USE',
+    ]);
+    expect(await admin.listProblems([device([])], { mode: 'delete' })).toEqual(['0  IN_USE']);
+    expect((await admin.plan([device(['shop'])])).problems).toEqual([]);
+  });
+
   it('is visible only in its projects, without the details of the host', async () => {
     const list = async (project: string) => {
       const tokens = { name: project, role: 'member', projectRoles: { [project]: 'viewer' } };

@@ -92,6 +92,31 @@ describe.skipIf(installedQemu === null)('manifests', () => {
     expect(await admin.export({ kinds: ['Project', 'SecurityGroup', 'VM'] })).toEqual([]);
   });
 
+  it('reports NICs that the apply would reject', async () => {
+    const range = { first: '192.0.2.10', last: '192.0.2.99' };
+    const lan = { type: 'bridge', bridge: 'br0', cidr: '192.0.2.0/24', range };
+    const floating = { nics: [{ network: 'lan', allowedAddresses: ['192.0.2.50'] }] };
+    const documents = [
+      toDocument('Network', 'lan', lan),
+      toDocument('Network', 'twin', { type: 'overlay', cidr: '10.92.0.0/24' }),
+      toDocument('Project', 'other', { bridges: ['lan'] }),
+      vm('route', { nics: [{ network: 'lan', defaultRoute: true }] }),
+      vm('overlap', { nics: [{ network: 'default' }, { network: 'twin' }] }),
+      vm('own', { nics: [{ network: 'lan', address: '192.0.2.20', allowedAddresses: ['192.0.2.16/29'] }] }),
+      vm('first', floating),
+      vm('second', floating),
+    ];
+
+    expect(await admin.listProblems(documents)).toEqual([
+      '3 spec.nics.0.defaultRoute INVALID_INPUT',
+      '4 spec.nics INVALID_INPUT',
+      '5 spec.nics.0.address INVALID_INPUT',
+    ]);
+    expect(await admin.listProblems([...documents, vm({ name: 'third', project: 'other' }, floating)])).toContain(
+      '8 spec.nics.0.allowedAddresses IN_USE',
+    );
+  });
+
   it('reports the network budgets that the documents would exceed together', async () => {
     const project = 'tight';
     const inbound = [{ protocol: 'any', peer: { type: 'network' } }];

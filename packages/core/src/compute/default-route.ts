@@ -5,8 +5,17 @@ import type { VmNic } from './vm';
 type Nic = Pick<VmNic, 'network' | 'defaultRoute' | 'forwards'>;
 
 /** A bridge network without a subnet has an external DHCP server, which is assumed to name a router. */
-const hasGateway = ({ network }: Nic): boolean =>
+const hasGateway = ({ network }: Pick<Nic, 'network'>): boolean =>
   network.type === 'overlay' || network.cidr === null || network.gateway !== null;
+
+/** Throws `INVALID_INPUT` if a NIC cannot have the default route. */
+export const requireGateway = ({ network }: Pick<Nic, 'network'>): void => {
+  if (hasGateway({ network })) return;
+  throw new AppError('INVALID_INPUT', {
+    message: `a NIC in network ${network.name} cannot have the default route, because the network has no gateway`,
+    hint: `Set a gateway with "quorate network set ${network.name} --gateway ADDRESS", or choose another NIC.`,
+  });
+};
 
 /** Returns true if a port forward shows the guest its clients' addresses, so that the replies follow the default route. */
 export const preservesClients = ({ forwards }: Nic): boolean =>
@@ -50,11 +59,7 @@ export const planDefaultRoute = (
       message: 'only one NIC can have the default route',
       hint: 'Request the default route for one NIC, and omit the option for the others.',
     });
-  if (requested !== undefined && !hasGateway(requested))
-    throw new AppError('INVALID_INPUT', {
-      message: `a NIC in network ${requested.network.name} cannot have the default route, because the network has no gateway`,
-      hint: `Set a gateway with "quorate network set ${requested.network.name} --gateway ADDRESS", or choose another NIC.`,
-    });
+  if (requested !== undefined) requireGateway(requested);
   const currentMac = getDefaultRouteMac(currentNics);
   const chosen = requested ?? findDefaultRouteNic(nics.filter(({ mac }) => mac === currentMac));
   return nics.map((nic) => {

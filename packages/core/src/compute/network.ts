@@ -229,8 +229,8 @@ export const listPortableAddresses = (
   );
 };
 
-/** A guest could not tell which NIC leads to an address that two of its networks have. */
-const requireDistinctSubnets = (networks: readonly NetworkPlan[]): void => {
+/** Throws `INVALID_INPUT` for an overlap, because a guest could not tell which NIC leads to an address. */
+export const requireDistinctSubnets = (networks: readonly NetworkPlan[]): void => {
   for (const { name, cidr } of networks) {
     const other = networks.find((network) => network.name !== name && subnetsOverlap(network.cidr, cidr));
     if (other !== undefined)

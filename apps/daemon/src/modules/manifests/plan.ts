@@ -12,6 +12,7 @@ import { getHandler } from './handlers';
 import type { PlanContext } from './kind-handler';
 import { type PlanItem, planDeletion, planDocument } from './plan-resource';
 import { findConflicts } from './validate-conflicts';
+import { findDeviceProblems } from './validate-devices';
 import { findLimitProblems } from './validate-limits';
 import { findNetworkProblems } from './validate-networks';
 import { findReferenceProblems } from './validate-references';
@@ -93,6 +94,7 @@ export const planManifest = async (
   const allProblems = problems.concat(
     referenceProblems,
     conflicts,
+    await findDeviceProblems(items, context),
     await findLimitProblems(items, context),
     await findNetworkProblems(items, context),
     input.allowDataLoss ? [] : items.flatMap(findDataLoss),

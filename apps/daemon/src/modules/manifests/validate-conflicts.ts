@@ -7,10 +7,10 @@ import { listChanged, type PlanItem } from './plan-resource';
 import { listResulting } from './validate-references';
 
 /**
- * `value` describes what is claimed. Shared claims do not conflict with each other: port forwards, whose VMs can run on
- * different nodes, and floating addresses.
+ * `value` describes what is claimed. Claims with the same `group` do not conflict with each other: port forwards, whose
+ * VMs can run on different nodes, and the floating addresses of one project.
  */
-type Claim = { readonly value: string; readonly path: FieldPath; readonly isShared?: boolean };
+type Claim = { readonly value: string; readonly path: FieldPath; readonly group?: string };
 
 const listNetworkClaims = (
   name: string,
@@ -21,19 +21,19 @@ const listNetworkClaims = (
   ...(address ? [{ value: `the address ${address} in network ${network}`, path: [...path, 'address'] }] : []),
 ];
 
-const listVmClaims = ({ name, spec }: Described<'VM'>, context: PlanContext): Claim[] =>
+const listVmClaims = ({ name, project, spec }: Described<'VM'>, context: PlanContext): Claim[] =>
   (spec.nics ?? []).flatMap((nic, index) => [
     ...listNetworkClaims(name, nic, ['spec', 'nics', index]),
     ...listFloatingAddresses({ ...nic, network: findSpec(context, 'Network', nic.network) ?? {} }).map((address) => ({
       value: `the address ${address} in network ${nic.network}`,
       path: ['spec', 'nics', index, 'allowedAddresses'],
-      isShared: true,
+      group: project,
     })),
     ...(nic.mac ? [{ value: `the MAC address ${nic.mac}`, path: ['spec', 'nics', index, 'mac'] }] : []),
     ...(nic.forwards ?? []).map(({ hostPort, protocol }, position) => ({
       value: `the node port ${hostPort}/${protocol}`,
       path: ['spec', 'nics', index, 'forwards', position, 'hostPort'],
-      isShared: true,
+      group: 'forwards',
     })),
   ]);
 
@@ -61,9 +61,9 @@ export const findConflicts = (items: readonly PlanItem[], context: PlanContext):
   const add = (resource: object, claims: readonly Claim[]): void => {
     for (const claim of claims) {
       const known = holders.get(claim.value) ?? [];
-      // Two resources with each type of claim reveal every conflict. Keeping more would make the search quadratic.
-      const alike = known.filter(({ isShared }) => isShared === claim.isShared);
-      if (alike.length < 2 && alike[0]?.resource !== resource)
+      // Two owners with each type of claim reveal every conflict. Keeping more would make the search quadratic.
+      const alike = known.filter(({ group }) => (group === undefined) === (claim.group === undefined));
+      if (alike.length < 2 && (alike[0]?.group ?? alike[0]?.resource) !== (claim.group ?? resource))
         holders.set(claim.value, [...known, { ...claim, resource }]);
     }
   };
@@ -71,8 +71,10 @@ export const findConflicts = (items: readonly PlanItem[], context: PlanContext):
   for (const balancer of listResulting('LoadBalancer', items, context)) add(balancer, listBalancerClaims(balancer));
   return changed.flatMap(({ document, desired, claims }) =>
     claims
-      .filter(({ value, isShared }) =>
-        holders.get(value)?.some((other) => other.resource !== desired && !(isShared && other.isShared)),
+      .filter(({ value, group }) =>
+        holders
+          .get(value)
+          ?.some((other) => other.resource !== desired && (group === undefined || group !== other.group)),
       )
       .map(({ value, path }) => ({
         document,

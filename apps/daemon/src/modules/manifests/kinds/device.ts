@@ -1,11 +1,13 @@
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { deviceResource } from '../../compute/definitions/device';
-import type { KindHandler } from '../kind-handler';
+import { type KindHandler, requireMutable } from '../kind-handler';
 import { referTo } from './references';
 import { createStandardHandler } from './standard';
 
+const standard = createStandardHandler(deviceResource);
+
 export const deviceHandler: KindHandler<'Device'> = {
-  ...createStandardHandler(deviceResource),
+  ...standard,
   uses: ['Node', 'Project'],
   references: ({ spec: { mappings, projects } }) => [
     ...mappings.flatMap(({ node }, index) => referTo('Node', node, ['spec', 'mappings', index, 'node'])),
@@ -13,4 +15,8 @@ export const deviceHandler: KindHandler<'Device'> = {
       project === DEFAULT_PROJECT ? [] : referTo('Project', project, ['spec', 'projects', index]),
     ),
   ],
+  update: (device, context) => {
+    requireMutable(device.changes, ['mappings', 'projects']);
+    return standard.update(device, context);
+  },
 };

@@ -6,11 +6,12 @@ import type { DiskSpec } from '@quorate/core/api/vm-spec';
 import { BUILT_IN_CATALOGS } from '@quorate/core/catalog/built-in-catalogs';
 import { requireUsableDevices } from '@quorate/core/compute/device-assignment';
 import { chooseVmSettings, validateVmSettings } from '@quorate/core/compute/hardware-rules';
+import { requireSourceIsOff } from '@quorate/core/compute/import-confirmation';
 import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
 import { getPoolCapabilities } from '@quorate/core/compute/pool-types';
 import { isAllowed } from '@quorate/core/compute/project-limits';
 import { getSnapshotSlots } from '@quorate/core/compute/vm-disks';
-import { AppError } from '@quorate/core/errors/app-error';
+import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { toBytes } from '@quorate/core/resources/size';
 import { NO_NIC_MATCHED } from '../../compute/cloud-init/network-config';
 import { checkSeedSettings, toSeedSettings } from '../../compute/cloud-init/settings';
@@ -124,7 +125,32 @@ const requireSharedPools = ({ project, spec }: Described<'VM'>, context: PlanCon
     throw fieldError(['spec', 'ha'], 'high availability requires a shared storage pool that the project may use');
 };
 
-/** Checks that the VM's state allows the steps of an update. Throws `INVALID_INPUT` or `VM_PROTECTED`. */
+/** A VM can have several devices with the same name. */
+const losesDevice = ({ spec, current }: Update<'VM'>): boolean => {
+  const count = ({ devices = [] }: typeof spec, name: string) => devices.filter((entry) => entry.name === name).length;
+  return (current.spec.devices ?? []).some(({ name }) => count(spec, name) < count(current.spec, name));
+};
+
+/** Each step is a request of its own, so the disks must be valid after every step, and not only after the last. */
+const validateDiskSteps = ({ spec, current }: Update<'VM'>, steps: readonly Step[]): void => {
+  let disks = current.spec.disks ?? [];
+  for (const { procedure, input } of steps) {
+    if (!['vms.update', 'vms.addDisk', 'vms.editDisk', 'vms.deleteDisk'].includes(procedure)) continue;
+    const isChanged = ({ slot }: DiskSpec): boolean => slot === (input.disk ?? input.slot);
+    disks = [...disks.filter((disk) => !isChanged(disk)), ...(spec.disks ?? []).filter(isChanged)];
+    try {
+      if (procedure !== 'vms.deleteDisk') validateDisks(spec, disks);
+    } catch (error) {
+      throw fieldError(
+        ['spec', 'disks'],
+        `cannot be changed in one apply, because between two steps, ${toAppError(error).message}`,
+        'Change the serial number or the bus of the existing disk first, in a separate apply.',
+      );
+    }
+  }
+};
+
+/** Checks that a VM allows the steps of an update. Throws `INVALID_INPUT`, `VM_PROTECTED` or `IMPORT_NOT_CONFIRMED`. */
 export const validateVmUpdate = (update: Update<'VM'>, steps: readonly Step[], { resources }: PlanContext): void => {
   const { name, spec, current } = update;
   const stored = createVmsStore(resources).cache.get(name)?.value.spec;
@@ -137,10 +163,13 @@ export const validateVmUpdate = (update: Update<'VM'>, steps: readonly Step[], {
       );
   };
   if (spec.ha !== current.spec.ha) requireStopped('ha');
+  if (losesDevice(update)) requireStopped('devices');
+  validateDiskSteps(update, steps);
   if (Number(spec.hardwareVersion) < Number(current.spec.hardwareVersion))
     throw fieldError(['spec', 'hardwareVersion'], 'must not be lowered');
   for (const step of steps) {
     if (step.procedure === 'vms.setCloudInit' && stored?.seed === null) requireStopped('cloudInit');
+    if (step.procedure === 'vms.start' && stored) atField(['spec', 'powerState'], () => requireSourceIsOff(stored));
     const destroyed = findDestroyedSlot(step);
     if (destroyed === undefined) continue;
     requireUnprotected(current);

@@ -2,7 +2,13 @@
 import type { FieldPath } from '@quorate/core/api/manifests';
 import type { NicSpec } from '@quorate/core/api/vm-spec';
 import { listFloatingAddresses } from '@quorate/core/compute/allowed-addresses';
-import { DEFAULT_NETWORK, type NetworkPlan, requireAvailable } from '@quorate/core/compute/network';
+import { requireGateway } from '@quorate/core/compute/default-route';
+import {
+  DEFAULT_NETWORK,
+  type NetworkPlan,
+  requireAvailable,
+  requireDistinctSubnets,
+} from '@quorate/core/compute/network';
 import { planNicOptions } from '@quorate/core/compute/nic-options';
 import { isSshForward } from '@quorate/core/compute/ssh-access';
 import { fieldError, type PlanContext, type Target } from '../kind-handler';
@@ -21,11 +27,13 @@ export const PRIORITY = {
   automatic: 0,
 } as const;
 
+/** Returns a network with the settings of the manifest, because networks are changed before their users. */
 const findNetwork = (name: string, context: PlanContext) => {
-  const found = context.existing('Network').get(name) ?? context.desired('Network').get(name);
+  const existing = context.existing('Network').get(name);
+  const found = context.desired('Network').get(name) ?? existing;
   if (found === undefined) return undefined;
   const { project, spec } = found;
-  const { bridge = null, cidr = null, gateway = null, dns, vlan } = spec;
+  const { bridge = null, cidr = existing?.spec.cidr ?? null, gateway = null, dns, vlan } = spec;
   const type = bridge === null ? 'overlay' : 'bridge';
   return { name, project, type, bridge, cidr, gateway, dns, vlan, range: null } as const;
 };
@@ -117,6 +125,27 @@ export const resolveNics = ({ project, spec, current }: Target<'VM'>, context: P
       allowedAddresses: options?.allowedAddresses,
     };
   });
+};
+
+/** Checks that resolved NICs can work together, as `planNics` does in the apply. Throws `INVALID_INPUT`. */
+export const validateNics = (specs: readonly NicSpec[] | undefined, context: PlanContext): void => {
+  const nics = (specs ?? []).flatMap((nic, index) => {
+    const network = findNetwork(nic.network, context);
+    return network === undefined ? [] : [{ ...nic, network, path: ['spec', 'nics', index] }];
+  });
+  atField(['spec', 'nics'], () => requireDistinctSubnets(nics.map(({ network }) => network)));
+  const taken = new Set(nics.flatMap((nic) => listFloatingAddresses(nic).map((ip) => `${nic.network.name} ${ip}`)));
+  for (const { network, address, defaultRoute, path } of nics) {
+    if (defaultRoute) atField([...path, 'defaultRoute'], () => requireGateway({ network }));
+    if (address === undefined) continue;
+    if (taken.has(`${network.name} ${address}`))
+      throw fieldError(
+        [...path, 'address'],
+        `${address} is also an allowed address of this VM, or the address of another of its NICs`,
+        'Choose a different address, or remove it from "allowedAddresses".',
+      );
+    taken.add(`${network.name} ${address}`);
+  }
 };
 
 /** Converts resolved NICs to the list for `vms.update`. */

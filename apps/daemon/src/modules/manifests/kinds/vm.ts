@@ -21,7 +21,7 @@ import { readWithActiveJobs } from './active-jobs';
 import { referTo, toShortImageName } from './references';
 import { hasUnsharedDisk, requireUnprotected, validateVm, validateVmUpdate } from './vm-checks';
 import { getDiskPath, listDiskPools, planDiskSteps } from './vm-disks';
-import { PRIORITY, toNicRequests } from './vm-nics';
+import { PRIORITY, toNicRequests, validateNics } from './vm-nics';
 import { compareVms, exportVm, listLostSecrets, resolveVm } from './vm-spec';
 
 const describeChange = (record: VmRecord): Existing<'VM'>['change'] => {
@@ -43,6 +43,7 @@ const getPriority = ({ spec, current }: Target<'VM'>): number => {
 const planCreate = async (vm: Described<'VM'>, context: PlanContext): Promise<Step[]> => {
   await validateVm({ ...vm, current: undefined }, context);
   const { name, project, labels, description, spec } = vm;
+  validateNics(spec.nics, context);
   const { disks = [] } = spec;
   // A new VM gets attached disks in consecutive slots. Any other disk is added afterward.
   const end = disks.findIndex(({ slot, detached }, index) => slot !== index || detached);
@@ -70,6 +71,7 @@ const planUpdate = async (update: Update<'VM'>, context: PlanContext): Promise<S
   await validateVm(update, context);
   const { name, project, spec, current, changes } = update;
   const hasChanged = (field: string) => changes.some(({ path }) => path[1] === field);
+  if (hasChanged('nics')) validateNics(spec.nics, context);
   const { spread: _, ...noSelectors } = NO_PLACEMENT_RULES;
   const edits = Object.entries({
     ...pickVmSettings(spec),
@@ -128,6 +130,7 @@ export const vmHandler: KindHandler<'VM'> = {
     ...(spec.nics ?? []).flatMap(({ network }, index) =>
       referTo('Network', network, ['spec', 'nics', index, 'network']),
     ),
+    ...(spec.devices ?? []).flatMap(({ name }, index) => referTo('Device', name, ['spec', 'devices', index, 'name'])),
     ...referTo('Image', spec.iso, ['spec', 'iso']),
     ...referTo('Image', spec.secondIso, ['spec', 'secondIso']),
     ...referTo('Node', spec.node, ['spec', 'node']),
