@@ -28,8 +28,12 @@ export const planEditedNics = async (
   const requests = toNicRequests(spec, input);
   if (requests === null) return spec.nics;
   const nics = await planNics({ name: spec.name, project: spec.project, requests, currentNics: spec.nics, node });
+  // An edit also renews the copy of the network's MTU, with which the node would restart the VM after a power failure.
   const isUnchanged = (nic: VmNic): boolean =>
-    spec.nics.some((old) => old.network.name === nic.network.name && getVlan(old) === getVlan(nic));
+    spec.nics.some(
+      (old) =>
+        old.network.name === nic.network.name && old.network.mtu === nic.network.mtu && getVlan(old) === getVlan(nic),
+    );
   const changed = nics.filter((nic) => nic.network.bridge !== null && !isUnchanged(nic));
   // A stopped VM is checked when it starts, and a node that is offline checks the NIC when it applies the change.
   const bridges =

@@ -74,6 +74,26 @@ it('migrates a VM with the current MTU of a network only if the VM is stopped', 
   await expect.poll(plan, POLL).toMatchObject({ to: 'n2' });
 });
 
+it('accepts a larger MTU for a VM only if the bridge of its node allows that MTU', async () => {
+  const networks = [{ ...LAN, mtu: 1_300 }];
+  const { replica, n2, create } = startCluster(networks);
+  const web = { name: 'web' };
+  const nics = [{ network: 'lan' }];
+  await create({ node: 'n2', nics });
+  const getVm = () => [...n2.vms.values()][0];
+
+  networks[0] = { ...LAN, mtu: 1_500 };
+  const rejection = { code: 'NODE_UNSCHEDULABLE', message: expect.stringContaining('requires 1500') };
+  await expect(replica.vms.reboot(web, CONTEXT)).rejects.toMatchObject(rejection);
+  await expect(replica.vms.start(web, CONTEXT)).rejects.toMatchObject(rejection);
+  const edit = UpdateVmInputSchema.parse({ ...web, spec: { nics } });
+  await expect(replica.vms.update(edit, CONTEXT)).rejects.toMatchObject(rejection);
+  expect(getVm()).toMatchObject({ state: 'running', spec: { nics: [{ network: { mtu: 1_300 } }] } });
+
+  networks[0] = { ...LAN, mtu: 1_400 };
+  await expect(replica.vms.reboot(web, CONTEXT)).resolves.toHaveProperty('jobId');
+});
+
 it('warns about networks that share their proxy addresses', async () => {
   const vnis = new Map(Object.entries({ front: 1, back: 2, late: 1 + PROXY_BLOCK_COUNT }));
   await server.client.txn(createVniStore(createResources({ etcd: server.client }), () => undefined).replace(vnis));

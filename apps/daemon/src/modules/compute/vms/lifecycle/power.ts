@@ -27,7 +27,7 @@ import {
 import { storeStatus, type TaskContext } from '../state/tasks';
 import { type ChangeHooks, type ChangePlan, createChangeFactory } from './changes';
 import { provideIso, resolveIsos } from './isos';
-import { requireRebootable } from './reboot';
+import { requireRebootable, requireUsableBridges } from './reboot';
 
 const SHUTDOWN_TIMEOUT_MS = 120_000;
 
@@ -79,9 +79,11 @@ export const createPowerOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
       return { ...bootOnce, record: starting, power, allocationGuard: inventory.allocationGuard };
     }),
     stop: defineChange('vm.stop', planStop),
-    reboot: defineOperation('vm.reboot', async (record, { wait = SHUTDOWN_TIMEOUT_MS }: RebootVmInput, signal) => {
-      await requireRebootable(deps, record, signal);
-      return { record: await withCurrentNetworks(deps, record, signal), payload: { waitMs: wait } };
+    reboot: defineOperation('vm.reboot', async (stored, { wait = SHUTDOWN_TIMEOUT_MS }: RebootVmInput, signal) => {
+      await requireRebootable(deps, stored, signal);
+      const record = await withCurrentNetworks(deps, stored, signal);
+      await requireUsableBridges(deps, record, signal);
+      return { record, payload: { waitMs: wait } };
     }),
     reset: defineOperation<Named>('vm.reset'),
     pause: defineOperation<Named>('vm.pause'),

@@ -2,6 +2,7 @@
  * Graceful reboot: an ACPI shutdown followed by a start. The VM gets a new QEMU process, so pending configuration
  * changes take effect.
  */
+import { findBridgeProblem } from '@quorate/core/compute/nic-options';
 import { hasProcess } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -27,6 +28,25 @@ export const requireRebootable = async (
   throw new AppError('VM_STATE', {
     message: `VM ${spec.name} cannot be rebooted because it is not running`,
     hint: `Start the VM with "quorate vm start ${spec.name}".`,
+  });
+};
+
+/** Throws `NODE_UNSCHEDULABLE` if the VM could not start again, for example because its network has a larger MTU now. */
+export const requireUsableBridges = async (
+  { networks }: VmsDeps,
+  { spec, node }: VmRecord,
+  signal: AbortSignal,
+): Promise<void> => {
+  if (spec.isolated || spec.nics.every(({ network }) => network.bridge === null)) return;
+  const bridges = await networks.getBridges(node, { maxAgeMs: 0, signal });
+  const problem =
+    bridges === null
+      ? 'did not report its network bridges'
+      : spec.nics.map((nic) => findBridgeProblem(nic, bridges)).find(Boolean);
+  if (!problem) return;
+  throw new AppError('NODE_UNSCHEDULABLE', {
+    message: `cannot reboot VM ${spec.name}, because node ${node} ${problem}`,
+    hint: 'The VM keeps running. Configure the bridge on that node, or migrate the VM to another node first.',
   });
 };
 
