@@ -7,7 +7,17 @@ import type { LocalPort, ResolvedGroup, ResolvedRule } from '@quorate/core/compu
 import { DIRECTIONS, type Direction } from '@quorate/core/compute/security-rules';
 import { RARP } from './anti-spoofing';
 import { type Chain, filterHook, formatRange, formatSet, matchAny, quoteTap, type Table } from './syntax';
-import { acceptEstablished, matchEstablished, type Tracking } from './tracking';
+import {
+  acceptEstablished,
+  HOST_MARKS,
+  hasMark,
+  matchEstablished,
+  matchResponses,
+  matchTracked,
+  recordSent,
+  setMark,
+  type Tracking,
+} from './tracking';
 
 /** A group with the local ports that it applies to, of which there is at least one. */
 export type LocalGroup = Pick<ResolvedGroup, Direction> & {
@@ -16,6 +26,8 @@ export type LocalGroup = Pick<ResolvedGroup, Direction> & {
   readonly isUnlisted?: boolean;
 };
 type GroupsInput = {
+  /** The ports that can have groups. */
+  readonly ports: readonly LocalPort[];
   readonly groups: readonly LocalGroup[];
   readonly tracking: Tracking;
   /** The addresses of an overlay network, or null for host bridges. */
@@ -29,6 +41,8 @@ type Restriction = {
   readonly ports: readonly LocalPort[];
   readonly rules: readonly ResolvedRule[];
 };
+/** The first rules of the base chains `inbound` and `outbound`, and the chains that those rules need. */
+type EstablishedRules = Record<Direction, string[]> & { readonly chains: Chain[] };
 
 const BY_TAP: Record<Direction, PortKey> = { inbound: ['oifname', quoteTap], outbound: ['iifname', quoteTap] };
 
@@ -52,6 +66,11 @@ const ALWAYS_ALLOWED = {
   outbound: [...LINK_RULES, 'ip daddr 255.255.255.255 udp dport 67 accept', 'ip6 daddr ff02::1:2 udp dport 547 accept'],
 };
 
+const ICMP_ERRORS = [
+  'icmp type { destination-unreachable, redirect, time-exceeded, parameter-problem }',
+  'icmpv6 type { destination-unreachable, packet-too-big, time-exceeded, parameter-problem }',
+];
+
 /** Returns the name of the set with the IPv4 or IPv6 addresses of the members that have a selector. */
 export const getSetName = (family: 'ip' | 'ip6', selector: string): string => `${family}_${selector}`;
 
@@ -71,19 +90,19 @@ export const listAddressSets = (groups: readonly LocalGroup[]): NonNullable<Tabl
 const withVrrpGroup = (rule: ResolvedRule, direction: Direction): ResolvedRule =>
   rule.protocol === 'vrrp' && direction === 'outbound' ? { ...rule, peers: [...rule.peers, ...VRRP_GROUPS] } : rule;
 
-/** `direction` is that of the packet. With `portField` set to `sport`, the result matches the replies of a rule. */
+/** `direction` is that of the packet. With `isReply`, the result matches the replies of a rule. */
 const renderRule = (
   { protocol, ports, peers, selector }: ResolvedRule,
   direction: Direction,
-  portField: 'dport' | 'sport' = 'dport',
+  { isReply = false, statement = 'accept' } = {},
 ): string[] =>
   (['ip', 'ip6'] as const).flatMap((family) => {
     const transport = protocol === 'icmp' && family === 'ip6' ? 'icmpv6' : protocol;
     const ranges = ports.map(({ first, last }) => formatRange(first, last));
     const action = [
       ...(protocol === 'any' ? [] : [`meta l4proto ${protocol === 'vrrp' ? VRRP_PROTOCOL : transport}`]),
-      ...(ranges.length === 0 ? [] : [`th ${portField} ${formatSet(ranges)}`]),
-      'accept',
+      ...(ranges.length === 0 ? [] : [`th ${isReply ? 'sport' : 'dport'} ${formatSet(ranges)}`]),
+      statement,
     ];
     const blocks = peers.filter((peer) => isIpv6(peer) === (family === 'ip6'));
     const key = `${family} ${direction === 'inbound' ? 'saddr' : 'daddr'}`;
@@ -97,14 +116,12 @@ const hasAllowedAddresses = ({ address, floatingAddresses = [], routedRanges = [
 /**
  * Checks every packet of a connection to a floating or routed address against the groups of the port that it uses. Such
  * a connection can be tracked although that port has never accepted it. See "Allowed addresses" in DESIGN.md.
- *
- * @returns The first rules of the base chains `inbound` and `outbound`, and the chains that those rules use.
  */
 const renderRechecks = (
   inbound: readonly Restriction[],
   tracking: Tracking,
   checkNew: (direction: Direction, keys: readonly PortKey[]) => string[],
-): Record<Direction, string[]> & { readonly chains: Chain[] } => {
+): EstablishedRules => {
   const groups = inbound
     .map(({ name, ports, rules }) => ({ name: `${name}_replies`, ports: ports.filter(hasAllowedAddresses), rules }))
     .filter(({ ports }) => ports.length > 0);
@@ -119,7 +136,7 @@ const renderRechecks = (
     chains: [
       ...groups.map(({ name, rules }) => ({
         name,
-        rules: rules.flatMap((rule) => renderRule(rule, 'outbound', 'sport')),
+        rules: rules.flatMap((rule) => renderRule(rule, 'outbound', { isReply: true })),
       })),
       { name: 'inbound_again', rules: checkNew('inbound', [BY_TAP.inbound]) },
       {
@@ -133,8 +150,65 @@ const renderRechecks = (
   };
 };
 
+/**
+ * Accepts an established packet on a host bridge only if the port's rules allow the opposite direction of its
+ * connection. Any device on the bridge can cause a connection to be tracked. See "Host bridges" in DESIGN.md.
+ */
+const renderBridgeReplies = (
+  ports: readonly LocalPort[],
+  getRestrictions: (direction: Direction) => Restriction[],
+  tracking: Tracking,
+): EstablishedRules => {
+  if (tracking === null) return { inbound: [], outbound: [], chains: [] };
+  const taps = ports.map(quoteTap);
+  /** Applies the statement to the packets in `direction` whose opposite direction is allowed. */
+  const renderReplies = (direction: Direction, statement: string) => {
+    const [key] = BY_TAP[direction];
+    const groups = getRestrictions(direction === 'inbound' ? 'outbound' : 'inbound');
+    const restricted = new Set(groups.flatMap((group) => group.ports.map(quoteTap)));
+    const unrestricted = taps.filter((tap) => !restricted.has(tap));
+    return {
+      rules: [
+        ...matchAny(key, unrestricted, statement),
+        ...groups.flatMap((group) => matchAny(key, group.ports.map(quoteTap), `jump ${group.name}_replies`)),
+      ],
+      chains: groups.map(({ name, rules }) => ({
+        name: `${name}_replies`,
+        rules: rules.flatMap((rule) => renderRule(rule, direction, { isReply: true, statement })),
+      })),
+    };
+  };
+  const received = renderReplies('inbound', 'accept');
+  const sent = renderReplies('outbound', `${setMark(HOST_MARKS.mayReply)} accept`);
+  const skipOthers = (key: string) => matchAny(`${key} !=`, taps, 'accept');
+  const acceptErrors = ICMP_ERRORS.map((match) => `${matchTracked(tracking)} ${match} accept`);
+  return {
+    inbound: [
+      ...skipOthers('oifname'),
+      ...matchResponses(tracking).map((match) => `${match} jump to_nic`),
+      ...acceptErrors,
+    ],
+    outbound: [
+      ...skipOthers('iifname'),
+      `${matchTracked(tracking)} ${hasMark(HOST_MARKS.mayReply)} accept`,
+      ...acceptErrors,
+    ],
+    chains: [
+      ...received.chains,
+      ...sent.chains,
+      { name: 'to_nic', rules: received.rules },
+      {
+        // br_netfilter reverses the host's NAT at priority 0, after which a reply would not match its inbound rule.
+        name: 'from_nic',
+        hook: filterHook('prerouting', -10),
+        rules: [...skipOthers('iifname'), ...recordSent(tracking), ...sent.rules],
+      },
+    ],
+  };
+};
+
 /** Returns the chains that enforce the groups of local ports. Connections are tracked even if there are no groups yet. */
-export const renderGroups = ({ groups, tracking, overlay }: GroupsInput): Chain[] => {
+export const renderGroups = ({ ports, groups, tracking, overlay }: GroupsInput): Chain[] => {
   const getRestrictions = (direction: Direction): Restriction[] =>
     groups
       .filter((group) => group[direction] !== null)
@@ -150,16 +224,19 @@ export const renderGroups = ({ groups, tracking, overlay }: GroupsInput): Chain[
       ...match(restricted, 'drop'),
     ];
   };
-  const rechecks = renderRechecks(overlay === null ? [] : getRestrictions('inbound'), tracking, checkNew);
+  const rechecks =
+    overlay === null
+      ? renderBridgeReplies(ports, getRestrictions, tracking)
+      : renderRechecks(getRestrictions('inbound'), tracking, checkNew);
   const enforce = (direction: Direction): string[] => [
     ...rechecks[direction],
-    ...acceptEstablished(tracking),
+    ...(overlay === null ? [] : acceptEstablished(tracking)),
     ...checkNew(direction, [BY_TAP[direction]]),
   ];
   const servers = overlay === null ? [] : [overlay.gateway, overlay.dns];
   const toServers = matchAny('ip daddr', servers, 'meta l4proto { tcp, udp } th dport { 53, 67 } accept');
   // An unlisted NIC can belong to an earlier project with the same name, and must not look up this project's VMs.
-  const unlisted = overlay === null ? [] : groups.flatMap(({ isUnlisted, ports }) => (isUnlisted ? ports : []));
+  const unlisted = overlay === null ? [] : groups.flatMap((group) => (group.isUnlisted ? group.ports : []));
   const withoutDns = matchAny('iifname', unlisted.map(quoteTap), 'meta l4proto { tcp, udp } th dport 53 return');
   const chains: Chain[] = [
     { name: 'inbound_always', rules: ALWAYS_ALLOWED.inbound },

@@ -58,11 +58,11 @@ export const renderHostBridgeTables = (
       hook: filterHook('input', 0),
       rules: matchAny('iifname', ports.map(quoteTap), `${BRIDGE_CONTROL_FRAMES} drop`),
     },
-    ...(stateful.length === 0 ? [] : renderGroups({ groups, tracking, overlay: null })),
+    ...(stateful.length === 0 ? [] : renderGroups({ ports: stateful, groups, tracking, overlay: null })),
   ];
   return [
     { family: 'bridge', name, chains, sets: listAddressSets(groups) },
-    ...(stateful.length === 0 ? [] : renderTrackingTables(tracking, name)),
+    ...(stateful.length === 0 ? [] : renderTrackingTables(tracking, name, 'host')),
   ];
 };
 
@@ -102,7 +102,7 @@ export const renderNetworkTables = (
       hook: filterHook('postrouting', -30),
       rules: [`oifname != ${formatSet([`"${vxlan}"`, `"${proxyPort}"`, ...ports.map(quoteTap)])} drop`],
     },
-    ...renderGroups({ groups, tracking, overlay: { gateway, dns, ipv6Cidr } }),
+    ...renderGroups({ ports, groups, tracking, overlay: { gateway, dns, ipv6Cidr } }),
     {
       // Every node has a gateway with the same addresses, which serves only the guests on that node.
       name: 'to_tunnel',
@@ -139,7 +139,7 @@ export const renderNetworkTables = (
   return [
     { family: 'bridge', name: FILTER_TABLE, chains: bridgeChains, sets: listAddressSets(groups) },
     { ...router, chains: [...renderEgress(filter, overlay), ...router.chains] },
-    ...renderTrackingTables(tracking, FILTER_TABLE, { marksDirections: true }),
+    ...renderTrackingTables(tracking, FILTER_TABLE, 'overlay'),
   ];
 };
 

@@ -23,7 +23,7 @@ const main = async (): Promise<void> => {
   await runChecks('', /./);
   // Docker loads this module, which makes bridged packets pass the inet hooks too. Process 1 has the modules.
   execFileSync('chroot', ['/proc/1/root', '/sbin/modprobe', 'br_netfilter']);
-  await runChecks(' (with br_netfilter)', /explain/);
+  await runChecks(' (with br_netfilter)', /explain|replies on a host bridge/);
   await network.stop();
 };
 void main();

@@ -1,4 +1,4 @@
-/** Checks that the tracked connections of an allowed address do not bypass the groups of the port that uses it. */
+/** Checks that the tracked connections of an address do not bypass the groups of the port that uses it. */
 import assert from 'node:assert/strict';
 import type { TestGuest } from '../../testing/test-network';
 
@@ -51,3 +51,31 @@ export const expectNoForgedConnection = async ({ client, holder, address }: Pair
   await client.sh(`ip route delete ${address}; ip neighbor delete ${address} dev eth0`);
   assert.deepEqual({ flooded, replies, established }, { flooded: 0, replies: 0, established: 0 });
 };
+
+/**
+ * The client floods a datagram with the holder's address as its source, and then sends a "reply" to the holder.
+ * Asserts that only the allowed port gets through. The holder's groups may allow any outbound traffic.
+ */
+export const expectNoForgedOrigin = async ({ client, holder, address }: Pair): Promise<void> => {
+  const clientSocket = `("${client.address}", 7200)`;
+  const holderSocket = `("${address}", port)`;
+  const [source, destination] = [address, client.address].map((text) => `inet_aton("${text}")`);
+  // The kernel completes the IP header of a raw socket, and sends the packet to the next hop in `sendto`.
+  await client.sh(`ip neighbor replace ${address} dev eth0 lladdr ${BROADCAST_MAC}
+    python3 -IS -c 'from socket import *; from struct import pack
+packet = pack("!B7xBB2x4s4s4H", 0x45, 64, IPPROTO_UDP, ${source}, ${destination}, ${DENIED_PORT}, 7200, 8, 0)
+socket(AF_INET, SOCK_RAW, IPPROTO_RAW).sendto(packet, ("${address}", 0))'
+    ip neighbor delete ${address} dev eth0`);
+  await observe(holder, 'dport');
+  await send(client, clientSocket, holderSocket);
+  assert.deepEqual({ replies: await countDenied(holder) }, { replies: 0 });
+};
+
+/** Asserts that the ICMP error for a datagram to a closed port reaches the client. */
+export const expectRefused = (client: Guest, address: string): Promise<void> =>
+  assert.rejects(
+    client.sh(`python3 -IS -c 'from socket import *
+client = socket(AF_INET, SOCK_DGRAM); client.settimeout(15); client.connect(("${address}", 9))
+client.send(b"x"); client.recv(1)'`),
+    /ConnectionRefusedError/,
+  );
