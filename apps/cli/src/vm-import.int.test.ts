@@ -1,7 +1,18 @@
 /** Tests `quorate vm import` against an in-process replica that is also a node and runs QEMU. */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  closeSync,
+  constants,
+  mkdirSync,
+  mkdtempSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+  writeSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
@@ -10,6 +21,7 @@ import { killQemusUnder } from '@quorate/agent/testing/test-node';
 import { ListFilesOutputSchema } from '@quorate/core/api/files';
 import { VmImportStatusSchema } from '@quorate/core/api/vm-import';
 import { ListVmsOutputSchema, VmConsoleLogSchema, vmKind } from '@quorate/core/api/vms';
+import { layOutTar } from '@quorate/core/ova/tar';
 import { buildOvf } from '@quorate/core/ova/testing/ovf-fixtures';
 import { buildVma, type VmaFixture } from '@quorate/core/vm-import/testing/build-vma';
 import { buildDomain } from '@quorate/core/vm-import/testing/libvirt-fixtures';
@@ -259,7 +271,11 @@ describe.skipIf(installedQemu === null)('quorate vm import', () => {
     expect((await readState()).vms).not.toContain('domain');
 
     const imported = await importVm('domain.xml', ...options, '--yes');
-    expect(imported).toMatchObject({ status: 0, out: expect.stringContaining('Boot test failed') });
+    expect(imported).toMatchObject({
+      status: 65,
+      out: expect.stringContaining('Boot test failed'),
+      err: expect.stringMatching(/IMPORT_BOOT_TEST_FAILED: VM domain was imported and exists.*quorate vm delete/s),
+    });
     await expectDisk('domain', 0, 'data.raw');
     await expectDisk('domain', 1, 'random.raw');
   });
@@ -278,12 +294,63 @@ describe.skipIf(installedQemu === null)('quorate vm import', () => {
       { name: 'drive-tpmstate0-backup', content: Buffer.alloc(4 * MIB) },
     ]);
     const { status, out, err } = await importStream(backup, '--name', 'efi', '--memory', '256M');
-    expect({ status, err }).toEqual({ status: 0, err: expect.stringContaining('UEFI, Secure Boot, TPM') });
+    expect({ status, err }).toEqual({ status: 65, err: expect.stringContaining('UEFI, Secure Boot, TPM') });
     // The tiny guest boots only with BIOS.
     expect(out).toContain('the firmware found no bootable disk');
     expect(out).toContain('Secure Boot is off');
     expect(out).toContain('The TPM state is not imported');
     expect((await getVm('efi')).spec).toMatchObject({ firmware: 'uefi', secureBoot: false, tpm: true });
+    const result = await importStream(backup, '--name', 'efi-json', '--no-boot-test', '--json');
+    expect(JSON.parse(result.out)).toMatchObject({ firmware: 'uefi', secureBoot: false, memoryBytes: 32 * MIB });
+  });
+
+  it('imports only the chosen VM of an OVA file, and reports its new MAC address', { tags: ['extended'] }, async () => {
+    writeFileSync(join(dir, 'back.raw'), Buffer.concat([tinyGuestImage(), randomBytes(MIB)], 2 * MIB));
+    const disks = ['boot.raw', 'back.raw'].map((file) => ({ file, capacityBytes: 2 * MIB }));
+    const system = /<VirtualSystem .*<\/VirtualSystem>/s;
+    const buildSystem = (name: string, disk: number) =>
+      system.exec(buildOvf({ name, cpus: disk + 1 }))?.[0].replace('/disk/disk0', `/disk/disk${disk}`);
+    const systems = `<VirtualSystemCollection>${buildSystem('front', 0)}${buildSystem('back', 1)}</VirtualSystemCollection>`;
+    writeFileSync(join(dir, 'pair.ovf'), buildOvf({ disks }).replace(system, systems));
+    execFileSync('tar', ['-cf', 'pair.ova', 'pair.ovf', 'boot.raw', 'back.raw'], { cwd: dir });
+    expect((await importVm('pair.ova')).err).toContain('Choose a VM with --vm: front, back');
+    const { out, err } = await importVm('pair.ova', '--vm', 'back', '--no-boot-test', '--json');
+    expect(err).toBe('');
+    const nics = [{ from: 'VM Network', mac: (await getVm('back')).status.nics[0]?.mac }];
+    expect(JSON.parse(out)).toMatchObject({ name: 'back', cpus: 2, disks: [{ sizeBytes: 2 * MIB }], nics });
+    await expectDisk('back', 0, 'back.raw');
+    expect((await readState()).vms).not.toContain('front');
+  });
+
+  it('imports an OVA file whose disk is too large for an octal tar header', { tags: ['extended'] }, async () => {
+    const sizeBytes = 17 * 1_024 * MIB;
+    const ovf = buildOvf({ name: 'huge', disks: [{ file: 'huge.raw', capacityBytes: sizeBytes }] });
+    const data = readFileSync(join(dir, 'random.raw'));
+    const writeAt = (file: string, content: Uint8Array, position: number) => {
+      const descriptor = openSync(join(dir, file), constants.O_WRONLY | constants.O_CREAT);
+      writeSync(descriptor, content, 0, content.length, position);
+      closeSync(descriptor);
+    };
+    const writeDisk = (file: string, position: number) => {
+      writeAt(file, tinyGuestImage(), position);
+      writeAt(file, data, position + sizeBytes - data.length);
+    };
+    writeDisk('huge.raw', 0);
+    // The archive is sparse, and its descriptor follows the disk.
+    let position = 0;
+    for (const piece of layOutTar([
+      { name: 'huge.raw', sizeBytes },
+      { name: 'huge.ovf', sizeBytes: ovf.length },
+    ])) {
+      if (piece instanceof Uint8Array) writeAt('huge.ova', piece, position);
+      else if (piece.name === 'huge.raw') writeDisk('huge.ova', position);
+      else writeAt('huge.ova', Buffer.from(ovf), position);
+      position += piece instanceof Uint8Array ? piece.length : piece.sizeBytes;
+    }
+    expect(execFileSync('tar', ['-tvf', join(dir, 'huge.ova')]).toString()).toContain(` ${sizeBytes} `);
+    const { status, out, err } = await importVm('huge.ova', '--no-boot-test');
+    expect({ status, out }, err).toEqual({ status: 0, out: expect.stringContaining('Disks: 17') });
+    await expectDisk('huge', 0, 'huge.raw');
   });
 
   it('resumes when the same command runs again, and only then', { tags: ['extended'] }, async () => {

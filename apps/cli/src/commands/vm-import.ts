@@ -13,7 +13,9 @@ import { NamedVmSchema, type Vm, type VmTask, VmTaskSchema, vmKind } from '@quor
 import { describeImportResult } from '@quorate/core/compute/import-confirmation';
 import { DiskBusSchema, NicModelSchema } from '@quorate/core/compute/vm';
 import { DecompressedStartSchema } from '@quorate/core/compute/vm-import-calls';
+import { pickVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { toBytes } from '@quorate/core/resources/size';
 import { Option } from 'commander';
 import type { QuorateClient } from '../client';
 import { openSource } from '../import-sources/open-source';
@@ -36,6 +38,8 @@ type ImportOptions = TaskOptions &
   Partial<Record<'keepMacs' | 'ha' | 'dryRun' | 'start' | 'sourceIsOff' | 'bootTest' | 'yes', boolean>> &
   Partial<Record<'network' | 'path', readonly string[]>>;
 
+/** A resumed import has no preview. */
+type ImportTask = VmTask & Partial<VmImportPlan>;
 type Request = { readonly input: ImportVmInput; readonly source: Source; readonly options: ImportOptions };
 
 const collect = (value: string, before: readonly string[] = []) => [...before, value];
@@ -130,30 +134,73 @@ const formatOutcome = ({ metadata: { fullName: name }, status }: Vm, isStarted: 
   const sizes = status.disks.map(({ sizeBytes }) => formatBytes(sizeBytes)).join(', ');
   const start = `Start the VM with "quorate vm start ${name}".`;
   const confirmation = `The VM stays stopped. Shut down its source, and then run "quorate vm confirm-import ${name}".`;
-  const next = status.imported?.isSourceOff ? start : confirmation;
+  const afterSuccess = status.imported?.isSourceOff ? start : confirmation;
+  const next = status.imported?.bootTest?.outcome === 'failed' ? 'The VM stays stopped.' : afterSuccess;
   return [
     `Imported VM ${name} on node ${status.node}. Disks: ${sizes}.`,
     sanitizeLine(describeImportResult(status.imported ?? {})),
-    `${isStarted ? 'The VM is running.' : next}\n`,
+    `${isStarted ? 'The VM was started.' : next}\n`,
   ].join('\n');
 };
+
+/** Omits the VM of the preview, because the content of the source can change it. */
+const describeTask = ({ name, node, jobId, warnings, omitted, notes }: ImportTask) => ({
+  name,
+  node,
+  jobId,
+  warnings,
+  omitted,
+  notes,
+});
+
+/** Describes the VM that was created, with the fields of the preview. */
+const describeResult = (task: ImportTask, { metadata, spec, status }: Vm) => ({
+  ...describeTask(task),
+  ...pickVmSettings(spec),
+  ...status.imported,
+  node: status.node,
+  pool: status.disks[0]?.pool,
+  ha: spec.ha,
+  cpus: spec.cpus,
+  memoryBytes: toBytes(spec.memory),
+  disks: status.disks.map(({ sizeBytes, bus, serial = null }, index) => ({
+    from: task.disks?.[index]?.from,
+    sizeBytes,
+    bus,
+    serial,
+  })),
+  nics: status.nics.map(({ network, mac, model }, index) => ({
+    from: task.nics?.[index]?.from,
+    network,
+    mac,
+    model,
+    vlan: spec.nics[index]?.vlan ?? null,
+  })),
+  labels: metadata.labels,
+  notes: [...(task.notes ?? []), ...(status.imported?.notes ?? [])],
+});
+
+const bootTestError = ({ name, jobId }: VmTask): AppError =>
+  new AppError('IMPORT_BOOT_TEST_FAILED', {
+    message: `VM ${name} was imported and exists, but failed its boot test`,
+    hint: `Keep the source. Read the guest's output with "quorate job logs ${jobId}". Then change the VM with "quorate vm set ${name}", or delete it with "quorate vm delete ${name}" and import it with another --firmware or --disk-bus.`,
+    data: { name, jobId },
+  });
 
 const importSource = async (session: Session, client: QuorateClient, request: Request): Promise<void> => {
   const { input, source, options } = request;
   const resumed = options.dryRun ? null : await findResumable(client, input);
   if (resumed !== null && !session.isJson) session.terminal.err(`resuming the import of VM ${resumed.name}\n`);
-  const task: (VmTask & Partial<VmImportPlan>) | null = resumed
+  const task: ImportTask | null = resumed
     ? VmTaskSchema.parse(resumed)
     : await previewAndStart(session, client, request);
   if (task === null) return;
   await uploadSource(session, client, { task, source });
-  if (!options.wait) return printResult(session, task, () => `${task.jobId}\n`);
+  if (!options.wait) return printResult(session, describeTask(task), () => `${task.jobId}\n`);
   await followTask(session, client, task.jobId);
   const vm = await getResource(session, vmKind, task.name);
-  const { imported, disks } = vm.status;
-  const notes = [...(task.notes ?? []), ...(imported?.notes ?? [])];
-  const actualDisks = disks.map(({ sizeBytes }, index) => ({ ...task.disks?.[index], sizeBytes }));
-  printResult(session, { ...task, ...imported, notes, disks: actualDisks }, () => formatOutcome(vm, input.start));
+  printResult(session, describeResult(task, vm), () => formatOutcome(vm, input.start));
+  if (vm.status.imported?.bootTest?.outcome === 'failed') throw bootTestError(task);
 };
 
 const importVm = async (session: Session, options: ImportOptions, path: string): Promise<void> => {

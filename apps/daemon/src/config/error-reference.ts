@@ -77,6 +77,7 @@ const DETAIL_LINKS: readonly { readonly page: string; readonly codes: readonly E
   { page: 'guides/projects.md#backup-retention', codes: ['BACKUP_RETAINED'] },
   { page: 'guides/vm-backup-security.md#backups-on-nodes-that-are-not-trusted', codes: ['BACKUP_LOCATION_UNTRUSTED'] },
   { page: 'guides/import-vms.md#rejected-sources', codes: ['OVA_INVALID', 'IMPORT_SOURCE_INVALID'] },
+  { page: 'guides/import-vms.md#the-boot-test', codes: ['IMPORT_BOOT_TEST_FAILED'] },
   { page: 'guides/import-vms.md#confirm-that-the-source-is-off', codes: ['IMPORT_NOT_CONFIRMED'] },
   {
     page: 'guides/file-restore.md#troubleshooting',

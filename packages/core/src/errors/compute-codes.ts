@@ -174,6 +174,10 @@ export const computeErrors = {
     ...conflict,
     remedy: 'Shut down the source of the imported VM, and then run "quorate vm confirm-import".',
   },
+  IMPORT_BOOT_TEST_FAILED: {
+    ...conflict,
+    remedy: 'The VM exists. Keep its source, and check the firmware, the disk bus and the boot order of the VM.',
+  },
   VOLUME_ENCRYPTED: {
     ...conflict,
     remedy: 'Restore the backup as a new VM with "quorate vm backup restore", and unlock the volume in that VM.',
