@@ -10,7 +10,6 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { createLatch } from '@quorate/kit/abort';
 import { createFakeClock } from '@quorate/kit/testing/fake-clock';
 import { openWire } from '@quorate/kit/wire';
-import { createWireStream } from '@quorate/kit/wire-stream';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { z } from 'zod';
 import type { CallContext } from './context';
@@ -162,12 +161,6 @@ describe('stream', () => {
     expect(await Promise.all(read.slice(0, 2))).toEqual(['POOL_FULL', 'CANCELLED']);
     await disconnect();
     expect(await read[2]).toBe('NODE_UNREACHABLE');
-  });
-
-  it('copies a small chunk instead of retaining the large buffer that contains it', () => {
-    const { stream: local, receive } = createWireStream({ send: () => undefined, onClosed: () => undefined });
-    receive('data', Buffer.alloc(2 ** 20).subarray(0, 1));
-    expect(local.read().buffer.byteLength).toBe(1);
   });
 
   it('is closed on the node when the reader closes it', async () => {

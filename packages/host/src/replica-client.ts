@@ -14,6 +14,7 @@ import { ProblemSchema } from '@quorate/core/errors/problem';
 import { TUNNEL_PATH, TUNNEL_PROTOCOL } from '@quorate/core/join/wire';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { VERSION_HEADER } from '@quorate/core/versions/oldest-supported';
+import { receiveCopies } from '@quorate/kit/blocks';
 import { type JsonResponse, requestJson, type TlsOptions } from '@quorate/kit/http-json';
 import { sendHttp } from '@quorate/kit/http-send';
 import { getPeerChain } from '@quorate/kit/peer-chain';
@@ -149,13 +150,13 @@ export const openUpgradedConnection = (
 ): Promise<Duplex> =>
   new Promise((resolve, reject) => {
     const headers = { ...COMMON_HEADERS, connection: 'upgrade', upgrade: protocol };
-    const upgradeRequest = request(new URL(path, url), {
-      ...tls,
-      headers,
-      agent: new Agent(),
-      timeout: UPGRADE_TIMEOUT_MS,
+    let connection: Duplex | undefined;
+    const onread = receiveCopies((chunk) => connection?.push(chunk) ?? false);
+    const options = { ...tls, headers, onread, agent: new Agent(), timeout: UPGRADE_TIMEOUT_MS };
+    const upgradeRequest = request(new URL(path, url), options);
+    upgradeRequest.once('socket', (socket) => {
+      connection = socket.once('connect', () => socket.setTimeout(responseTimeoutMs));
     });
-    upgradeRequest.once('socket', (socket) => socket.once('connect', () => socket.setTimeout(responseTimeoutMs)));
     upgradeRequest.on('upgrade', (_response, socket, head) => {
       socket.setTimeout(0).setNoDelay().setKeepAlive(true, IDLE_TIMEOUT_MS).unshift(head);
       resolve(socket);

@@ -3,8 +3,10 @@
  * exchange ID: 4 bytes, body length: 4 bytes) and a body. Both sides send pings to detect a dead peer.
  */
 
+import { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { formatBytes } from '@quorate/core/text/format';
+import { freeBuffer } from './blocks';
 
 /**
  * The frame types. A type is encoded as its index, so the order must not change.
@@ -26,6 +28,7 @@ const FRAME_TYPES = [
   'credit',
 ] as const;
 export type FrameType = (typeof FRAME_TYPES)[number];
+/** `body` shares its memory with no other buffer. */
 export type Frame = { readonly type: FrameType; readonly id: number; readonly body: Buffer };
 
 const HEADER_BYTES = 9;
@@ -41,6 +44,7 @@ const PING_INTERVAL_MS = 2_000;
 export const MAX_MISSED_PINGS = 3;
 const EMPTY = Buffer.alloc(0);
 
+/** Copies `body`, so the caller can reuse it. */
 export type SendFrame = (type: FrameType, id: number, body?: Buffer) => void;
 
 /**
@@ -55,13 +59,16 @@ export const exchangeFrames = (
   onFrame: (frame: Frame) => void,
   isDead = (missedPings: number) => missedPings > MAX_MISSED_PINGS,
 ): SendFrame => {
+  // A connection in memory passes the sender's buffer to the receiver, so neither side can free it.
+  const free = socket instanceof Socket ? freeBuffer : () => undefined;
   const send: SendFrame = (type, id, body = EMPTY) => {
     if (!socket.writable) return;
     const header = Buffer.allocUnsafe(HEADER_BYTES);
     header.writeUInt8(FRAME_TYPES.indexOf(type));
     header.writeUInt32BE(id, 1);
     header.writeUInt32BE(body.length, 5);
-    socket.write(Buffer.concat([header, body]));
+    const frame = Buffer.concat([header, body]);
+    socket.write(frame, (error) => error || free(frame));
     if (socket.writableLength > UNSENT_MAX_BYTES)
       socket.destroy(new Error('the peer is not reading from the connection'));
   };
@@ -77,6 +84,7 @@ export const exchangeFrames = (
     missedPings = 0;
     try {
       parseChunk(chunk);
+      free(chunk);
     } catch (cause) {
       socket.destroy(new Error('the peer violated the protocol', { cause }));
     }
@@ -87,26 +95,32 @@ export const exchangeFrames = (
   return send;
 };
 
+/** Returns a function that copies the incoming chunks into frames. It keeps no reference to a chunk. */
 const createFrameParser = (onFrame: (frame: Frame) => void): ((chunk: Buffer) => void) => {
-  let chunks: Buffer[] = [];
-  let size = 0;
-  let neededBytes = HEADER_BYTES;
+  const header = Buffer.alloc(HEADER_BYTES);
+  let target = header;
+  let filledBytes = 0;
   return (chunk) => {
-    chunks.push(chunk);
-    size += chunk.length;
-    if (size < neededBytes) return;
-    let rest = chunks.length === 1 ? chunk : Buffer.concat(chunks);
-    for (;;) {
-      neededBytes = HEADER_BYTES + (rest.length < HEADER_BYTES ? 0 : rest.readUInt32BE(5));
-      if (neededBytes > HEADER_BYTES + FRAME_MAX_BYTES)
-        throw new RangeError(`a frame of ${formatBytes(neededBytes)} exceeds the size limit`);
-      if (rest.length < neededBytes) break;
+    for (let position = 0; ; ) {
+      const copiedBytes = chunk.copy(target, filledBytes, position);
+      position += copiedBytes;
+      filledBytes += copiedBytes;
+      if (filledBytes < target.length) return;
+      filledBytes = 0;
+      if (target === header) {
+        target = allocateBody(header.readUInt32BE(5));
+        continue;
+      }
+      const body = target;
+      target = header;
       // An unknown type comes from a newer version and is ignored, like a ping.
-      const type = FRAME_TYPES[rest.readUInt8(0)] ?? 'ping';
-      if (type !== 'ping') onFrame({ type, id: rest.readUInt32BE(1), body: rest.subarray(HEADER_BYTES, neededBytes) });
-      rest = rest.subarray(neededBytes);
+      const type = FRAME_TYPES[header.readUInt8(0)] ?? 'ping';
+      if (type !== 'ping') onFrame({ type, id: header.readUInt32BE(1), body });
     }
-    chunks = rest.length === 0 ? [] : [rest];
-    size = rest.length;
   };
+};
+
+const allocateBody = (bytes: number): Buffer<ArrayBuffer> => {
+  if (bytes > FRAME_MAX_BYTES) throw new RangeError(`a frame of ${formatBytes(bytes)} exceeds the size limit`);
+  return Buffer.allocUnsafeSlow(bytes);
 };

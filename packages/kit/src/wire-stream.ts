@@ -9,7 +9,7 @@ import type { FrameType } from './wire-frames';
 
 /** The flow control window: the maximum number of bytes that can be in transit or unread. */
 const WINDOW_BYTES = 2 ** 20;
-const MAX_CHUNK_BYTES = 2 ** 16;
+const MAX_CHUNK_BYTES = 2 ** 18;
 
 type WireStreamOptions = {
   readonly send: (type: FrameType, body?: Buffer) => void;
@@ -68,7 +68,7 @@ export const createWireStream = ({ send, onClosed }: WireStreamOptions) => {
       unacknowledgedBytes += body.length;
       if (unacknowledgedBytes > WINDOW_BYTES || hasPeerEnded)
         throw new RangeError('the peer exceeded the flow control window');
-      if (body.length > 0) stream.push(detachSmallSlice(body));
+      if (body.length > 0) stream.push(body);
     } else if (type === 'credit') {
       sendCredit = Math.min(WINDOW_BYTES, sendCredit + (Number(body.toString()) || 0));
       flush();
@@ -86,10 +86,6 @@ export const createWireStream = ({ send, onClosed }: WireStreamOptions) => {
   };
   return { stream, receive };
 };
-
-/** Copies a small slice of a large buffer, so that the slice does not keep the entire buffer in memory. */
-const detachSmallSlice = (body: Buffer): Buffer =>
-  body.length * 4 < body.buffer.byteLength ? Buffer.from(Uint8Array.from(body).buffer) : body;
 
 const peerClosedError = (): AppError => new AppError('CANCELLED', { message: 'the peer closed the stream' });
 
