@@ -5,11 +5,10 @@
 import type { ExportedHardware } from '@quorate/core/api/vm-import';
 import { COMPRESSED_START_BYTES, type ImportPart } from '@quorate/core/compute/vm-import-calls';
 import type { ByteRange, RandomAccessFile } from '@quorate/core/ova/tar';
-import type { Extent } from '@quorate/core/vm-import/extents';
 import { describeVma } from '@quorate/core/vm-import/proxmox';
 import { openVma } from '@quorate/core/vm-import/vma';
 import { isVma, rejectOtherProxmoxBackups } from '@quorate/core/vm-import/vma-header';
-import type { ReadPart } from './upload-import';
+import type { ReadPart, SourceExtent } from './upload-import';
 
 /** A file on the user's computer. */
 export type SourceFile = RandomAccessFile & {
@@ -18,7 +17,7 @@ export type SourceFile = RandomAccessFile & {
   /** The size without holes, or 0 if it is unknown. */
   readonly storedBytes: number;
   /** Reads the part that is stored in `range`, from its position `from`. Offsets are relative to the range. */
-  readonly readPart: (range: ByteRange, from: number) => AsyncIterable<Extent>;
+  readonly readPart: (range: ByteRange, from: number) => AsyncIterable<SourceExtent>;
 };
 
 /** The description of a source VM, and the content to upload. */

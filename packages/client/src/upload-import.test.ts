@@ -12,7 +12,14 @@ for (let offset = 0; offset < SIZE; offset += 2 * MIB) CONTENT.fill(1 + offset /
 
 /** Uploads to a fake node. `afterExtent` can throw to interrupt a request, and can move the node's position. */
 const upload = async (afterExtent: (node: { offset: number }) => void = () => undefined) => {
-  const node = { offset: 0, isDone: false, content: new Uint8Array(SIZE), sentBytes: 0, opened: [] as number[] };
+  const node = {
+    offset: 0,
+    isDone: false,
+    content: new Uint8Array(SIZE),
+    sentBytes: 0,
+    releasedBytes: 0,
+    opened: [] as number[],
+  };
   const getStatus = async (): Promise<VmImportStatus> => ({
     ...{ name: 'web', node: 'n1', jobId: '1', resumeKey: null, progress: null },
     position: node.isDone ? { state: 'received' } : { state: 'receiving', part: 'disk', offset: node.offset },
@@ -34,8 +41,15 @@ const upload = async (afterExtent: (node: { offset: number }) => void = () => un
   };
   const read: ReadPart = async function* (start) {
     node.opened.push(start);
-    for (let offset = start; offset < SIZE; offset += MIB)
-      yield { offset, data: CONTENT.subarray(offset, offset + MIB) };
+    for (let offset = start; offset < SIZE; offset += MIB) {
+      const data = CONTENT.slice(offset, offset + MIB);
+      // Data that is released too early would arrive as this value.
+      const release = () => {
+        data.fill(255);
+        node.releasedBytes += MIB;
+      };
+      yield { offset, data, release };
+    }
   };
   const ports = { getStatus, send, onStatus: () => undefined, sleep: async () => undefined };
   const isComplete = await uploadImport({ name: 'web', jobId: '1', readers: new Map([['disk', read]]) }, ports);
@@ -48,6 +62,8 @@ describe('uploadImport', () => {
       if (offset % (3 * MIB) === 0) throw new AppError('DAEMON_UNREACHABLE', { message: 'the replica has died' });
     });
     expect(result).toMatchObject({ isComplete: true, isEqual: true, sentBytes: SIZE / 2, opened: [0] });
+    // The buffers of the last batch are not needed again.
+    expect(result.releasedBytes).toBe(SIZE - 8 * MIB);
   });
 
   it('reads the part again if the node has restarted', async () => {

@@ -10,10 +10,12 @@ import { type Extent, encodeExtents, getExtentEnd, omitZeros, trimExtent } from 
 import { isRetryableCode } from './retry';
 
 /**
- * Reads a part from `offset` to its end. The reader may skip holes, and must not reuse a buffer. An extent without data
- * only advances the position. A reader that waits for its input yields such extents, which keep the import alive.
+ * Reads a part from `offset` to its end. The reader may skip holes. An extent without data only advances the position.
+ * A reader that waits for its input yields such extents, which keep the import alive.
  */
-export type ReadPart = (offset: number) => AsyncIterable<Extent>;
+export type ReadPart = (offset: number) => AsyncIterable<SourceExtent>;
+/** The reader must not reuse the buffer of `data` until `release` is called, which may never happen. */
+export type SourceExtent = Extent & { readonly release?: () => void };
 
 export type UploadImportPorts = {
   /** Calls `vms.importStatus`. Throws AppError. */
@@ -25,8 +27,14 @@ export type UploadImportPorts = {
   readonly sleep: (ms: number) => Promise<void>;
 };
 type Upload = { readonly name: string; readonly jobId: string; readonly readers: ReadonlyMap<string, ReadPart> };
-/** The bytes of a part from `start` to `end`, of which `extents` are not zero. */
-type Batch = { readonly start: number; readonly end: number; readonly extents: Extent[]; readonly isLast: boolean };
+/** The bytes of a part from `start` to `end`, of which `extents` are not zero. They are views of `sources`. */
+type Batch = {
+  readonly start: number;
+  readonly end: number;
+  readonly extents: Extent[];
+  readonly sources: SourceExtent[];
+  readonly isLast: boolean;
+};
 
 /** The client holds two batches: one that it sends, and one that it reads. */
 const BATCH_BYTES = 32 * 2 ** 20;
@@ -133,7 +141,9 @@ const createCursor = (readers: Upload['readers']) => {
       const batches = readBatches(read, offset);
       current = { part, batches, batch: await prefetch(batches), next: prefetch(batches) };
     } else if (offset === current.batch.end && !current.batch.isLast) {
+      const received = current.batch;
       current.batch = await current.next;
+      for (const source of received.sources) source.release?.();
       current.next = prefetch(current.batches);
     }
     return current.batch;
@@ -142,7 +152,13 @@ const createCursor = (readers: Upload['readers']) => {
 };
 
 async function* readBatches(read: ReadPart, offset: number): AsyncGenerator<Batch> {
-  const newBatch = (start: number) => ({ start, end: start, extents: [] as Extent[], heldBytes: 0 });
+  const newBatch = (start: number) => ({
+    start,
+    end: start,
+    extents: [] as Extent[],
+    sources: [] as SourceExtent[],
+    heldBytes: 0,
+  });
   let batch = newBatch(offset);
   let dueAtMs = performance.now() + BATCH_MS;
   for await (const extent of read(offset)) {
@@ -150,7 +166,10 @@ async function* readBatches(read: ReadPart, offset: number): AsyncGenerator<Batc
     batch.extents.push(...found);
     batch.end = getExtentEnd(extent);
     // Even one block keeps its whole buffer in memory.
-    if (found.length > 0) batch.heldBytes += extent.data.length;
+    if (found.length > 0) {
+      batch.sources.push(extent);
+      batch.heldBytes += extent.data.length;
+    } else extent.release?.();
     if (batch.heldBytes < BATCH_BYTES && performance.now() < dueAtMs) continue;
     yield { ...batch, isLast: false };
     batch = newBatch(batch.end);

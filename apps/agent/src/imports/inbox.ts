@@ -9,6 +9,7 @@ import {
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { formatDuration } from '@quorate/core/text/duration';
 import { decodeExtents, type Extent, getExtentEnd, trimExtent } from '@quorate/core/vm-import/extents';
+import { readBlocks } from '@quorate/kit/blocks';
 import { createDuplex } from '../pools/streams';
 
 type Receiving = Extract<UploadPosition, { state: 'receiving' }>;
@@ -64,7 +65,10 @@ export const createInbox = (
     }
   }
 
-  /** Yields a part without overlaps. Gaps are zeros. Throws `INVALID_INPUT` or `IMPORT_SOURCE_INVALID`. */
+  /**
+   * Yields a part without overlaps. Gaps are zeros. The data of an extent is valid only until the next one is requested.
+   * Throws `INVALID_INPUT` or `IMPORT_SOURCE_INVALID`.
+   */
   async function* read({ id, sizeBytes }: ImportPart, isLastPart: boolean): AsyncGenerator<Extent> {
     const current: Receiving = { state: 'receiving', part: id, offset: 0 };
     position = current;
@@ -105,7 +109,7 @@ export type Inbox = ReturnType<typeof createInbox>;
 
 async function* readBody(input: Readable): AsyncGenerator<Uint8Array> {
   try {
-    yield* input.iterator({ destroyOnReturn: false });
+    yield* readBlocks(input);
   } catch (cause) {
     throw new AppError('NODE_UNREACHABLE', { message: 'the upload was interrupted', cause });
   }

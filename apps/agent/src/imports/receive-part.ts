@@ -187,5 +187,10 @@ const withDecompressed = async (
   await writeFile(sample, start);
   await chmod(sample, 0o644);
   const tools = await openImageTools({ searchPath, sample }, signal);
-  await tools.decompress({ name, content: whole }, compression, consume);
+  await tools.decompress({ name, content: copyEach(whole) }, compression, consume);
 };
+
+/** The pipe to a decompressor reads ahead, but the inbox frees each chunk when the next one is requested. */
+async function* copyEach(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  for await (const chunk of chunks) yield Buffer.from(chunk);
+}

@@ -33,7 +33,10 @@ export function* generateZeros(bytes: number): Generator<Uint8Array> {
   for (let remaining = bytes; remaining > 0; remaining -= ZEROS.length) yield ZEROS.subarray(0, remaining);
 }
 
-/** Joins adjacent extents into large writes. */
+/**
+ * Joins adjacent extents into large writes. A gap that contains no whole cluster is filled with zeros, because its
+ * clusters are allocated anyway. All extents of one cluster must therefore be consecutive and in ascending order.
+ */
 const createWriter = (write: Write): Writer => {
   const buffer = Buffer.allocUnsafe(BUFFER_BYTES);
   let start = 0;
@@ -43,20 +46,27 @@ const createWriter = (write: Write): Writer => {
     start += filled;
     filled = 0;
   };
+  const append = async (data: Uint8Array): Promise<void> => {
+    for (let rest = data; rest.length > 0; ) {
+      const piece = rest.subarray(0, BUFFER_BYTES - filled);
+      buffer.set(piece, filled);
+      filled += piece.length;
+      rest = rest.subarray(piece.length);
+      if (filled === BUFFER_BYTES) await flush();
+    }
+  };
   return {
     flush,
     write: async ({ offset, data }) => {
-      if (offset !== start + filled) {
+      if (data.length === 0) return;
+      const end = start + filled;
+      if (offset >= end && Math.floor(offset / CLUSTER_BYTES) <= Math.ceil(end / CLUSTER_BYTES)) {
+        for (const zeros of generateZeros(offset - end)) await append(zeros);
+      } else {
         await flush();
         start = offset;
       }
-      for (let rest = data; rest.length > 0; ) {
-        const piece = rest.subarray(0, BUFFER_BYTES - filled);
-        buffer.set(piece, filled);
-        filled += piece.length;
-        rest = rest.subarray(piece.length);
-        if (filled === BUFFER_BYTES) await flush();
-      }
+      await append(data);
     },
   };
 };

@@ -11,6 +11,7 @@ import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { type ImportPart, vmImportCalls, vmImportUploadStream } from '@quorate/core/compute/vm-import-calls';
 import { type Extent, encodeExtents } from '@quorate/core/vm-import/extents';
 import { buildVma } from '@quorate/core/vm-import/testing/build-vma';
+import type { Md5 } from '@quorate/core/vm-import/vma-header';
 import { tinyGuestImage } from '@quorate/qemu/tiny-guest';
 import { expect, it } from 'vitest';
 import type { openPoolNode } from './pool-suite';
@@ -22,6 +23,8 @@ type ImportOptions = { readonly disks?: number; readonly idleTimeoutMs?: number 
 const MIB = 2 ** 20;
 const DISK_BYTES = 4 * MIB;
 const POLL = { timeout: 45_000, interval: 20 };
+
+const md5: Md5 = (parts) => parts.reduce((hash, part) => hash.update(part), createHash('md5')).digest();
 
 /** Starts the import of one part into disks of `DISK_BYTES`, and waits until the node expects data. */
 const startImport = async (node: PoolNode, part: Omit<ImportPart, 'id'>, options: ImportOptions = {}) => {
@@ -105,9 +108,7 @@ export const testImports = (open: () => Promise<PoolNode>): void => {
     const before = await listFiles(node);
     const devices = [0, 1].map((index) => ({ name: `disk${index}`, content: randomBytes(MIB), sizeBytes: DISK_BYTES }));
     const build = (count: number) =>
-      buildVma({ config: '', devices, arrange: (clusters) => [...clusters].reverse().slice(0, count) }, (parts) =>
-        parts.reduce((hash, part) => hash.update(part), createHash('md5')).digest(),
-      );
+      buildVma({ config: '', devices, arrange: (clusters) => [...clusters].reverse().slice(0, count) }, md5);
     const importArchive = async (data: Uint8Array) => {
       const { finish, outcome, volumes } = await startImport(node, { format: 'vma', sizeBytes: null }, { disks: 2 });
       await finish(0, [{ offset: 0, data }]);
@@ -120,6 +121,27 @@ export const testImports = (open: () => Promise<PoolNode>): void => {
     const { volumes, result } = await importArchive(gzipSync(build(128)));
     expect(result).toEqual({ notes: [] });
     for (const [index, { content }] of devices.entries()) expectContent(node, volumes[index], content);
+  });
+
+  it('keeps the zero blocks of a VMA stream apart from clusters that came earlier', async () => {
+    const node = await open();
+    const content = randomBytes(MIB);
+    // The first, the last and one more block of each cluster are zero.
+    for (let cluster = 0; cluster < MIB; cluster += 65_536)
+      for (const block of [0, 7, 15]) content.fill(0, cluster + block * 4_096, cluster + (block + 1) * 4_096);
+    const order = [1, 0, 2, 3, 5, 4, 6];
+    const data = buildVma(
+      {
+        config: '',
+        devices: [{ name: 'disk0', content }],
+        arrange: (clusters) => [...clusters].map(({ id, index }) => ({ id, index: order[index] ?? index })),
+      },
+      md5,
+    );
+    const { finish, outcome, volumes } = await startImport(node, { format: 'vma', sizeBytes: null });
+    await finish(0, [{ offset: 0, data }]);
+    expect(await outcome).toEqual({ notes: [] });
+    expectContent(node, volumes[0], content);
   });
 
   it('leaves nothing behind after a short upload, a cancellation or a silent client', {

@@ -1,10 +1,10 @@
 /** Reads a file or a block device for an import. The file is only opened for reading. */
 import { type FileHandle, open, realpath, stat } from 'node:fs/promises';
+import type { SourceExtent } from '@quorate/client/upload-import';
 import { MAX_PART_BYTES } from '@quorate/core/compute/vm-import-calls';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { ByteRange } from '@quorate/core/ova/tar';
 import { tryParseJson } from '@quorate/core/text/json';
-import type { Extent } from '@quorate/core/vm-import/extents';
 import { exec } from '@quorate/kit/exec';
 import { z } from 'zod';
 
@@ -28,8 +28,12 @@ export const openLocalFile = async (name: string, hint: string) => {
       ? cause
       : new AppError('INVALID_INPUT', { message: `cannot read ${name}: ${(cause as Error).message}`, hint, cause });
   const { path, stats, sizeBytes } = await inspect(name).catch((cause: unknown) => Promise.reject(toError(cause)));
-  const readAt = async (file: FileHandle, { offset, length }: ByteRange): Promise<Buffer> => {
-    const { buffer, bytesRead } = await file.read(Buffer.allocUnsafe(length), 0, length, offset);
+  const readAt = async (
+    file: FileHandle,
+    { offset, length }: ByteRange,
+    buffer: Buffer = Buffer.allocUnsafe(length),
+  ): Promise<Buffer> => {
+    const { bytesRead } = await file.read(buffer, 0, length, offset);
     if (bytesRead < length) throw changedError(name);
     return buffer;
   };
@@ -49,10 +53,11 @@ export const openLocalFile = async (name: string, hint: string) => {
     read: (range: ByteRange): Promise<Buffer> =>
       withFile(path, (file) => readAt(file, range)).catch((cause: unknown) => Promise.reject(toError(cause))),
     /** Reads the part that is stored in `range`, from its position `from`. Offsets are relative to the range. */
-    async *readPart(range: ByteRange, from: number): AsyncGenerator<Extent> {
+    async *readPart(range: ByteRange, from: number): AsyncGenerator<SourceExtent> {
       const end = range.offset + range.length;
       const hasHoles = stats.isFile() && sizeBytes - storedBytes >= MIN_HOLE_BYTES;
       const dataRanges = (hasHoles ? await findData(path) : null) ?? [range];
+      const released: Buffer[] = [];
       let file: FileHandle | undefined;
       try {
         file = await open(path);
@@ -62,7 +67,10 @@ export const openLocalFile = async (name: string, hint: string) => {
           for (let offset = Math.max(range.offset + from, data.offset); offset < dataEnd; offset += CHUNK_BYTES) {
             if (chunks++ % 64 === 0) await requireUnchanged(file);
             const length = Math.min(CHUNK_BYTES, dataEnd - offset);
-            yield { offset: offset - range.offset, data: await readAt(file, { offset, length }) };
+            // The upload limits its memory by the length of the data, so a short range must not hold a whole chunk.
+            const buffer = length === CHUNK_BYTES ? (released.pop() ?? Buffer.allocUnsafe(length)) : undefined;
+            const release = () => void (buffer && released.push(buffer));
+            yield { offset: offset - range.offset, data: await readAt(file, { offset, length }, buffer), release };
           }
         }
         await requireUnchanged(file);

@@ -22,6 +22,7 @@ import {
 } from '@quorate/core/compute/vm-import-calls';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
+import { readBlocks, writeBlock } from '@quorate/kit/blocks';
 import type { Clock } from '@quorate/kit/clock';
 import { z } from 'zod';
 import { findRemainingShare, remainingShareError } from '../../admission/pool-shares';
@@ -66,13 +67,18 @@ export const createImportTransfer = (deps: VmsDeps) => ({
   /** Resolves when the node has taken the body. Throws `CONFLICT` or `NODE_UNREACHABLE`. */
   uploadImport: async ({ node, range, body }: Upload, signal: AbortSignal): Promise<void> => {
     const stream = await deps.links.open({ node, stream: vmImportUploadStream }, range, signal);
+    const reading = new AbortController();
+    const relay = async (): Promise<void> => {
+      for await (const block of readBlocks(body, reading.signal)) await writeBlock(stream, block);
+      stream.end();
+    };
     try {
-      body.pipe(stream);
+      relay().catch(() => stream.destroy());
       await finished(stream.resume(), { writable: false });
     } catch (cause) {
       throw new AppError('NODE_UNREACHABLE', { message: `node ${node} has interrupted the upload`, cause });
     } finally {
-      body.unpipe(stream);
+      reading.abort();
       stream.destroy();
     }
   },
