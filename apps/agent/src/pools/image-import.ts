@@ -20,6 +20,7 @@ import { readQcow2Header } from '@quorate/core/compute/image-header';
 import type { PoolLocation, Volume } from '@quorate/core/compute/vm';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
+import { readBlocks } from '@quorate/kit/blocks';
 import { createExternalGate } from '@quorate/kit/external-gate';
 import { hashFile } from '@quorate/kit/hash-file';
 import { chmod, open, rename, truncate } from '@quorate/kit/isolated-fs';
@@ -110,10 +111,8 @@ const withMargin = (bytes: number): number => Math.ceil(bytes * (1 + METADATA_MA
 const storeSource = async (task: Import, input: Readable): Promise<string> => {
   const { source } = task;
   if (source.kind === 'disk') return mergeDisk(task, source.volume);
-  if (source.kind === 'stream') {
-    const content = input.iterator({ destroyOnReturn: false });
-    return receiveVerified(task, { sizeBytes: source.sizeBytes, content }, 'receiving the image');
-  }
+  if (source.kind === 'stream')
+    return receiveVerified(task, { sizeBytes: source.sizeBytes, content: readBlocks(input) }, 'receiving the image');
   // A replica requests a download only while its own gate is open, and closes the stream when its gate closes.
   const gate = createExternalGate();
   gate.set(true);

@@ -5,6 +5,7 @@
 import { FileNameSchema, type FileUpload, type GetFileOutput } from '@quorate/core/api/files';
 import { AppError } from '@quorate/core/errors/app-error';
 import { Sha256Schema } from '@quorate/core/text/checksums';
+import { readBlocks } from '@quorate/kit/blocks';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { ApiContext } from '../../platform/rpc/init';
@@ -77,9 +78,12 @@ export const addFileContentRoutes = (scope: FastifyInstance, deps: FileRouteDeps
       };
       return async (body) => {
         // Keep the connection open if the service stops reading early, so that the client receives the error.
-        const content = body.iterator({ destroyOnReturn: false });
+        const reading = new AbortController();
+        const content = readBlocks(body, reading.signal);
         const admit = (project: string | undefined) => admitTransfer(ctx, reply, project)?.addCost(UPLOAD_COST);
-        const file = await files.receive(access, { offset, content, admit }, requestSignal(reply));
+        const file = await files
+          .receive(access, { offset, content, admit }, requestSignal(reply))
+          .finally(() => reading.abort());
         return reply.code(file.isSafe ? 201 : 202).send(file);
       };
     }),

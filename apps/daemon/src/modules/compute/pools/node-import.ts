@@ -1,5 +1,4 @@
 /** Has a node import an image from its source into a storage pool, and relays the node's progress. */
-import { once } from 'node:events';
 import {
   type ImportedImage,
   ImportMessageSchema,
@@ -11,6 +10,7 @@ import { getPoolCapabilities, LOCAL_POOL } from '@quorate/core/compute/pool-type
 import { getOwnedVolumes, includesVolume, type PoolLocation } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
+import { writeBlock } from '@quorate/kit/blocks';
 import { openDownload } from '@quorate/kit/outgoing-request';
 import type { JobRun } from '../../jobs/job-kind';
 import { findRemainingShare, remainingShareError } from '../admission/pool-shares';
@@ -92,7 +92,7 @@ export const importOnNode = async (deps: PoolsDeps, task: SourceImport, run: Job
   if (file?.isComplete !== true || file.sha256 !== (record.range?.fileSha256 ?? record.sha256))
     throw new AppError('NOT_FOUND', { message: `the image file ${record.file} no longer exists` });
   const { offset, length } = record.range ?? { offset: 0, length: file.sizeBytes };
-  const content = deps.files.read(file, { from: offset, to: offset + length }, run.signal);
+  const content = deps.files.read(file, { from: offset, to: offset + length, reusesBuffer: true }, run.signal);
   return callNode(deps, { ...task, source: { kind: 'stream', sizeBytes: length }, content }, run);
 };
 
@@ -136,7 +136,7 @@ const callNode = async (
     for await (const chunk of content ?? []) {
       if (signal.aborted || stream.destroyed) return;
       // Ignore a stream error here, because reading the response reports its cause.
-      if (!stream.write(chunk)) await once(stream, 'drain', { signal }).catch(() => undefined);
+      await writeBlock(stream, chunk);
     }
   };
   const response = readResponse(readChunks(stream, node), node, run);

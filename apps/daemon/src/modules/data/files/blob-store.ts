@@ -36,8 +36,11 @@ export type LocalBlob = {
   readonly name: string | null;
   readonly isDue: boolean;
 };
-/** Provides the content that follows the first `haveBytes` bytes. */
+/** Provides the content that follows the first `haveBytes` bytes. A chunk must be valid until the next is requested. */
 export type Source = (haveBytes: number, signal: AbortSignal) => AsyncIterable<Uint8Array>;
+
+/** A byte range. With `reusesBuffer`, a chunk is valid only until the next one is requested. */
+export type ReadOptions = { readonly from: number; readonly to: number; readonly reusesBuffer?: boolean };
 
 type BlobStoreDeps = {
   readonly dir: string;
@@ -104,7 +107,7 @@ export const createBlobStore = (deps: BlobStoreDeps) => {
      * Reads a byte range. A read of the whole blob also verifies it, and throws `FILE_CORRUPT` instead of yielding the
      * last chunk if the checksum is wrong.
      */
-    read: (sha256: string, part: { readonly from: number; readonly to: number }) => read(deps, sha256, part),
+    read: (sha256: string, part: ReadOptions) => read(deps, sha256, part),
     /** Verifies a blob's checksum, and quarantines the blob if it is wrong. */
     verify: (sha256: string, name: string): Promise<void> =>
       runExclusive(sha256, async () => {
@@ -222,20 +225,24 @@ const append = async (
   await requireSpace(deps, file.sizeBytes - size);
   let written = size;
   let synced = size;
-  const buffered: Uint8Array[] = [];
+  const buffer = Buffer.allocUnsafe(Math.min(CHUNK_BYTES, file.sizeBytes - size));
   const write = async (): Promise<void> => {
-    await handle.appendFile(Buffer.concat(buffered.splice(0)));
+    await handle.appendFile(buffer.subarray(0, size - written));
     written = size;
   };
   for await (const chunk of source(size, signal)) {
     signal.throwIfAborted();
-    size += chunk.length;
-    if (size > file.sizeBytes)
+    if (size + chunk.length > file.sizeBytes)
       throw new AppError('INVALID_INPUT', {
         message: `received more data for ${file.name} than its declared size of ${formatBytes(file.sizeBytes)}`,
       });
-    buffered.push(chunk);
-    if (size - written >= CHUNK_BYTES) await write();
+    for (let rest = chunk; rest.length > 0; ) {
+      const piece = rest.subarray(0, CHUNK_BYTES - (size - written));
+      buffer.set(piece, size - written);
+      size += piece.length;
+      rest = rest.subarray(piece.length);
+      if (size - written === CHUNK_BYTES) await write();
+    }
     if (written - synced < SYNC_BYTES) continue;
     await handle.datasync();
     synced = written;
@@ -249,7 +256,7 @@ const append = async (
 async function* read(
   deps: BlobStoreDeps,
   sha256: string,
-  { from, to }: { readonly from: number; readonly to: number },
+  { from, to, reusesBuffer }: ReadOptions,
 ): AsyncGenerator<Uint8Array> {
   const blob = await getBlob(deps, sha256);
   if (blob === null || blob.state === 'corrupt' || blob.bytes < to)
@@ -258,8 +265,10 @@ async function* read(
   const hash = !isPart && from === 0 && to === blob.bytes ? createHash('sha256') : null;
   const handle = await open(join(deps.dir, isPart ? `${sha256}.part` : sha256));
   try {
+    let chunk: Buffer | undefined;
     for (let position = from; position < to; ) {
-      const chunk = Buffer.allocUnsafe(Math.min(CHUNK_BYTES, to - position));
+      const length = Math.min(CHUNK_BYTES, to - position);
+      chunk = reusesBuffer && chunk ? chunk.subarray(0, length) : Buffer.allocUnsafe(length);
       const bytesRead = (await handle.read(chunk, 0, chunk.length, position).catch(ignoreUnreadable))?.bytesRead ?? 0;
       position += bytesRead;
       hash?.update(chunk.subarray(0, bytesRead));

@@ -18,7 +18,7 @@ import { raceAbort } from '@quorate/kit/abort';
 import type { ByteRange, TransferDirection, TransferTickets } from '@quorate/kit/transfer-tickets';
 import type { ServiceContext } from '../../../platform/context';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
-import type { BlobStore } from './blob-store';
+import type { BlobStore, ReadOptions } from './blob-store';
 import { createContentCheck } from './content-check';
 import {
   type ContentRange,
@@ -161,7 +161,7 @@ export const createInternalFiles = (deps: FilesDeps) => {
     isAvailable: async (file: FileContent, signal: AbortSignal): Promise<boolean> =>
       (await deps.blobs.getBlob(file.sha256))?.state === 'whole' ||
       (await deps.peers.queryAll(signal)).some((replica) => hasCompleteCopy(replica, file)),
-    read: (file: FileContent, range: { readonly from: number; readonly to: number }, signal: AbortSignal) =>
+    read: (file: FileContent, range: ReadOptions, signal: AbortSignal) =>
       readPart(deps, { file, part: { sha256: file.sha256, ...range } }, signal),
     /** Stores a file, and resolves when a majority of the voters has it. Throws the same errors as an upload. */
     put: async (
@@ -189,7 +189,7 @@ export const createInternalFiles = (deps: FilesDeps) => {
 
 const readPart = async function* (
   { blobs, peers }: FilesDeps,
-  { file, part: byteRange }: { readonly file: FileContent; readonly part: ContentRange },
+  { file, part: byteRange }: { readonly file: FileContent; readonly part: ContentRange & ReadOptions },
   signal: AbortSignal,
 ) {
   const blob = await blobs.getBlob(file.sha256);
