@@ -1,6 +1,7 @@
 /**
- * The "vm-import" benchmark imports local files with `quorate vm import` into a node that is not the replica. It compares
- * the CPU time of all processes with that of one copy with a SHA-256, and reports the memory for a sparse disk.
+ * The "vm-import" benchmark imports local files with `quorate vm import` and `quorate image create` into a node that is
+ * not the replica. It compares the CPU time of all processes with that of one copy with a SHA-256, and reports the
+ * memory for a sparse disk.
  */
 import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -107,23 +108,27 @@ const measureImports = async (context: BenchContext, cluster: Cluster, nodes: No
   };
   const idle = await measure(() => setTimeout(IDLE_MS), readClusterCpuMs);
   const copy = () => run('sh', ['-c', 'tee copy < "$0" | openssl sha256 && sync copy', qcow2], { cwd: dir });
+  // The node converts in a sandbox whose processes are not its children, so the same conversion is repeated here.
+  const convert = () => run('sh', ['-c', 'qemu-img convert -O qcow2 "$0" copy && rm copy', qcow2], { cwd: dir });
   const sources = [
-    { label: 'a VMA file', file: vma, cpuMs: [] as number[] },
-    { label: 'a raw disk', file: `${raw}.xml`, cpuMs: [] as number[] },
-    { label: 'a qcow2 disk', file: `${qcow2}.xml`, cpuMs: [] as number[] },
-  ];
+    { label: 'a VMA file', create: () => importVm(vma), remove: deleteVm },
+    { label: 'a raw disk', create: () => importVm(`${raw}.xml`), remove: deleteVm },
+    { label: 'a qcow2 disk', create: () => importVm(`${qcow2}.xml`).then(convert), remove: deleteVm },
+    {
+      label: 'a qcow2 file as an image',
+      create: () => quorate('image', 'create', 'bench', '--file', qcow2, '--node', 'source'),
+      remove: () => quorate('image', 'delete', 'bench', '--yes'),
+    },
+  ].map((source) => ({ ...source, cpuMs: [] as number[] }));
   const copyMs: number[] = [];
   while (copyMs.length < Math.min(rounds, MAX_ROUNDS)) {
     copyMs.push((await measure(copy, exitedChildrenCpuMs)).cpuMs);
     await rm(path.join(dir, 'copy'));
-    for (const { label, file, cpuMs } of sources) {
-      const cost = await measure(
-        () => importVm(file),
-        () => readClusterCpuMs() + exitedChildrenCpuMs(),
-      );
+    for (const { label, create, remove, cpuMs } of sources) {
+      const cost = await measure(create, () => readClusterCpuMs() + exitedChildrenCpuMs());
       cpuMs.push(cost.cpuMs - (idle.cpuMs * cost.wallMs) / idle.wallMs);
       log(`${label}: ${formatMs(cpuMs.at(-1) ?? 0)} of CPU time in ${formatMs(cost.wallMs)}`);
-      await deleteVm();
+      await remove();
     }
   }
   const rows = sources.map(({ label, cpuMs }) =>
@@ -137,8 +142,8 @@ const measureImports = async (context: BenchContext, cluster: Cluster, nodes: No
   await truncate(raw, SPARSE_BYTES - 1);
   const lastByte = await open(raw, 'a');
   await lastByte.write('!').finally(() => lastByte.close());
-  for (const { label, file } of sources.slice(0, 2)) {
-    const growthMib = await measureGrowthMib(() => importVm(file));
+  for (const { label, create } of sources.slice(0, 2)) {
+    const growthMib = await measureGrowthMib(create);
     const bound = { limit: MAX_MEMORY_MIB, format: (mib: number) => `${mib.toFixed(0)} MiB` };
     rows.push(rowWithLimit(`Additional memory for ${label} with a sparse 200 GiB`, growthMib, bound));
     await deleteVm();
