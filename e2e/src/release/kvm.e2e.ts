@@ -29,6 +29,11 @@ describe('KVM on a real host', { timeout: 2 * STEP_TIMEOUT_MS }, () => {
     await cli('vm nic add web lan');
     expect(await countVhostThreads()).toBe('4');
     expect((await cli('vm nic list web')).stdout).toContain('NIC 1 has 2 queues with vhost-net.');
+  });
+
+  it("uses direct I/O, io_uring and an I/O thread within the agent's sandbox", async () => {
+    const commandLine = await host.run(`xargs -0 </proc/${(await getVm()).status.pid}/cmdline`);
+    for (const option of [/aio\W+io_uring/, /direct\W+(true|on)/, /iothread/]) expect(commandLine).toMatch(option);
     await cli('vm poweroff web');
   });
 
