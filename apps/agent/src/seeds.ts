@@ -57,10 +57,11 @@ export const startSeedService = async (context: Pick<AgentContext, 'dir' | 'hand
     if (state !== current) await pools.replace(volume, (to) => writeSeed(state, toSeedImage(to, volume), signal));
   };
 
-  context.handle(seedCalls.create, async ({ vm, settings }, { signal }) => {
+  context.handle(seedCalls.create, async ({ vm, settings, hasExistingGuest }, { signal }) => {
     const { seed: volume } = vm;
-    if (volume !== null)
-      await pools.create(volume, (path) => writeSeed(newSeedState(vm, settings), toSeedImage(path, volume), signal));
+    if (volume === null) return {};
+    const state = newSeedState(vm, settings, { hasExistingGuest });
+    await pools.create(volume, (path) => writeSeed(state, toSeedImage(path, volume), signal));
     return {};
   });
   context.handle(seedCalls.update, async (vm, { signal }) => {

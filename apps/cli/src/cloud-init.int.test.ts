@@ -104,7 +104,11 @@ describe.skipIf(installedQemu === null)('cloud-init settings', () => {
 
   it('gives a seed to a VM that has none', async () => {
     await succeed('vm create bare --image tiny --memory 16M --no-start');
-    await succeed('vm cloud-init set bare --saved-keys');
+    const userData = await file('first', '#cloud-config\nruncmd: [date]\n');
+    const { err } = await succeed(`vm cloud-init set bare --saved-keys --user-data ${userData}`);
+    expect(err).toContain('"runcmd", run once');
+    expect(err).not.toContain('does not repeat');
+    expect(await seedHas('bare', '"ssh_deletekeys": false')).toBe(true);
     expect(await seedHas('bare', createKey('A'))).toBe(true);
     await succeed('vm start bare');
   });

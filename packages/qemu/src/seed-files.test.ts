@@ -86,6 +86,15 @@ describe('a cloud-init seed', () => {
     expect(parseSeed(newSeedState(web, { sshKeys: ['k'] })).vendorData.user).toEqual({ ssh_authorized_keys: ['k'] });
   });
 
+  it('keeps the host name, host keys and accounts of an existing guest, but only the accounts in its clone', () => {
+    const first = newSeedState(web, {}, { hasExistingGuest: true });
+    const state = changeSeedState(first, { id: 'a', userDataBase64: 'IyE=', networkConfig: 'a: b' }, web);
+    expect(parseSeed(state).vendorData).toEqual({ preserve_hostname: true, ssh_deletekeys: false, users: [] });
+    expect(renderSeedFiles(state)['meta-data']).not.toContain('local-hostname');
+    const clone = adaptSeedState(state, createVm('clone', '2'));
+    expect(parseSeed(clone).vendorData).toEqual({ hostname: 'clone', manage_etc_hosts: 'localhost', users: [] });
+  });
+
   it('is unchanged by a new port forward or NAT address', () => {
     const forwards = [{ protocol: 'tcp', hostPort: 2222, guestPort: 22 } as const];
     expect(adaptSeedState(webSeed, { ...web, nics: [{ ...NAT, address: '10.92.0.9', forwards }] })).toBe(webSeed);

@@ -2,7 +2,7 @@
 import { isSystemGroup } from '@quorate/core/compute/guest-accounts';
 import { toYaml } from './seed-network';
 import { buildBootHook } from './seed-scripts';
-import type { SeedState } from './seed-state';
+import { keepsIdentity, type SeedState } from './seed-state';
 
 /** The file in which a seed stores its `SeedState`. cloud-init ignores the file. */
 export const STATE_FILE = 'quorate';
@@ -12,12 +12,16 @@ const BOUNDARY = 'quorate-vendor-data';
 /** Returns the contents of a seed by file name. A VM without NICs has no `network-config`. */
 export const renderSeedFiles = (state: SeedState) => {
   const { instanceId, hostname, userDataBase64, network } = state;
-  const config = `#cloud-config\n${toYaml({ hostname, manage_etc_hosts: 'localhost', ...buildUserConfig(state) })}`;
+  const identity = keepsIdentity(state)
+    ? { preserve_hostname: true, ssh_deletekeys: false }
+    : { hostname, manage_etc_hosts: 'localhost' };
+  const config = `#cloud-config\n${toYaml({ ...identity, ...buildUserConfig(state) })}`;
   // NoCloud requires user data. A copy of the settings serves guests that ignore vendor data, such as `tiny-linux`.
   // cloud-init accepts a `user` without a name, but reports a degraded status if the user data has one.
   const defaultUserData = state.user === null && hasCredentials(state) ? '#cloud-config\n{}\n' : config;
   return {
-    'meta-data': toYaml({ 'instance-id': instanceId, 'local-hostname': hostname }),
+    // cloud-init applies `local-hostname` before it reads `preserve_hostname` from the vendor data.
+    'meta-data': toYaml({ 'instance-id': instanceId, ...(!keepsIdentity(state) && { 'local-hostname': hostname }) }),
     'user-data': userDataBase64 === null ? defaultUserData : Buffer.from(userDataBase64, 'base64'),
     'vendor-data': buildVendorData(config, buildBootHook(state)),
     ...(network !== null && { 'network-config': network }),
@@ -40,11 +44,12 @@ const buildVendorData = (config: string, bootHook: string | null): string => {
 const hasCredentials = ({ passwordHash, sshKeys }: SeedState): boolean => passwordHash !== null || sshKeys.length > 0;
 
 const buildUserConfig = (state: SeedState) => {
-  const { user: name, passwordHash, sshKeys, userDataBase64 } = state;
+  const { user: name, passwordHash, sshKeys, userDataBase64, hasExistingGuest } = state;
   if (name === null && !hasCredentials(state))
     // Without the empty list, cloud-init creates the image's default user with sudo rights, or locks its password.
-    // cloud-init 22.4 obeys the empty list but logs a schema warning about it. User data may rely on the default user.
-    return userDataBase64 === null ? { users: [] } : {};
+    // cloud-init 22.4 obeys the empty list but logs a schema warning about it. User data for a new guest may rely on
+    // the default user.
+    return userDataBase64 === null || hasExistingGuest ? { users: [] } : {};
   // `user` changes the image's default user, who keeps its shell, its groups and sudo. Unlike `users` and
   // `ssh_authorized_keys`, which are lists, this mapping is merged with the user data instead of being replaced.
   const user = {
@@ -54,5 +59,6 @@ const buildUserConfig = (state: SeedState) => {
     ...(passwordHash !== null && { lock_passwd: false, hashed_passwd: passwordHash }),
     ...(sshKeys.length > 0 && { ssh_authorized_keys: sshKeys }),
   };
-  return { user, ...(name === 'root' && { disable_root: false }) };
+  // The empty list hides the accounts that the guest's own configuration lists. `user` is applied in any case.
+  return { user, ...(hasExistingGuest && { users: [] }), ...(name === 'root' && { disable_root: false }) };
 };

@@ -135,4 +135,49 @@ describe.runIf(canRun)('real cloud-init', { timeout: 600_000 }, () => {
     expect(guest.getHostKey()).not.toBe(hostKey);
     expect(['etc/hostname', 'etc/machine-id'].map(guest.read)).toEqual(['clone\n', `${id.replaceAll('-', '')}\n`]);
   });
+
+  /** Returns a guest that has booted as `old` under an unknown instance ID, and the first seed after its import. */
+  const importGuest = async (name: string) => {
+    const guest = createGuest(name);
+    const userDataBase64 = btoa('#cloud-config\nusers: [{name: ada, lock_passwd: false, hashed_passwd: $6$ada}]\n');
+    await guest.boot(newSeedState({ ...guest.vm, id: randomUUID(), name: 'old' }, { userDataBase64 }));
+    writeFileSync(guest.path('etc/machine-id'), `${'a'.repeat(32)}\n`);
+    const readAll = (...files: string[]) => files.map((file) => guest.read(`etc/${file}`));
+    return {
+      ...guest,
+      seed: newSeedState(guest.vm, {}, { hasExistingGuest: true }),
+      getIdentity: () => [guest.getHostKey(), ...readAll('hostname', 'hosts', 'machine-id')],
+      getAccounts: () => [...readAll('passwd', 'shadow'), existsSync(guest.path('etc/sudoers.d/90-cloud-init-users'))],
+    };
+  };
+  const withMtu = (mtu: number) => `{version: 2, ethernets: {eth0: {mtu: ${mtu}}}}`;
+
+  it('keeps the identity and the accounts of an imported guest, and runs new user data once', async () => {
+    const guest = await importGuest('imported');
+    const identity = guest.getIdentity();
+    const accounts = guest.getAccounts();
+    const userDataBase64 = btoa('#cloud-config\nruncmd: ["echo run >>/log"]\n');
+    const first = changeSeedState(guest.seed, { id: 'a', userDataBase64, networkConfig: withMtu(1_300) }, guest.vm);
+    await guest.boot(first);
+    expect(guest.read('etc/netplan/50-cloud-init.yaml')).toContain('mtu: 1300');
+    expect([guest.getIdentity(), guest.getAccounts()]).toEqual([identity, accounts]);
+
+    const change = { id: 'b', sshKeys: [createKey('A')], networkConfig: withMtu(1_350) };
+    await guest.boot(changeSeedState(first, change, guest.vm));
+    expect(guest.read('etc/netplan/50-cloud-init.yaml')).toContain('mtu: 1350');
+    expect(guest.getKeys('debian')).toEqual([createKey('A')]);
+    expect([guest.getIdentity(), guest.getHash('ada'), guest.read('log')]).toEqual([identity, '$6$ada', 'run\n']);
+  });
+
+  it('adds only a key to an account of an imported guest, and gives a clone a new identity', async () => {
+    const guest = await importGuest('source');
+    const identity = guest.getIdentity();
+    const accounts = guest.getAccounts();
+    const seed = changeSeedState(guest.seed, { id: 'a', user: 'ada', sshKeys: [createKey('A')] }, guest.vm);
+    // The clone is taken before the imported VM has started, so its disk has no semaphore of that VM.
+    await guest.boot(adaptSeedState(seed, { ...guest.vm, id: randomUUID(), name: 'clone' }));
+    expect(guest.getKeys('ada')).toEqual([createKey('A')]);
+    expect(guest.getAccounts()).toEqual(accounts);
+    expect(guest.getIdentity().filter((value) => identity.includes(value))).toEqual([]);
+  });
 });

@@ -25,6 +25,8 @@ export const SeedStateSchema = SeedSettingsSchema.extend({
   vmId: VmIdSchema,
   /** The VM that the seed was first written for. It is the same for all clones and restores of that VM. */
   originId: VmIdSchema,
+  /** True if the seed was first written for a disk that may have been set up elsewhere, such as an imported one. */
+  hasExistingGuest: z.boolean().default(false),
   hostname: z.string(),
   /** The content of `network-config`, or null for a VM without NICs. */
   network: z.string().nullable(),
@@ -39,13 +41,18 @@ export const SeedStateSchema = SeedSettingsSchema.extend({
 export type SeedState = z.infer<typeof SeedStateSchema>;
 type Vm = Pick<SeedVm, 'id' | 'name' | 'nics'>;
 
-/** Returns the state of a new VM's seed. Its instance ID is the VM's ID. */
-export const newSeedState = ({ id, name, nics }: Vm, settings: Partial<SeedSettings>): SeedState => ({
+/** Returns the state of a VM's first seed. Its instance ID is the VM's ID. */
+export const newSeedState = (
+  { id, name, nics }: Vm,
+  settings: Partial<SeedSettings>,
+  { hasExistingGuest = false } = {},
+): SeedState => ({
   v: 1,
   ...SeedSettingsSchema.parse(settings),
   instanceId: id,
   vmId: id,
   originId: id,
+  hasExistingGuest,
   hostname: getLocalName(name),
   network: settings.networkConfig ?? buildNetworkConfig(nics),
   macs: getMacsBySlot(nics),
@@ -53,6 +60,10 @@ export const newSeedState = ({ id, name, nics }: Vm, settings: Partial<SeedSetti
   keyResetId: null,
   replacedKeys: [],
 });
+
+/** Returns true if the guest keeps the host name and SSH host keys on its disk. A copy of the VM gets new ones. */
+export const keepsIdentity = ({ hasExistingGuest, vmId, originId }: SeedState): boolean =>
+  hasExistingGuest && vmId === originId;
 
 /**
  * Adapts a seed to a VM: to its current NICs, and to its identity if the seed was copied from another VM. The new

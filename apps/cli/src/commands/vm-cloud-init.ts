@@ -99,7 +99,7 @@ const setCommand: CommandFactory = (run) =>
   withSharedOptions(
     defineVmTaskCommand(
       'set',
-      'Reset the SSH keys or the password of a VM, or replace its user data or network configuration. The guest applies the change when Quorate next starts the VM. Its SSH host keys are kept, and one-time scripts do not run again.',
+      'Reset the SSH keys or the password of a VM, or replace its user data or network configuration. The guest applies the change when Quorate next starts the VM. Its SSH host keys are kept, and one-time scripts do not run again. If the VM has no cloud-init seed yet, as after an import, the scripts in the new user data run once.',
       [
         'quorate vm cloud-init set web1 --ssh-key ~/.ssh/id_ed25519.pub',
         'quorate vm cloud-init set web1 --password-stdin < password.txt',

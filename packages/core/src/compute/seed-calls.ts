@@ -37,9 +37,14 @@ export type SeedVm = z.infer<typeof SeedVmSchema>;
 export const seedCalls = {
   /**
    * Writes the seed as a raw volume, which the VM gets as a read-only disk. If the volume exists, the call succeeds
-   * without overwriting it.
+   * without overwriting it. With `hasExistingGuest`, the guest keeps its host name, SSH host keys and accounts. Such a
+   * seed must get its user, keys and password through `change`.
    */
-  create: nodeCall('seed.create', z.object({ vm: SeedVmSchema, settings: SeedSettingsSchema }), z.object({})),
+  create: nodeCall(
+    'seed.create',
+    z.object({ vm: SeedVmSchema, settings: SeedSettingsSchema, hasExistingGuest: z.boolean().default(false) }),
+    z.object({}),
+  ),
   /** Adapts a seed that was copied from another VM to this VM, and keeps its settings. */
   update: nodeCall('seed.update', SeedVmSchema, z.object({})),
   /** Changes the settings in the seed of `spec`, and then stores `spec`. */

@@ -53,7 +53,7 @@ export const CloudInitDialog = ({ vm, onClose }: { readonly vm: Vm; readonly onC
     <FormDialog
       form={form}
       title={`Reset the SSH keys or password of ${vm.metadata.fullName}`}
-      description="Empty fields keep their values. The guest applies the change when you next start or reboot the VM in Quorate. Its SSH host keys are kept, and one-time scripts do not run again."
+      description="Empty fields keep their values. The guest applies the change when you next start or reboot the VM in Quorate. Its SSH host keys are kept, and one-time scripts do not run again. If the VM has no cloud-init seed yet, as after an import, the scripts in new user data run once."
       verb="Save"
       icon={KeyRound}
       disabledReason={Object.keys(toChanges(values)).length === 0 ? 'Enter a change.' : null}

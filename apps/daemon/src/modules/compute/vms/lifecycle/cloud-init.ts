@@ -109,6 +109,11 @@ export const writeNewSeed = async (
   if (spec.seed !== null) await call(seedCalls.create, { vm: spec, settings });
 };
 
+/** Writes a seed without settings, if `spec` has one, for disks that may already have booted without that seed. */
+export const writeSeedForExistingGuest = async ({ call }: TaskContext, spec: VmSpec): Promise<void> => {
+  if (spec.seed !== null) await call(seedCalls.create, { vm: spec, settings: {}, hasExistingGuest: true });
+};
+
 /** Returns a warning if a VM whose NICs are new or have changed has a network configuration from its user. */
 export const getCustomNetworkWarnings = ({ name, cloudInit }: VmSpec): Warning[] => {
   const message = `VM ${name} has a custom network configuration, and Quorate updates only the MACs in that configuration. Check its addresses and interfaces, or run "quorate vm cloud-init set ${name} --no-network-config".`;
@@ -171,17 +176,28 @@ const planChange = async (
   if (spec.seed === null || image === TINY_IMAGE) warnings.push(noCloudImageWarning(spec.name));
   if (change.sshKeys?.length === 0)
     warnings.push({ code: 'NO_LOGIN', message: 'The guest will have no SSH key from Quorate after its next start.' });
-  if (typeof change.userDataBase64 === 'string')
-    warnings.push({
-      code: 'USER_DATA_ALREADY_RUN',
-      message:
-        findIgnitionConfig(change.userDataBase64) === null
-          ? 'If the guest has already booted, cloud-init does not repeat the steps that run once, such as "runcmd".'
-          : 'If the guest has already booted, Ignition does not run again. To apply the configuration, create a new VM.',
-    });
+  warnings.push(...getOneTimeStepWarnings(spec, settings));
   const digests = digestSecrets(input, spec.id, deps.clusterKey());
   const payload = { change: { ...change, id: randomBytes(8).toString('hex') }, digests };
   return { payload, secrets: Object.keys(payload), warnings };
+};
+
+/** Returns a warning that says which one-time steps the guest runs after a change. */
+const getOneTimeStepWarnings = ({ name, seed }: VmSpec, { userDataBase64 }: SeedSettings): Warning[] => {
+  if (findIgnitionConfig(userDataBase64) !== null) {
+    const message =
+      'If the guest has already booted, Ignition does not run again. To apply the configuration, create a new VM.';
+    return [{ code: 'USER_DATA_ALREADY_RUN', message }];
+  }
+  if (seed === null) {
+    const userData =
+      ' The one-time steps of the user data, such as "runcmd", run once, even if the guest has booted before. Its "users" and "groups" are skipped if you also specify a user, SSH keys or a password for an account that exists.';
+    const message = `VM ${name} gets its first cloud-init seed. At the next start, cloud-init replaces the network configuration that it wrote earlier. The guest keeps its host name, SSH host keys and accounts.${userDataBase64 === null ? '' : userData}`;
+    return [{ code: 'CLOUD_INIT_FIRST_SEED', message }];
+  }
+  const message =
+    'If the guest has already booted with a seed from Quorate, cloud-init does not repeat the steps that run once, such as "runcmd".';
+  return userDataBase64 === null ? [] : [{ code: 'USER_DATA_ALREADY_RUN', message }];
 };
 
 /** Returns the image's user for a VM that was created without a user. Null keeps the user that the seed has. */
@@ -218,7 +234,7 @@ export const createCloudInitHandler = (deps: VmsDeps): TaskHandler =>
           changeId: change.id,
         },
       };
-      if (seed === null) await changeNode(task, () => call(seedCalls.create, { vm: spec, settings: {} }));
+      if (seed === null) await changeNode(task, () => writeSeedForExistingGuest(task, spec));
       await commitIfReachable(task);
       await failIfRejected(task, { then: 'undo' }, call(seedCalls.change, { ...fenced, spec, change }));
       return (current) => ({ ...current, spec, seedDigests: { ...current.seedDigests, ...digests } });

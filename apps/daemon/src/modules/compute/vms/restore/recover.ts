@@ -27,7 +27,7 @@ import { z } from 'zod';
 import type { StatusUpdate } from '../../../../platform/resources/resource-status';
 import { commit } from '../../../../platform/store/txn';
 import type { StoredVm, VmRecord, VmReport, VmResource } from '../../definitions/vm';
-import { writeNewSeed } from '../lifecycle/cloud-init';
+import { writeSeedForExistingGuest } from '../lifecycle/cloud-init';
 import { provideFirmwareForNewVm } from '../lifecycle/firmware';
 import { withInsertedIsos } from '../lifecycle/isos';
 import { defineAndStart } from '../lifecycle/provision-tasks';
@@ -330,7 +330,7 @@ const provideVolumes = async (deps: VmsDeps, task: TaskContext, source: z.infer<
   const { record, run, call } = task;
   const { node, spec } = record;
   if (source !== null) {
-    if (!source.includesSeed) await writeNewSeed(task);
+    if (!source.includesSeed) await writeSeedForExistingGuest(task, task.record.spec);
     await deps.backups.restoreDisks({ id: source.backup, node, volumes: source.volumes, spec }, run);
     if (spec.seed !== null) await call(seedCalls.update, spec);
   }

@@ -22,7 +22,7 @@ import type { VmRecord } from '../../definitions/vm';
 import type { Progress } from '../../definitions/vm-operation';
 import { findTaskVm } from '../../vm-job';
 import { hasLostItsNode, planOnAnotherNode } from '../ha/failover';
-import { writeNewSeed } from '../lifecycle/cloud-init';
+import { writeSeedForExistingGuest } from '../lifecycle/cloud-init';
 import { validateDisks } from '../lifecycle/plan-disks';
 import { discardWrittenVolumes } from '../lifecycle/restore-cleanup';
 import { getRequirements, readPlacementState } from '../placement/placement-state';
@@ -234,7 +234,7 @@ const restoreAndSwitch = async (
   deps.failpoint('restore-in-place.recorded');
   await reserveDiskSpace(deps, task, spec);
   await deps.backups.restoreDisks({ id: backup, node, volumes, spec }, run);
-  if (seed !== null && !template.includesSeed) await writeNewSeed({ ...task, record: { ...record, spec } });
+  if (seed !== null && !template.includesSeed) await writeSeedForExistingGuest(task, spec);
   deps.failpoint('restore-in-place.written');
   await requireNotRunningElsewhere(deps, record, run.signal);
   // The fencing token of this call makes the node reject a delayed start.
