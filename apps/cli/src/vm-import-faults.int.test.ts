@@ -64,8 +64,8 @@ const startReplica = async (): Promise<void> => {
   await daemon.ready();
 };
 
-/** Starts an import without the end of its input, and kills the replica when the node has received some data. */
-const killDuringUpload = async (name: string, options: CommandOptions = {}) => {
+/** Starts an import without the end of its input, and returns when the node has received some data. */
+const startUpload = async (name: string, options: CommandOptions = {}) => {
   const input = new PassThrough({ objectMode: true });
   input.write(backup.subarray(0, -MIB));
   const command = quorate(`vm import - --name ${name} --no-boot-test`, { ...options, openInput: () => input });
@@ -74,9 +74,14 @@ const killDuringUpload = async (name: string, options: CommandOptions = {}) => {
     return position.state === 'receiving' && position.offset > 0;
   };
   await expect.poll(hasData, { ...POLL, interval: 5 }).toBe(true);
+  return { command, sendRest: () => input.end(backup.subarray(-MIB)) };
+};
+
+const killDuringUpload = async (name: string, options: CommandOptions = {}) => {
+  const upload = await startUpload(name, options);
   daemon.signal('SIGKILL');
   await daemon.exited;
-  return { command, sendRest: () => input.end(backup.subarray(-MIB)) };
+  return upload;
 };
 
 describe.skipIf(installedQemu === null)('quorate vm import with a separate node', { timeout: 120_000 }, () => {
@@ -124,6 +129,16 @@ describe.skipIf(installedQemu === null)('quorate vm import with a separate node'
     await expect.poll(readState, POLL).toEqual({ vms: [], files: [], sockets: [] });
     await importBackup('--name retried');
     await expectOnlyVm('retried');
+  });
+
+  it('cancels an import from a pipe on Ctrl-C, so that the same command works immediately', async () => {
+    const interrupt = new AbortController();
+    const { command } = await startUpload('piped', { signal: interrupt.signal });
+    expect(await outputOf('vm list')).toMatch(/piped +importing +n1/);
+    interrupt.abort();
+    expect((await command).err).toContain('The import was canceled');
+    await importBackup('--name piped');
+    await expectOnlyVm('piped');
   });
 
   it('keeps a VM with high availability stopped until the import is confirmed and the VM is started', async () => {

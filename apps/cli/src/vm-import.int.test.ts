@@ -129,7 +129,10 @@ describe.skipIf(installedQemu === null)('quorate vm import', () => {
 
   it('rejects a MAC address that is in use and an unknown source network before the upload', async () => {
     const before = await readState();
-    expect((await importVm('erp.ova', '--name', 'twin')).err).toContain(`has the MAC address ${MAC}`);
+    expect((await importVm('erp.ova', '--name', 'twin')).err).toContain(
+      `VM erp-server already has the MAC address ${MAC}`,
+    );
+    expect((await importVm('erp.ova', '--dry-run')).err).toMatch(/already exists.*trial copy/s);
     expect((await importVm('erp.ova', '--name', 'twin', '--network', 'LAN=default')).err).toContain('"VM Network"');
     expect(await readState()).toEqual(before);
   });
@@ -211,9 +214,9 @@ describe.skipIf(installedQemu === null)('quorate vm import', () => {
   });
 
   it('imports a compressed backup from standard input, which cannot start until it is confirmed', async () => {
-    const imported = await importStream(gzipSync(buildBackup('hookscript: local:snippets/hook.sh')));
+    const imported = await importStream(gzipSync(buildBackup('hookscript: local:snippets/hook.sh\ncpu: kvm64')));
     expect(imported).toMatchObject({ status: 0, out: expect.stringMatching(/Boot test passed.*confirm-import shop/s) });
-    expect(imported.err).toMatch(/Not carried over.*hookscript/s);
+    expect(imported.err).toMatch(/Not carried over.*hookscript.*gets the CPU model \w/s);
     await expectDisk('shop', 0, 'boot.raw');
     await expectDisk('shop', 1, 'random.raw');
 

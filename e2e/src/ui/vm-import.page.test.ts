@@ -96,7 +96,7 @@ test.describe('the import wizard', () => {
             content: gunzipSync(Buffer.from(content, 'base64')).toString('base64'),
           }),
           planImport: async (input, context) => {
-            const target = { bridgeNetworks: [{ name: 'office', bridge: 'br0' }], hasMac: () => false };
+            const target = { bridgeNetworks: [{ name: 'office', bridge: 'br0' }], describeMacHolder: () => undefined };
             const { settings, ...planned } = planImportedHardware(input.hardware, input, target);
             return { ...(await vms.planImport(input, context)), ...settings, ...planned };
           },

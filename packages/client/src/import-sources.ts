@@ -7,7 +7,7 @@ import { COMPRESSED_START_BYTES, type ImportPart } from '@quorate/core/compute/v
 import type { ByteRange, RandomAccessFile } from '@quorate/core/ova/tar';
 import { describeVma } from '@quorate/core/vm-import/proxmox';
 import { openVma } from '@quorate/core/vm-import/vma';
-import { isVma, rejectOtherProxmoxBackups } from '@quorate/core/vm-import/vma-header';
+import { isVma, rejectLeadingText, rejectOtherProxmoxBackups } from '@quorate/core/vm-import/vma-header';
 import type { ReadPart, SourceExtent } from './upload-import';
 
 /** A file on the user's computer. */
@@ -39,6 +39,7 @@ export type DecompressStart = (start: Uint8Array) => Promise<Uint8Array>;
  */
 export const describeVmaStart = async (start: Uint8Array, decompress: DecompressStart): Promise<ExportedHardware> => {
   rejectOtherProxmoxBackups(start);
+  rejectLeadingText(start);
   const read = async function* () {
     yield start.length === 0 || isVma(start) ? start : await decompress(start);
   };

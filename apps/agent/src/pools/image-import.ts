@@ -218,7 +218,7 @@ const convert = async (
   const output = { path: join(dirname(task.path), 'converted'), maxBytes: withMargin(await tools.measure(image)) };
   task.charge(output.maxBytes);
   await task.workspace.claim(output.maxBytes);
-  task.report(`converting the image from ${format} to qcow2`);
+  task.report(format === 'qcow2' ? 'copying the image' : `converting the image from ${format} to qcow2`);
   await tools.convert(image, output);
   await chmod(output.path, 0o644);
   await rename(output.path, task.path);

@@ -11,7 +11,7 @@ import {
 } from '@quorate/core/api/vm-import';
 import { NamedVmSchema, type Vm, type VmTask, VmTaskSchema, vmKind } from '@quorate/core/api/vms';
 import { describeImportResult } from '@quorate/core/compute/import-confirmation';
-import { DiskBusSchema, NicModelSchema } from '@quorate/core/compute/vm';
+import { DiskBusSchema, FullNameSchema, NicModelSchema } from '@quorate/core/compute/vm';
 import { DecompressedStartSchema } from '@quorate/core/compute/vm-import-calls';
 import { pickVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
@@ -22,6 +22,7 @@ import { openSource } from '../import-sources/open-source';
 import type { Source } from '../import-sources/source';
 import type { Session } from '../session';
 import { formatBytes } from '../view/format';
+import { createProgressDisplay } from '../view/progress';
 import { sanitizeLine } from '../view/table';
 import { formatImportPlan } from '../view/vm-import';
 import { type CommandFactory, confirm, defineCommand, parseWholeNumber, printResult, validateInput } from './command';
@@ -44,13 +45,28 @@ type Request = { readonly input: ImportVmInput; readonly source: Source; readonl
 
 const collect = (value: string, before: readonly string[] = []) => [...before, value];
 
-/** Parses the values of `--network`. A source name can contain "=", but the name of a cluster network cannot. */
+/** Parses a value of `--network`. A source name can contain "=", but the name of a cluster network cannot. */
+const parseNetwork = (text: string) => {
+  const separator = text.lastIndexOf('=');
+  const target = text.slice(separator + 1);
+  if (!FullNameSchema.safeParse(target).success)
+    throw new AppError('INVALID_INPUT', {
+      message: `invalid --network ${JSON.stringify(text)}`,
+      hint: 'Use NETWORK or SOURCE=NETWORK, such as --network vmbr0=lan. A tagged NIC keeps its VLAN. To set other options of a NIC, run "quorate vm nic set" after the import.',
+    });
+  return { text, from: separator < 0 ? null : text.slice(0, separator), to: target === 'none' ? null : target };
+};
+
 const parseNetworks = (values: readonly string[] = []) => {
-  const entries = values.map((text) => {
-    const separator = text.lastIndexOf('=');
-    const target = text.slice(separator + 1);
-    return { from: separator < 0 ? null : text.slice(0, separator), to: target === 'none' ? null : target };
-  });
+  const entries = values.map(parseNetwork);
+  for (const entry of entries) {
+    const other = entries.find(({ from, to }) => from === entry.from && to !== entry.to);
+    if (other !== undefined)
+      throw new AppError('INVALID_INPUT', {
+        message: `--network ${JSON.stringify(entry.text)} and --network ${JSON.stringify(other.text)} apply to the same NICs`,
+        hint: 'Specify one network for each source, such as --network vmbr0=lan --network vmbr1=storage.',
+      });
+  }
   return {
     network: entries.findLast(({ from }) => from === null)?.to,
     networkMap: entries.flatMap(({ from, to }) => (from === null ? [] : [{ from, to }])),
@@ -94,7 +110,7 @@ const findResumable = async (client: QuorateClient, { name, resumeKey }: ImportV
   if (status === null || status.resumeKey === resumeKey) return status;
   throw new AppError('CONFLICT', {
     message: `VM ${status.name} is already being imported, from another source or with other options`,
-    hint: `Choose another name with --name, or cancel that import with "quorate job cancel ${status.jobId}".`,
+    hint: `If that import was abandoned, cancel it with "quorate job cancel ${status.jobId}", and retry. Otherwise, choose another name with --name.`,
   });
 };
 
@@ -195,9 +211,10 @@ const importSource = async (session: Session, client: QuorateClient, request: Re
     ? VmTaskSchema.parse(resumed)
     : await previewAndStart(session, client, request);
   if (task === null) return;
-  await uploadSource(session, client, { task, source });
+  const display = createProgressDisplay(session.terminal);
+  await uploadSource(session, client, { task, source, display });
   if (!options.wait) return printResult(session, describeTask(task), () => `${task.jobId}\n`);
-  await followTask(session, client, task.jobId);
+  await followTask(session, client, { jobId: task.jobId, display });
   const vm = await getResource(session, vmKind, task.name);
   printResult(session, describeResult(task, vm), () => formatOutcome(vm, input.start));
   if (vm.status.imported?.bootTest?.outcome === 'failed') throw bootTestError(task);

@@ -2,6 +2,7 @@
 
 import type { NicRequest } from '@quorate/core/api/vm-spec';
 import { UpdateVmInputSchema, type Vm, vmKind } from '@quorate/core/api/vms';
+import { AllowedAddressesSchema } from '@quorate/core/compute/allowed-addresses';
 import { formatForward, parseForward } from '@quorate/core/compute/forward';
 import { listNicAddresses } from '@quorate/core/compute/guest-addresses';
 import { describeDataPath } from '@quorate/core/compute/nic-queues';
@@ -85,6 +86,14 @@ const parseSwitch = (option: string, text: string | undefined): boolean | undefi
   throw new AppError('INVALID_INPUT', { message: `${option} must be "on" or "off"` });
 };
 
+const parseAllowedAddress = (text: string): string => {
+  if (AllowedAddressesSchema.element.safeParse(text).success) return text;
+  throw new AppError('INVALID_INPUT', {
+    message: `invalid --allow-address ${JSON.stringify(text)}`,
+    hint: 'Use an IPv4 address without a prefix length, an ascending range such as 10.0.0.10-10.0.0.19, or a network such as 10.1.0.0/24.',
+  });
+};
+
 /** The API's schema validates the result. */
 const parseNicOptions = ({
   address,
@@ -106,7 +115,10 @@ const parseNicOptions = ({
   rateLimitMbps: parseNumberOrNone('--rate', rate),
   securityGroups: parseSwitch('--security-groups', securityGroups),
   antiSpoofing: parseSwitch('--anti-spoofing', antiSpoofing),
-  allowedAddresses: allowAddress?.flatMap((text) => text.split(',')).filter((text) => text !== 'none'),
+  allowedAddresses: allowAddress
+    ?.flatMap((text) => text.split(','))
+    .filter((text) => text !== 'none')
+    .map(parseAllowedAddress),
   forwards: forward?.filter((text) => text !== 'none').map(parsePortForward),
 });
 

@@ -9,7 +9,7 @@ import { isErrorCode } from '@quorate/core/errors/codes';
 import type { Command } from 'commander';
 import type { Api, QuorateClient } from '../client';
 import type { Session } from '../session';
-import { createProgressDisplay, type Progress } from '../view/progress';
+import { createProgressDisplay, type Progress, type ProgressDisplay } from '../view/progress';
 import { sanitizeLine } from '../view/table';
 import { defineCommand, printResult } from './command';
 import { followJob } from './job-wait';
@@ -54,17 +54,18 @@ export const printWarnings = ({ terminal, isJson }: Session, { warnings = [] }: 
 
 /**
  * Prints the progress of a job to standard error, and returns the job when it has succeeded.
- * @param task - The job's ID, optionally with a prefix for each line of progress.
+ * @param task - The job's ID, optionally with a prefix for each line of progress, or with the display that has shown
+ *   the job's progress so far.
  * @throws AppError with the job's error code, `JOB_CANCELLED`, or `JOB_FAILED` if the code is unknown.
  */
 export const followTask = async (
   session: Session,
   client: QuorateClient,
-  task: string | { readonly jobId: string; readonly prefix: string },
+  task: string | { readonly jobId: string; readonly prefix?: string; readonly display?: ProgressDisplay },
 ): Promise<Job> => {
-  const { jobId, prefix } = typeof task === 'string' ? { jobId: task, prefix: '' } : task;
+  const options = typeof task === 'string' ? { jobId: task } : task;
+  const { jobId, prefix = '', display = createProgressDisplay(session.terminal, prefix) } = options;
   let last: Job | null = null;
-  const display = createProgressDisplay(session.terminal, prefix);
   try {
     for await (const job of followJob(session, { client, id: jobId, deadline: null })) {
       last = job;

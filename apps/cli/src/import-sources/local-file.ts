@@ -23,10 +23,12 @@ const MapSchema = z.array(z.object({ start: z.number(), length: z.number(), zero
  * @throws AppError `INVALID_INPUT`. The functions also throw `IMPORT_SOURCE_INVALID` if the file has changed.
  */
 export const openLocalFile = async (name: string, hint: string) => {
-  const toError = (cause: unknown): AppError =>
-    cause instanceof AppError
-      ? cause
-      : new AppError('INVALID_INPUT', { message: `cannot read ${name}: ${(cause as Error).message}`, hint, cause });
+  const toError = (cause: unknown): AppError => {
+    if (cause instanceof AppError) return cause;
+    const { code, message } = cause as NodeJS.ErrnoException;
+    const reason = code === 'ENOENT' ? 'the file does not exist' : message;
+    return new AppError('INVALID_INPUT', { message: `cannot read ${name}: ${reason}`, hint });
+  };
   const { path, stats, sizeBytes } = await inspect(name).catch((cause: unknown) => Promise.reject(toError(cause)));
   const readAt = async (
     file: FileHandle,

@@ -40,3 +40,4 @@ export const createProgressDisplay = (terminal: Pick<Terminal, 'canRedraw' | 'co
   };
   return { update, end };
 };
+export type ProgressDisplay = ReturnType<typeof createProgressDisplay>;

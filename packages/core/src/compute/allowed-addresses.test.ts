@@ -58,8 +58,8 @@ describe('the entries', () => {
   ])('rejects "%s"', (entry) => expect(AllowedAddressesSchema.safeParse([entry]).success).toBe(false));
 
   it.each([
-    [['10.92.0.1'], 'not a valid VM address'],
-    [['10.92.0.2-10.92.0.9'], 'not a valid VM address'],
+    [['10.92.0.1'], "it is the network's gateway"],
+    [['10.92.0.2-10.92.0.9'], "it is the network's DNS server"],
     [['10.92.255.255'], 'not a valid VM address'],
     [['10.92.255.250-10.93.0.5'], 'only partly inside'],
     [['10.92.1.0/24', '10.92.2.1'], 'can have 256 allowed addresses'],

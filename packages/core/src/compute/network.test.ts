@@ -181,3 +181,12 @@ it('lets a VM keep an address that has become a DNS server of its network', () =
   expect(plan([{ network: { ...OFFICE, dns } }], { currentNics })).toMatchObject([{ address: dns[0] }]);
   expect(() => plan([{ network: { ...OFFICE, dns }, address: dns[0] }])).toThrow('not a valid VM address');
 });
+
+it('names the VM that has a MAC address only within its project', () => {
+  const index = createAddressIndex();
+  const mac = '02:00:00:00:00:07';
+  index.add({ name: 'db.shop', project: 'shop', nics: plan([{ mac }]) });
+  expect(index.describeMacHolder(mac, 'shop')).toBe('VM db.shop');
+  expect(index.describeMacHolder(mac, 'default')).toBe('a VM of another project');
+  expect(index.describeMacHolder('02:00:00:00:00:08', 'shop')).toBeUndefined();
+});

@@ -117,6 +117,11 @@ export const createAddressIndex = () => {
     add: (vm: VmWithNics): void => update(vm, (holders, holder) => [...holders, holder]),
     remove: (vm: VmWithNics): void => update(vm, (holders) => holders.filter(({ name }) => name !== vm.name)),
     hasMac: (mac: string): boolean => macs.has(mac),
+    /** Names the VM that has a MAC address, unless the VM belongs to another project. Returns undefined if none has. */
+    describeMacHolder: (mac: string, project: string): string | undefined => {
+      const holder = macs.get(mac)?.[0];
+      return holder?.project === project ? `VM ${holder.name}` : describeHolder(holder, project);
+    },
     /** Returns the VMs that hold each IP address of a network, by the address as a number. */
     getHolders: (network: string): Pick<Map<number, readonly Holder[]>, 'get'> | undefined => byNetwork.get(network),
   };
@@ -294,6 +299,7 @@ export const findForwardConflict = (
   return null;
 };
 
+/** Returns the gateway, followed by the DNS servers. */
 const getReservedAddresses = ({ type, cidr, gateway, dns = [] }: NetworkPlan): readonly (string | null)[] =>
   type === 'overlay' && cidr !== null ? Object.values(getNatAddresses(cidr)) : [gateway, ...dns];
 
@@ -304,9 +310,13 @@ export const requireAvailable = (network: NetworkPlan, address: string, findHold
     throw new AppError('INVALID_INPUT', {
       message: `cannot assign a static IP address, because Quorate does not manage the addresses of network ${name}`,
     });
-  if (!isHostAddress(cidr, address) || getReservedAddresses(network).includes(address))
+  const invalid = `${address} is not a valid VM address in network ${name} (${cidr})`;
+  if (!isHostAddress(cidr, address)) throw new AppError('INVALID_INPUT', { message: invalid });
+  const reserved = getReservedAddresses(network);
+  if (reserved.includes(address))
     throw new AppError('INVALID_INPUT', {
-      message: `${address} is not a valid VM address in network ${name} (${cidr})`,
+      message: `${invalid}, because it is the network's ${address === reserved[0] ? 'gateway' : 'DNS server'}`,
+      hint: 'Choose a different address.',
     });
   const holder = findHolder(ipv4ToNumber(address));
   if (holder !== undefined)

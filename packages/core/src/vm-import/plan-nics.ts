@@ -8,7 +8,8 @@ type BridgeNetwork = Pick<NetworkConfig, 'name' | 'bridge' | 'vlan'>;
 export type ImportTarget = {
   /** The bridge networks that the VM's project may use. */
   readonly bridgeNetworks: readonly BridgeNetwork[];
-  readonly hasMac: (mac: string) => boolean;
+  /** Returns a phrase such as "VM web", or undefined if no VM has the address. */
+  readonly describeMacHolder: (mac: string) => string | undefined;
 };
 
 type PlannedNic = VmImportPlan['nics'][number];
@@ -82,14 +83,21 @@ const chooseModel = ({ model }: ExportedNic, { options, isArm, notes }: Context)
   return chosen;
 };
 
-const requireFreeMacs = (nics: readonly PlannedNic[], { hasMac }: Context): void => {
+const requireFreeMacs = (nics: readonly PlannedNic[], { describeMacHolder }: Context): void => {
   const macs = nics.flatMap(({ mac }) => mac ?? []);
-  const taken = macs.find((mac, index) => hasMac(mac) || macs.indexOf(mac) < index);
-  if (taken !== undefined)
-    throw new AppError('IN_USE', {
-      message: `another NIC ${hasMac(taken) ? 'in the cluster' : 'of the source'} already has the MAC address ${taken}`,
-      hint: 'Check whether this VM was already imported. To import it with new MAC addresses, add --no-keep-macs.',
-    });
+  for (const [index, mac] of macs.entries()) {
+    const holder = describeMacHolder(mac);
+    if (holder !== undefined)
+      throw new AppError('IN_USE', {
+        message: `${holder} already has the MAC address ${mac}`,
+        hint: 'If that VM is a trial copy of this source, delete it first. To import with new MAC addresses, add --no-keep-macs.',
+      });
+    if (macs.indexOf(mac) < index)
+      throw new AppError('IN_USE', {
+        message: `another NIC of the source already has the MAC address ${mac}`,
+        hint: 'To import the VM with new MAC addresses, add --no-keep-macs.',
+      });
+  }
 };
 
 /**

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { type ExportedDisk, type ExportedHardware, type ExportedNic, PlanVmImportInputSchema } from '../api/vm-import';
 import { parseOvf } from '../ova/ovf';
 import { buildOvf } from '../ova/testing/ovf-fixtures';
-import { planImportedHardware } from './plan';
+import { describeCpuModel, planImportedHardware } from './plan';
 
 const MAC = 'bc:24:11:00:00:01';
 const USED_MAC = 'bc:24:11:00:00:99';
@@ -24,7 +24,7 @@ const plan = (source: Partial<ExportedHardware>, options: object = {}) =>
   planImportedHardware(
     { ...parseOvf(buildOvf()), nics: [], ...source },
     PlanVmImportInputSchema.omit({ hardware: true }).parse({ name: 'vm', ...options }),
-    { bridgeNetworks: BRIDGE_NETWORKS, hasMac: (mac) => mac === USED_MAC },
+    { bridgeNetworks: BRIDGE_NETWORKS, describeMacHolder: (mac) => (mac === USED_MAC ? 'VM trial' : undefined) },
   );
 const map = (from: string, to: string | null) => ({ networkMap: [{ from, to }] });
 
@@ -96,7 +96,11 @@ describe('planImportedHardware', () => {
 
   it('rejects a MAC address that is in use, unless the NICs get new addresses', () => {
     const source = { nics: [nic({ mac: USED_MAC, model: 'rtl8139' })] };
-    expect(() => plan(source)).toThrow(expect.objectContaining({ code: 'IN_USE' }));
+    expect(() => plan(source)).toThrow(
+      expect.objectContaining({ code: 'IN_USE', hint: expect.stringContaining('trial copy') }),
+    );
+    expect(() => plan(source)).toThrow(`VM trial already has the MAC address ${USED_MAC}`);
+    expect(() => plan({ nics: [nic(), nic()] })).toThrow('another NIC of the source');
     expect(plan(source, { keepMacs: false }).nics).toMatchObject([{ mac: null, model: 'e1000' }]);
   });
 
@@ -104,4 +108,16 @@ describe('planImportedHardware', () => {
     const { notes } = plan({ disks: [disk()], tpm: true, firmwareParts: { firmwareVars: null, tpmState: 'tpm' } });
     expect(notes).toEqual([expect.stringContaining('BitLocker')]);
   });
+});
+
+it.each([
+  ['cpu: x86-64-v2-AES', true],
+  ['cpu (host-passthrough)', true],
+  ['cpulimit: 2', false],
+])('names the new CPU model only if that of the source is omitted: %s', (entry, isNamed) => {
+  expect(
+    describeCpuModel({ omitted: [entry] }, 'x86-64-v3')
+      .join()
+      .includes('x86-64-v3'),
+  ).toBe(isNamed);
 });

@@ -114,6 +114,12 @@ const describeFirmware = (exported: ExportedHardware, options: ImportVmOptions):
   ];
 };
 
+/** Returns a note that names the new VM's CPU model, if the source has a `cpu` key or element that is omitted. */
+export const describeCpuModel = ({ omitted }: Pick<ExportedHardware, 'omitted'>, cpuModel: string): string[] =>
+  omitted.some((entry) => /^cpu\b/.test(entry))
+    ? [`The CPU settings of the source are not imported. The VM gets the CPU model ${cpuModel} (--cpu-model).`]
+    : [];
+
 /**
  * Plans the hardware of an imported VM. Each device keeps its type if Quorate has it, and otherwise gets the type for
  * which the guest most likely has a driver. `disks` has the order of the source's disks, and `notes` includes its notes.

@@ -93,6 +93,10 @@ virtio1: local-lvm:vm-100-disk-1,discard=on,iothread=1,serial=DATA%2D1
     expect(vm).toMatchObject({ cpus: 3, omitted: ['cores (CPU hotplug up to 4 vCPUs)'] });
   });
 
+  it('says what replaces the start at boot', () => {
+    expect(read(`onboot: 1\n${DISK}`).notes).toEqual([expect.stringContaining('After a host reboot')]);
+  });
+
   it('reads the old syntax of the boot order', () => {
     const vm = read(`boot: dc\nbootdisk: scsi1\n${DISK}scsi1: a:b\nide2: none,media=cdrom\n`, ['scsi0', 'scsi1']);
     expect([vm.cdromBootPosition, ...vm.disks.map(({ bootPosition }) => bootPosition)]).toEqual([0, null, 1]);

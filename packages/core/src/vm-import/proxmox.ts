@@ -130,6 +130,8 @@ export const describeVma = ({ files, devices }: Pick<VmaHeader, 'files' | 'devic
     ...readProxmoxDevices(source),
   };
   takeEquivalents(config, vm.isWindows);
+  if (isOn(config.get('onboot')))
+    notes.push('Quorate has no "onboot" setting. After a host reboot, the VMs that were running start again.');
   const parts = [...vm.disks.map(({ part }) => part), ...Object.values(vm.firmwareParts)];
   const otherFiles = [...files.keys()].filter((name) => name !== CONFIG_FILE);
   const omitted = toBoundedList([

@@ -46,6 +46,13 @@ const BACKUP_SERVER_MAGICS = [
   [123, 103, 133, 190, 34, 45, 76, 240],
   [230, 89, 27, 191, 11, 191, 216, 11],
 ];
+/** The first bytes of a VMA file that is plain, or compressed with zstd, gzip or lzo. */
+const BACKUP_MAGICS = [
+  [0x56, 0x4d, 0x41, 0],
+  [0x28, 0xb5, 0x2f, 0xfd],
+  [0x1f, 0x8b, 0x08],
+  [0x89, 0x4c, 0x5a, 0x4f],
+];
 
 export const toView = (bytes: Uint8Array): DataView => new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 
@@ -80,6 +87,18 @@ export const rejectOtherProxmoxBackups = (start: Uint8Array): void => {
     );
 };
 
+/** Throws `IMPORT_SOURCE_INVALID` if lines of text, such as a login banner, precede a plain or compressed backup. */
+export const rejectLeadingText = (start: Uint8Array): void => {
+  const lines = start.subarray(0, Math.max(0, start.indexOf(0)));
+  const precedesBackup = (byte: number, offset: number): boolean =>
+    byte === 0x0a && BACKUP_MAGICS.some((magic) => hasBytesAt(start, offset + 1, magic));
+  if (lines.some(precedesBackup))
+    throw invalidSourceError(
+      'the source starts with text, such as a login banner, that precedes the backup',
+      'Only the backup may be written to standard output. Check that "ssh HOST true" prints nothing there, and do not use "ssh -t" or "2>&1".',
+    );
+};
+
 /**
  * Returns the size of the whole header in bytes.
  *
@@ -88,6 +107,11 @@ export const rejectOtherProxmoxBackups = (start: Uint8Array): void => {
  */
 export const parseVmaHeaderSize = (start: Uint8Array): number => {
   rejectOtherProxmoxBackups(start);
+  if (hasBytesAt(start, 257, new TextEncoder().encode('ustar')) && !isVma(start))
+    throw invalidSourceError(
+      'the source is a tar archive, and not a VMA file',
+      'Backups of containers (vzdump-lxc) are not supported. To import an OVA file, specify the uncompressed file.',
+    );
   if (!isVma(start))
     throw invalidSourceError(start.length === 0 ? 'the source is empty' : 'the source is not a VMA file');
   if (start.length < VMA_HEADER.fixedBytes) throw invalidSourceError('the VMA file is truncated within its header');

@@ -92,6 +92,7 @@ describe('openVma', () => {
       'larger than 64 TiB',
     ],
     ['a container', () => buildTar({ './etc/vzdump/pct.conf': 'arch: amd64' }), 'backup of a container'],
+    ['another tar archive', () => buildTar({ './bin/sh': '' }), 'is a tar archive'],
     ['an index of Backup Server', () => Uint8Array.of(47, 127, 65, 237, 145, 253, 15, 205), 'Proxmox Backup Server'],
   ])('rejects a file with %s', (_, build, message) => expect(extract(build())).rejects.toMatchObject(invalid(message)));
 

@@ -64,8 +64,12 @@ const Facts = ({ plan }: { readonly plan: VmImportPlan }) => {
     'High availability': plan.ha ? 'Enabled' : 'Disabled',
     Size: `${formatPlural(plan.cpus, 'vCPU')}, ${formatBytes(plan.memoryBytes)}`,
     Firmware: join([plan.firmware?.toUpperCase(), plan.secureBoot && 'Secure Boot', plan.tpm && 'TPM 2.0']),
+    'CPU model': plan.cpuModel,
     Profile: plan.profile,
     'Boot order': join(plan.bootOrder ?? []),
+    'Start order': plan.startOrder?.toString(),
+    'Start delay': plan.startDelay ? `${plan.startDelay} s` : undefined,
+    'Deletion protection': plan.deletionProtection ? 'Enabled' : undefined,
     Labels: join(Object.entries(plan.labels).map(([key, value]) => (value === '' ? key : `${key}=${value}`))),
     'SMBIOS UUID': plan.smbiosUuid,
   };

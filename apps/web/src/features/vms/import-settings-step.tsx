@@ -46,7 +46,8 @@ const HA_OPTIONS = [
 ];
 /** Replaces the hints that name options of the CLI. */
 const HINTS: Partial<Record<ApiFailure['code'], string>> = {
-  IN_USE: 'Check whether this VM was already imported. The advanced options can give it new MAC addresses.',
+  IN_USE:
+    'If that VM is a trial copy of this source, delete it first. The advanced options can assign new MAC addresses.',
   INVALID_INPUT: 'Change the networks, the placement or the advanced options.',
 };
 

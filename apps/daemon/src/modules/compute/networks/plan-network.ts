@@ -98,6 +98,11 @@ export const planNetworkSettings = (current: NetworkPlan, changes: UpdateNetwork
   const { dns = spec.dns, searchDomains = spec.searchDomains } = changes;
   const { mtu = spec.mtu, gateway = spec.gateway, range = spec.range } = changes;
   const removable = { mtu: mtu ?? undefined, gateway: gateway ?? undefined, range: range ?? undefined };
+  if (current.cidr === null && (gateway || range || dns.length > 0))
+    throw new AppError('INVALID_INPUT', {
+      message: `network ${name} has no gateway, DNS servers or range to set, because Quorate does not manage its addresses`,
+      hint: 'Change the DHCP server of the LAN, or the settings in the guests. To have Quorate assign addresses, create a network with --cidr and --range.',
+    });
   return planNetwork({ ...spec, name, project, dns, searchDomains, ...removable }, []);
 };
 
@@ -128,9 +133,10 @@ const planOverlay = (
     throw invalidInput(`the MTU of an overlay network must be between ${MIN_OVERLAY_MTU} and ${OVERLAY_MTU}`);
   const loopback = dns.find((address) => address.startsWith('127.'));
   if (loopback !== undefined)
-    throw invalidInput(
-      `guests cannot reach the DNS server ${loopback}; omit the dns option to use the node's resolver`,
-    );
+    throw new AppError('INVALID_INPUT', {
+      message: `guests cannot reach the DNS server ${loopback}`,
+      hint: 'To use the resolver of the node, specify no DNS server. For an existing network, use "--dns none".',
+    });
   const cidr =
     input.cidr ??
     Array.from({ length: 256 }, (_, index) => `10.93.${index}.0/24`).find(

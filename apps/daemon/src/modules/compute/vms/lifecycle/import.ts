@@ -12,7 +12,7 @@ import type { PoolLocation, VmSpec } from '@quorate/core/compute/vm';
 import type { ImportPart, ImportTarget, PlannedPart } from '@quorate/core/compute/vm-import-calls';
 import { pickVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
-import { planImportedHardware } from '@quorate/core/vm-import/plan';
+import { describeCpuModel, planImportedHardware } from '@quorate/core/vm-import/plan';
 import type { VmRecord } from '../../definitions/vm';
 import { readPlacementState } from '../placement/placement-state';
 import { admitVm, readProjectLimits } from '../state/admission';
@@ -35,6 +35,13 @@ const SECTOR_BYTES = 512;
 const UNKNOWN_DISK_BYTES = 2 ** 20;
 
 const invalidInput = (message: string): AppError => new AppError('INVALID_INPUT', { message });
+
+const importedBeforeError = (name: string): AppError =>
+  new AppError('CONFLICT', {
+    message: `VM ${name} already exists`,
+    hint: 'If that VM is a trial copy of this source, delete it first. Otherwise, choose a different name.',
+    data: { name },
+  });
 
 /** Returns the size of a disk, which the job raises if the disk's image is larger. */
 const planDiskBytes = ({ hardware, parts }: PlanVmImportInput, index: number): number => {
@@ -100,7 +107,7 @@ const planVm = async (deps: VmsDeps, options: PlanVmImportInput & InProject, con
   const networks = await deps.networks.places(context.signal);
   const imported = planImportedHardware(hardware, options, {
     bridgeNetworks: networks.filter((network) => network.type === 'bridge' && isAllowed(limits.bridges, network.name)),
-    hasMac: deps.allocations.addresses.hasMac,
+    describeMacHolder: (mac) => deps.allocations.addresses.describeMacHolder(mac, project),
   });
   const { cpus, memoryBytes, labels } = imported;
   const settings = planNewSettings({ input: options, image: imported.settings, nodes: cluster.nodes });
@@ -149,7 +156,7 @@ const planVm = async (deps: VmsDeps, options: PlanVmImportInput & InProject, con
     nics: imported.nics,
     labels,
     omitted: imported.omitted,
-    notes: imported.notes,
+    notes: [...imported.notes, ...describeCpuModel(hardware, settings.cpuModel)],
   };
   return { spec, plan, allocationGuard: cluster.inventory.allocationGuard };
 };
@@ -181,7 +188,10 @@ const planConfirmation = (record: VmRecord) => {
 export const createImportOperations = (deps: VmsDeps, hooks: ChangeHooks) => ({
   /** Describes the VM that an import would create, and writes nothing. Throws the same errors as `import`. */
   planImport: async (input: PlanVmImportInput & InProject, context: RequestContext): Promise<VmImportPlan> => {
-    requireNameFree(await deps.store.get(input.name, context.signal));
+    const found = await deps.store.get(input.name, context.signal);
+    if (found?.value.spec.imported !== undefined && found.value.task?.isDone !== false)
+      throw importedBeforeError(input.name);
+    requireNameFree(found);
     const { plan, spec } = await planVm(deps, input, context);
     if (input.parts.length > 0) planParts(input, spec);
     return plan;
