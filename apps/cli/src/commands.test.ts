@@ -427,7 +427,8 @@ describe('a command whose result is unknown', () => {
     await serve({ ...fake, images: { ...fake.images, create } });
     const file = path.join(directory, 'disk.qcow2');
     await writeFile(file, 'disk');
-    expect((await quorate(['image', 'create', 'mine', '--file', file])).status).toBe(13);
+    const { status, err } = await quorate(['image', 'create', 'mine', '--file', file]);
+    expect(status, err).toBe(13);
     expect((await quorate(['file', 'list'])).out).toContain('mine.image');
   });
 

@@ -63,7 +63,10 @@ export const fakeFiles = (hasSampleData = false): ApiServices['files'] => {
       return { ...getFile(request.name), offset: 0 };
     },
     receive: async ({ name, sha256 }, { content }, signal) => {
-      const body = Buffer.concat(await Readable.from({ [Symbol.asyncIterator]: () => content }).toArray());
+      const copies: Buffer[] = [];
+      // A block is valid only until the next one is requested.
+      for await (const block of { [Symbol.asyncIterator]: () => content }) copies.push(Buffer.from(block));
+      const body = Buffer.concat(copies);
       if (name === 'stuck.bin') await new Promise((resolve) => signal.addEventListener('abort', resolve));
       signal.throwIfAborted();
       if (sha256Hex(body) !== sha256)
