@@ -117,7 +117,7 @@ describe('quorate vm import', () => {
       ...vm,
       status: {
         ...vm.status,
-        state: 'unknown',
+        state: 'creating',
         task: { kind: 'vm.import', jobId: 'job1' },
         imported: { isSourceOff: false },
       },
@@ -128,9 +128,9 @@ describe('quorate vm import', () => {
       list: (input, signal) =>
         vms.list(input, signal).then((page) => ({ ...page, items: page.items.map(toImporting) })),
     });
-    expect((await quorate('vm list')).out).toMatch(/web1 +importing /);
+    expect((await quorate('vm list')).out).toMatch(/web1 +creating \(importing\) /);
     const { out } = await quorate('vm show web1');
-    expect(out).toMatch(/State +importing\n/);
+    expect(out).toMatch(/State +creating/);
     expect(out).not.toContain('confirm-import');
   });
 });

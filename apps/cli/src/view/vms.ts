@@ -6,7 +6,7 @@ import { describeImportResult } from '@quorate/core/compute/import-confirmation'
 import { describeRestore } from '@quorate/core/compute/instant-restore';
 import { describeMigration } from '@quorate/core/compute/migration-report';
 import { listPlacementRules, mergePlacementRules, NO_PLACEMENT_RULES } from '@quorate/core/compute/placement-rules';
-import { hasTaskTrait, type TaskKindName } from '@quorate/core/compute/task-kinds';
+import type { TaskKindName } from '@quorate/core/compute/task-kinds';
 import { findLockReason, findRestartProblem, findUnmetSpec } from '@quorate/core/compute/unmet-spec';
 import { formatVmSetting, getVmSettings, VM_SETTING_ENTRIES } from '@quorate/core/compute/vm-settings';
 import { toBytes } from '@quorate/core/resources/size';
@@ -52,12 +52,6 @@ const ACTIVITIES: Readonly<Record<string, string>> = {
 const formatStaleness = ({ reportedAt }: VmStatus, nowMs: number): string =>
   reportedAt === null ? 'last known' : `last known, ${formatTimeAgo(reportedAt, nowMs)}`;
 
-/** Returns the activity, such as "importing", of a new VM that has no state yet. Otherwise returns undefined. */
-const findCreation = ({ state, task, isStale }: VmStatus): string | undefined =>
-  state === 'unknown' && !isStale && task !== null && hasTaskTrait(task.kind, 'createsVm')
-    ? ACTIVITIES[task.kind]
-    : undefined;
-
 const formatStateWithActivity = (status: VmStatus, nowMs: number): string => {
   const { state, task, isStale, restore } = status;
   const activity = task === null ? (findUnmetSpec(status)?.summary ?? state) : (ACTIVITIES[task.kind] ?? task.kind);
@@ -86,7 +80,7 @@ export const formatVms = (
   const rows = formatTable<Vm>(
     [
       NAME_COLUMN,
-      { title: 'STATE', cell: ({ status }) => findCreation(status) ?? formatStateWithActivity(status, display.now()) },
+      { title: 'STATE', cell: ({ status }) => formatStateWithActivity(status, display.now()) },
       { title: 'NODE', cell: ({ status }) => status.node },
       { title: 'CPUS', cell: ({ spec }) => String(spec.cpus), align: 'right', extra: 2 },
       { title: 'MEMORY', cell: ({ spec }) => formatBytes(toBytes(spec.memory)), align: 'right' },
@@ -215,7 +209,7 @@ export const formatVm = (vm: Vm, nowMs: number): string => {
   return formatKeyValues([
     ['Name', metadata.fullName],
     ...getLabelLines(vm),
-    ['State', findCreation(status) ?? formatStateLine(status, nowMs)],
+    ['State', formatStateLine(status, nowMs)],
     ...getUnmetSpecLines(status),
     ['Locked', findLockReason(status)],
     ['Not restarted', findRestartProblem(status)],

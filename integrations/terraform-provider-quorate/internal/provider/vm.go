@@ -143,7 +143,7 @@ func readVM(ctx context.Context, op *operation, prior vmModel) (vmModel, error) 
 	}
 	if isStopped(vm) {
 		current.PowerState = new(stopped)
-	} else if vm.Status.State != "unknown" {
+	} else if vm.Status.State != "unknown" && vm.Status.State != "creating" {
 		current.PowerState = new(running)
 	}
 	rules := deref(vm.Spec.Placement)

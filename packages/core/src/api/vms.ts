@@ -41,7 +41,7 @@ const VmUsageSchema = z.object({
 
 const VM_STATUS = {
   node: z.string(),
-  /** The state that the VM's node last reported. */
+  /** The state that the VM's node last reported, or `creating`, `unknown` or `missing` if there is no report. */
   state: VmStateSchema,
   /** True if the VM's node is not responding. `state` is then the last known state. */
   isStale: z.boolean(),

@@ -339,11 +339,15 @@ export const PROCESS_STATES = [
 ] as const;
 export type ProcessState = (typeof PROCESS_STATES)[number];
 /**
- * A VM's state in the API. `unknown` means that the VM's node has not reported the VM, which may be running. `missing`
+ * A VM's state in the API. `creating` means that a job is creating, cloning, restoring or importing a new VM, which its
+ * node does not have yet. `unknown` means that the VM's node has not reported the VM, which may be running. `missing`
  * means that every node has responded and that no node has the VM.
  */
-export const VmStateSchema = z.enum([...PROCESS_STATES, 'unknown', 'missing']);
+export const VmStateSchema = z.enum([...PROCESS_STATES, 'creating', 'unknown', 'missing']);
 export type VmState = z.infer<typeof VmStateSchema>;
+
+/** Returns true if the state comes from a report of the VM's node. */
+export const isProcessState = (state: VmState): state is ProcessState => PROCESS_STATES.some((name) => name === state);
 
 /** Returns true if a VM in this state has a QEMU process, which holds its disks open. */
 export const hasProcess = (state: ProcessState): boolean =>

@@ -185,6 +185,7 @@ describe('findOutage', () => {
   it.each([
     [{}, null],
     [{ state: 'migrating' }, null],
+    [{ state: 'creating' }, null],
     [{ isNodeAlive: false }, 'host-down'],
     [{ state: 'paused' }, 'paused'],
     [{ state: 'unknown' }, 'unknown'],

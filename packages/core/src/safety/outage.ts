@@ -15,7 +15,7 @@ type OutageFacts = {
   readonly restartsMs?: readonly number[] | undefined;
 };
 
-/** Returns why a VM is not running normally, or null if it is, or if it was stopped on purpose. */
+/** Returns why a VM is not running normally, or null if it is, was stopped on purpose or is being created. */
 export const findOutage = (facts: OutageFacts, nowMs: number): OutageReason | null => {
   const { isRunning, state, isNodeAlive, isGivenUp, restartsMs = [] } = facts;
   if (!isRunning) {
@@ -25,5 +25,5 @@ export const findOutage = (facts: OutageFacts, nowMs: number): OutageReason | nu
   }
   if (!isNodeAlive) return 'host-down';
   if (restartsMs.filter((atMs) => nowMs - atMs < RESTART_LIMIT.withinMs).length > 1) return 'restart-loop';
-  return state === 'running' || state === 'migrating' ? null : state;
+  return state === 'running' || state === 'migrating' || state === 'creating' ? null : state;
 };

@@ -7,7 +7,7 @@ import type { Vm } from '@quorate/core/api/vms';
 import { POOL_TYPES } from '@quorate/core/compute/pool-types';
 import type { TaskKindName } from '@quorate/core/compute/task-kinds';
 import { findLockReason, findUnmetSpec } from '@quorate/core/compute/unmet-spec';
-import type { VmState } from '@quorate/core/compute/vm';
+import { isProcessState, type VmState } from '@quorate/core/compute/vm';
 import type { Tone } from '../../ui/tone';
 
 type StateDisplay = {
@@ -19,6 +19,7 @@ type StateDisplay = {
 
 export const VM_STATE_DISPLAY: Readonly<Record<VmState, StateDisplay>> = {
   running: { label: 'running', tone: 'ok' },
+  creating: { label: 'creating', tone: 'info' },
   starting: { label: 'starting', tone: 'info' },
   migrating: { label: 'migrating', tone: 'info' },
   paused: { label: 'paused', tone: 'info' },
@@ -111,9 +112,8 @@ export const describeFailedJob = (kind: string): string => `Failed to ${getJobLa
 export const isOff = ({ status: { state } }: Vm): boolean =>
   state === 'stopped' || state === 'powered-off' || state === 'crashed';
 
-/** Returns whether the VM's node is not reporting the VM, so that the VM's current state is not known. */
-export const isUnreported = ({ status: { state, isStale } }: Vm): boolean =>
-  isStale || state === 'unknown' || state === 'missing';
+/** Returns whether the VM's node is not reporting the VM, because it does not respond or does not have the VM. */
+export const isUnreported = ({ status: { state, isStale } }: Vm): boolean => isStale || !isProcessState(state);
 
 /** An operation that a user can request on a VM. `shutdown` is graceful, whereas `stop` powers the VM off. */
 export type VmOperation =
@@ -169,6 +169,7 @@ export const getBlockedReason = (vm: Vm, operation: VmOperation): string | null 
   if (findLockReason(vm.status) !== null)
     return operation === 'move' ? null : 'The VM is locked until an administrator chooses its project.';
   if (vm.status.state === 'missing') return operation === 'delete' ? null : 'No node has this VM.';
+  if (vm.status.state === 'creating') return operation === 'delete' ? null : 'The VM has not been created yet.';
   const changesSpec = SPEC_OPERATIONS.includes(operation);
   const unmet = findUnmetSpec(vm.status);
   // A power-off also withdraws a start that is pending, or that has failed and is retried.

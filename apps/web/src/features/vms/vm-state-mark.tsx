@@ -1,5 +1,4 @@
 import type { Vm } from '@quorate/core/api/vms';
-import { hasTaskTrait } from '@quorate/core/compute/task-kinds';
 import { findUnmetSpec } from '@quorate/core/compute/unmet-spec';
 import { CirclePause, LoaderCircle } from 'lucide-react';
 import { useNow } from '../../components/clock';
@@ -13,11 +12,9 @@ import { describeFailedJob, describeRunningJob, VM_STATE_DISPLAY } from './descr
  * detail. If the node is not responding, the state is marked as the last known state.
  */
 export const VmStateMark = ({ vm, pill = false }: { readonly vm: Vm; readonly pill?: boolean }) => {
-  const { state, task, isStale, reportedAt } = vm.status;
+  const { state, isStale, reportedAt } = vm.status;
   const { label, tone } = VM_STATE_DISPLAY[state];
-  // The node does not know a VM that is still being created, so the reported state is `unknown`.
-  const isNew = state === 'unknown' && hasTaskTrait(task?.kind, 'createsVm');
-  const icon = isNew ? LoaderCircle : state === 'paused' ? CirclePause : undefined;
+  const icon = state === 'creating' ? LoaderCircle : state === 'paused' ? CirclePause : undefined;
   const isLastKnown = isStale && state !== 'unknown';
   const note = getNote(vm.status);
   return (
@@ -27,8 +24,8 @@ export const VmStateMark = ({ vm, pill = false }: { readonly vm: Vm; readonly pi
           {label} (last known)
         </StatusLabel>
       ) : (
-        <StatusLabel tone={isNew ? 'info' : tone} pill={pill} {...(icon ? { icon } : {})}>
-          {isNew ? 'new' : label}
+        <StatusLabel tone={tone} pill={pill} {...(icon ? { icon } : {})}>
+          {label}
         </StatusLabel>
       )}
       {!pill && isStale && <SilenceNote since={reportedAt} />}

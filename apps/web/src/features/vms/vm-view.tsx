@@ -2,7 +2,7 @@
 
 import type { Vm } from '@quorate/core/api/vms';
 import { findLockReason, findRestartProblem, findUnmetSpec } from '@quorate/core/compute/unmet-spec';
-import { hasProcess } from '@quorate/core/compute/vm';
+import { hasProcess, isProcessState } from '@quorate/core/compute/vm';
 import { LoaderCircle, Lock, Monitor, Play } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
 import { JobFailure, JobNotice, LINK_CLASSES, vmPagePath } from '../../components/compute-components';
@@ -236,7 +236,7 @@ const UnmetSpecNotice = ({ vm, actions }: ActionProps) => {
 };
 
 const describeSilence = ({ spec, status: { state, detail } }: Vm): string | undefined => {
-  if (state === 'unknown' || (state !== 'missing' && hasProcess(state))) return describeUnreachableVm(spec);
+  if (state === 'unknown' || (isProcessState(state) && hasProcess(state))) return describeUnreachableVm(spec);
   return detail ? `${capitalizeSentence(detail).replace(/\.$/, '')}.` : undefined;
 };
 

@@ -3,7 +3,7 @@ import type { DrainedVm, DrainNodeInput, DrainPlan } from '@quorate/core/api/nod
 import type { VmTask } from '@quorate/core/api/vms';
 import { downtimeError, isDowntime, listDowntime, listUnconfirmed } from '@quorate/core/compute/downtime';
 import { hasTaskTrait } from '@quorate/core/compute/task-kinds';
-import { hasProcess } from '@quorate/core/compute/vm';
+import { hasProcess, isProcessState } from '@quorate/core/compute/vm';
 import { isAppError } from '@quorate/core/errors/app-error';
 import type { HostedVm } from '@quorate/core/health/safety';
 import type { VmRecord, VmResource } from '../../definitions/vm';
@@ -101,7 +101,7 @@ const listUnmanaged = ({ unmanaged }: VmsDeps, node: string): string[] =>
 const mayBeRunning = (deps: VmsDeps, vm: VmResource): boolean => {
   const state = getVmState(deps, vm);
   if (state === 'missing') return false;
-  return vm.value.desired === 'running' || (state !== 'unknown' && hasProcess(state));
+  return vm.value.desired === 'running' || (isProcessState(state) && hasProcess(state));
 };
 
 const planSteps = async (deps: VmsDeps, node: string, signal: AbortSignal): Promise<Step[]> => {

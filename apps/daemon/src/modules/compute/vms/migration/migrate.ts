@@ -6,7 +6,7 @@
 
 import { DowntimeSchema } from '@quorate/core/compute/downtime';
 import { migrationCalls } from '@quorate/core/compute/migration-calls';
-import { ComputeNameSchema, hasProcess, isPausedByDisk } from '@quorate/core/compute/vm';
+import { ComputeNameSchema, hasProcess, isPausedByDisk, isProcessState } from '@quorate/core/compute/vm';
 import { getAllDisks } from '@quorate/core/compute/vm-disks';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { toVmSubject } from '@quorate/core/events/event';
@@ -207,7 +207,7 @@ const requireNoPendingRestart = (deps: VmsDeps, name: string): void => {
   const vm = deps.store.cache.get(name);
   if (!vm?.value.spec.ha || vm.value.desired !== 'running') return;
   const state = getVmState(deps, vm);
-  if (state === 'unknown' || state === 'missing' || hasProcess(state)) return;
+  if (!isProcessState(state) || hasProcess(state)) return;
   throw new AppError('VM_STATE', {
     message: `VM ${name} stopped unexpectedly while its migration was waiting`,
     hint: 'High availability restarts the VM. Migrate the VM again afterward if necessary.',

@@ -10,6 +10,7 @@ import { findDefaultRouteNic } from '@quorate/core/compute/default-route';
 import { getNicModel, getVlan } from '@quorate/core/compute/nic-options';
 import { getOverlayNames } from '@quorate/core/compute/overlay';
 import { findRuleViolations } from '@quorate/core/compute/placement';
+import { hasTaskTrait } from '@quorate/core/compute/task-kinds';
 import { getSlot, hasProcess, type VmState, type VmStatus } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -29,7 +30,7 @@ import { describeLock } from './move-marks';
 import { getSortedPage } from './sort-vms';
 import { describeSpread } from './spread';
 import { describeSshAccess } from './ssh-forward';
-import { isMissing, MISSING_CONDITION, toReadyCondition } from './status';
+import { CREATING_CONDITION, isMissing, MISSING_CONDITION, toReadyCondition } from './status';
 import { findVm, getPendingJob, isJobActive, throwVmNotFound } from './tasks';
 
 /** How long a request waits for new usage samples. A node that responds later is shown with its previous samples. */
@@ -87,7 +88,7 @@ export const requireStopped = async (
 export const readCaches = async ({ store, nodeRecords, resources }: VmsDeps, signal: AbortSignal) =>
   (await Promise.all([store.read(signal), nodeRecords.read(signal), resources.of(imageResource).read(signal)]))[0];
 
-type StatusSources = Pick<VmsDeps, 'nodeRecords' | 'store'>;
+type StatusSources = Pick<VmsDeps, 'generation' | 'nodeRecords' | 'store'>;
 
 /** Returns null if a node is alive. Otherwise `sinceMs` is when it was found silent, or null without a record. */
 export const getSilence = (
@@ -112,9 +113,20 @@ export const getReport = ({ store }: StatusSources, { name, value }: VmResource)
 const getGuestAddresses = (deps: StatusSources, vm: VmResource, mac: string): string[] =>
   getReport(deps, vm)?.guestAgent?.nics.find((nic) => nic.mac === mac)?.addresses ?? [];
 
-/** Returns the last reported state of a cached VM. */
-export const getVmState = (deps: StatusSources, vm: VmResource): VmState =>
-  getReport(deps, vm)?.state ?? (isMissing(deps.store.cache.status(vm.name)) ? 'missing' : 'unknown');
+/** Returns the last reported state of a cached VM, or the state that explains why there is no report. */
+export const getVmState = (deps: StatusSources, vm: VmResource): VmState => {
+  const report = getReport(deps, vm);
+  if (report !== null) return report.state;
+  const status = deps.store.cache.status(vm.name);
+  if (isMissing(status)) return 'missing';
+  const { task, node, restartsMs } = vm.value;
+  // The task of a restored record never finishes, and its VM may be running.
+  const isCreating =
+    task?.isDone === false && task.generation === deps.generation && hasTaskTrait(task.kind, 'createsVm');
+  // The original of a clone has the clone's task, and a VM that has failed over may have run on another node.
+  const isNew = status.observedGeneration === 0 && restartsMs === undefined;
+  return isCreating && isNew && getSilence(deps, node) === null ? 'creating' : 'unknown';
+};
 
 /** Returns the latest usage of a cached VM, or null if the VM has no process or no recent sample. */
 export const getUsage = (deps: VmsDeps, vm: VmResource): Vm['status']['usage'] => {
@@ -136,7 +148,10 @@ const getConditions = (deps: StatusSources, vm: VmResource): Vm['status']['condi
   const silence = getSilence(deps, node);
   const silent = { status: 'unknown', reason: 'NodeNotReady', message: `Node ${node} is not responding.` } as const;
   const reported = isMissing({ conditions }) ? MISSING_CONDITION : toReadyCondition(getReport(deps, vm));
-  const ready = { ...reported, ...(silence === null ? {} : silent) };
+  const ready = {
+    ...(getVmState(deps, vm) === 'creating' ? CREATING_CONDITION : reported),
+    ...(silence === null ? {} : silent),
+  };
   const sinceMs = silence?.sinceMs ?? reportedAtMs ?? (Date.parse(spec.createdAt) || 0);
   const lock = { type: 'Locked', status: 'true', reason: 'MovedAfterBackup' } as const;
   const withLock =
@@ -149,21 +164,20 @@ const getConditions = (deps: StatusSources, vm: VmResource): Vm['status']['condi
 };
 
 const toStatusFields = (deps: VmsDeps, vm: VmResource) => {
-  const { node, task } = vm.value;
+  const { node } = vm.value;
   const { reportedAtMs, observedGeneration } = deps.store.cache.status(vm.name);
   const report = getReport(deps, vm);
   const silence = getSilence(deps, node);
   const atMs = report === null ? null : (silence?.sinceMs ?? reportedAtMs);
-  const unknownDetail =
-    silence === null
-      ? `node ${node} has not reported this VM${task?.isDone === false ? ' yet' : ''}`
-      : `node ${node} is not responding`;
   const state = getVmState(deps, vm);
-  const unreportedDetail = state === 'missing' ? 'no node has this VM' : unknownDetail;
+  const unreportedDetails: Partial<Record<VmState, string>> = {
+    unknown: silence === null ? `node ${node} has not reported this VM` : `node ${node} is not responding`,
+    missing: 'no node has this VM',
+  };
   return {
     state,
     since: report?.since ?? null,
-    detail: report === null ? unreportedDetail : report.detail,
+    detail: report?.detail ?? unreportedDetails[state] ?? null,
     pid: report?.pid ?? null,
     isRestartNeeded: report?.isRestartNeeded ?? false,
     running: report?.running,

@@ -1,6 +1,7 @@
 /** Tests how VM statuses are stored and read, against real etcd, with fake nodes that use the agent's reporter. */
 import { createHash, randomUUID } from 'node:crypto';
 import { ListVmsInputSchema, type Vm, vmKind } from '@quorate/core/api/vms';
+import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import { type ProcessState, VmSpecSchema } from '@quorate/core/compute/vm';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { createLatch } from '@quorate/kit/abort';
@@ -63,6 +64,34 @@ describe('the status of a VM', { timeout: 60_000 }, () => {
       observedGeneration: 1,
       conditions: [{ type: 'Ready', status: 'true', reason: 'Running' }],
     });
+  });
+
+  it('is `creating` until the node has a new VM, and `unknown` if that node is silent', async () => {
+    const release = createLatch<true>();
+    const node = fakeNode('n1');
+    node.afterCall = async (call) => {
+      if (call === volumeCalls.create) await release.wait(signal);
+    };
+    await storeNode('n1', true);
+    const replica = startReplica(server.client, { nodes: [node] });
+    onTestFinished(() => release.resolve(true));
+    const created = createVm(replica, 'web');
+    await expect.poll(async () => (await list(replica)).total, POLL).toBe(1);
+    const getStatus = async () => (await replica.vms.get('web', signal)).status;
+
+    const { conditions, ...status } = await getStatus();
+    expect(status).toMatchObject({ state: 'creating', detail: null, task: { kind: 'vm.create' } });
+    expect(conditions).toContainEqual(expect.objectContaining({ type: 'Ready', status: 'false', reason: 'Creating' }));
+    expect((await list(replica, { state: 'creating' })).total).toBe(1);
+    expect((await replica.vms.summary(signal)).byState).toEqual({ creating: 1 });
+    expect(await replica.metricsText()).toContain('quorate_vm_state{vm="web",node="n1",state="creating"} 1');
+
+    await storeNode('n1', false);
+    expect(await getStatus()).toMatchObject({ state: 'unknown', isStale: true });
+    await storeNode('n1', true);
+    release.resolve(true);
+    await created;
+    expect((await getStatus()).state).toBe('running');
   });
 
   it('follows the changes that its node announces, and is read without querying the node', async () => {

@@ -56,6 +56,14 @@ export const toReadyCondition = (report: Pick<VmReport, 'state'> | null): Omit<C
   return { type: 'Ready', status: report.state === 'running' ? 'true' : 'false', reason, message };
 };
 
+/** The `Ready` condition of a VM in the state `creating`. It is not stored. */
+export const CREATING_CONDITION = {
+  type: 'Ready',
+  status: 'false',
+  reason: 'Creating',
+  message: 'The VM is being created.',
+} as const;
+
 /** The `Ready` condition of a VM that no node has. The next report of the VM replaces it. */
 export const MISSING_CONDITION = {
   type: 'Ready',

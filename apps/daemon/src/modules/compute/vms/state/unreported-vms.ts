@@ -2,6 +2,7 @@
  * Handles the VMs that have a record, but that their node does not report. After a cluster restore, such a VM was either
  * deleted or migrated since the backup. A user must not mistake the second case for the first.
  */
+import { isProcessState } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { withCondition } from '@quorate/core/resources/metadata';
 import type { StatusUpdate } from '../../../../platform/resources/resource-status';
@@ -42,7 +43,7 @@ export const markIfMissing = async (deps: VmsDeps, { value: record, modRevision 
 };
 
 /**
- * Checks, before a deletion, that a VM in the state `unknown` or `missing` does not exist on a node after all.
+ * Checks, before a deletion, that a VM that its node has not reported does not exist on a node after all.
  *
  * @throws AppError `VM_STATE` if a node has the VM, whose status is then updated. `NODE_UNREACHABLE` if the record was
  *   restored and a node that may have the VM does not respond. `IN_USE` if an unknown host may be using its disks.
@@ -51,7 +52,7 @@ export const requireAbsentIfUnreported = async (deps: VmsDeps, name: string, sig
   const vm = (await deps.store.read(signal)).get(name);
   if (vm === undefined || vm.value.lost !== undefined) return;
   const listedState = getVmState(deps, vm);
-  if (listedState !== 'unknown' && listedState !== 'missing') return;
+  if (isProcessState(listedState)) return;
   if (await hasActiveJob(deps, vm.value, signal)) return;
   const isRestored = !isConfirmed(deps, vm.value);
   if (isRestored) {
