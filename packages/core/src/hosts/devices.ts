@@ -6,6 +6,7 @@ import {
   formatSelector,
   MAX_VM_DEVICES,
   PassthroughTypeSchema,
+  VmDeviceSchema,
 } from '../compute/passthrough';
 import { FullNameSchema, VmIdSchema } from '../compute/vm';
 import { HostTextSchema, hostCall } from './call';
@@ -50,11 +51,16 @@ const DeviceClaimSchema = z.object({
 });
 export type DeviceClaim = z.infer<typeof DeviceClaimSchema>;
 
-const DeviceReservationSchema = z.strictObject({ vm: FullNameSchema, selector: DeviceSelectorSchema });
+const DeviceReservationSchema = z.strictObject({
+  device: VmDeviceSchema.shape.name,
+  /** Absent if no readable VM record has the hardware. */
+  vm: FullNameSchema.optional(),
+  selector: DeviceSelectorSchema,
+});
 export type DeviceReservation = z.infer<typeof DeviceReservationSchema>;
 
 /**
- * The field of each call that lists or erases disks: the hardware of the host's VMs, running or not. The replica's
+ * The field of each call that lists or erases disks: the hardware of the host's VMs and mappings. The replica's
  * client fills it in (`withReservations`), and the host treats the disks of that hardware as in use.
  */
 export const RESERVED_FIELD = { reserved: z.array(DeviceReservationSchema).max(MAX_HOST_DEVICES).default([]) };

@@ -1,6 +1,7 @@
 import { readFileSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { DeviceSelector } from '@quorate/core/compute/passthrough';
+import type { DeviceReservation } from '@quorate/core/hosts/devices';
 import { silentLogger } from '@quorate/kit/logger';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { createFakeKernel, type FakeKernel } from '../../testing/fake-kernel';
@@ -227,20 +228,55 @@ it("stops the idle volumes on the disks that leave the host, and only after the 
   expect(host.activeDisks.size).toBe(0);
 });
 
-it('reserves the disks below the hardware of a VM, and no others', async () => {
-  const { host, card } = setUp();
-  host.add(join(card, 'nvme/nvme3'), 'block/nvme2c3n1');
-  host.add(host.addPci('0000:01:00.1', { id: '8086:a352' }), 'block/sda');
-  const controller = host.addPci('0000:02:00.0');
-  host.add(host.addUsb(controller, '1-1', { number: 2, files: { serial: 'A' } }), 'block/sdb');
-  host.add(host.addUsb(controller, '1-2', { number: 3, files: { serial: 'B' } }), 'block/sdc');
-  const find = (selector: DeviceSelector) => findReservedDisks([{ vm: 'nas', selector }], host.kernel.root);
-  const listPaths = async (selector: DeviceSelector) => [...(await find(selector)).keys()];
-  expect([...(await find(CARD))]).toEqual([['/dev/nvme2n1', { kind: 'reserved', message: 'is reserved for VM nas' }]]);
-  expect(await listPaths({ ...CARD, address: '0000:01:00' })).toEqual(['/dev/nvme2n1', '/dev/sda']);
-  expect(await listPaths({ ...CARD, id: '10de:2204' })).toEqual([]);
-  expect(await listPaths({ ...STICK, serial: 'B' })).toEqual(['/dev/sdc']);
-  expect(await listPaths(STICK)).toEqual(['/dev/sdb', '/dev/sdc']);
+describe('reserved disks', () => {
+  const setUpDisks = () => {
+    const { host, card } = setUp();
+    host.add(join(card, 'nvme/nvme3'), 'block/nvme2c3n1');
+    host.add(host.addPci('0000:01:00.1', { id: '8086:a352' }), 'block/sda');
+    host.add(host.addPci('0000:04:00.0'), 'block/nvme4n1');
+    const controller = host.addPci('0000:02:00.0', { id: '1b36:000d' });
+    host.add(host.addUsb(controller, '1-1', { number: 2, files: { serial: 'A' } }), 'block/sdb');
+    host.add(host.addUsb(controller, '1-2', { number: 3, files: { serial: 'B' } }), 'block/sdc');
+    const find = (...reservations: DeviceReservation[]) => findReservedDisks(reservations, host.kernel.root);
+    const listPaths = async (selector: DeviceSelector) => [...(await find({ device: 'ssd', selector })).keys()].sort();
+    return { find, listPaths };
+  };
+
+  it('are the disks below the hardware, and not those of identical hardware', async () => {
+    const { listPaths } = setUpDisks();
+    expect(await listPaths(CARD)).toEqual(['/dev/nvme2n1']);
+    expect(await listPaths({ ...CARD, address: '0000:01:00' })).toEqual(['/dev/nvme2n1', '/dev/sda']);
+    expect(await listPaths({ ...CARD, id: '10de:2204' })).toEqual([]);
+    expect(await listPaths({ ...STICK, serial: 'B' })).toEqual(['/dev/sdc']);
+    expect(await listPaths({ ...STICK, address: '1-1' })).toEqual(['/dev/sdb']);
+    expect(await listPaths(STICK)).toEqual(['/dev/sdb', '/dev/sdc']);
+  });
+
+  it('include those of all hardware that may be a moved PCI device', async () => {
+    const { listPaths } = setUpDisks();
+    const drives = ['/dev/nvme2n1', '/dev/nvme4n1'];
+    expect(await listPaths({ ...CARD, address: '0000:09:00.0' })).toEqual(drives);
+    // Another card has taken the address.
+    expect(await listPaths({ ...CARD, address: '0000:02:00.0' })).toEqual(drives);
+    expect(await listPaths({ ...CARD, address: '0000:09:00' })).toEqual([...drives, '/dev/sda']);
+  });
+
+  it('include those of all hardware that may be a replugged USB device', async () => {
+    const { listPaths } = setUpDisks();
+    expect(await listPaths({ ...STICK, address: '1-9' })).toEqual(['/dev/sdb', '/dev/sdc']);
+    expect(await listPaths({ ...STICK, address: '1-1', serial: 'B' })).toEqual(['/dev/sdc']);
+    expect(await listPaths({ ...STICK, address: '1-9', serial: 'C' })).toEqual([]);
+  });
+
+  it('name a certain owner before a possible one, and say how to release the disk', async () => {
+    const { find } = setUpDisks();
+    const present = { device: 'ssd', vm: 'nas', selector: CARD };
+    const moved = { device: 'old', selector: { ...CARD, address: '0000:09:00.0' } };
+    for (const uses of [await find(present, moved), await find(moved, present)]) {
+      expect(uses.get('/dev/nvme2n1')?.message).toMatch(/^is reserved for VM nas .*remove device ssd from the VM/);
+      expect(uses.get('/dev/nvme4n1')?.message).toMatch(/^may be reserved for device old.*correct or remove/);
+    }
+  });
 });
 
 describe('the disks of a controller', () => {

@@ -1,12 +1,16 @@
 /** Finds the disks of passthrough devices. The host sees them while their VM is stopped, and must not erase them. */
+import type { DeviceSelector } from '@quorate/core/compute/passthrough';
 import { type DeviceReservation, matchSelector } from '@quorate/core/hosts/devices';
 import type { DiskUse } from '@quorate/core/hosts/disks';
-import { isWithin, listSysfsDisks, readSysfsDevices } from '../devices/sysfs';
+import { isWithin, listSysfsDisks, readSysfsDevices, type SysfsDevice } from '../devices/sysfs';
 
 /** The use of each reserved disk, by device path. */
 export type ReservedDisks = ReadonlyMap<string, DiskUse>;
 
-/** Returns the disks that are connected to the reserved hardware. `root` is "/" except in tests. */
+/**
+ * Returns the disks that are connected to the reserved hardware. If a selector has no unique match, all hardware that
+ * may be the device counts as reserved. `root` is "/" except in tests.
+ */
 export const findReservedDisks = async (
   reservations: readonly DeviceReservation[],
   root = '/',
@@ -15,15 +19,31 @@ export const findReservedDisks = async (
   if (reservations.length === 0) return uses;
   const all = await readSysfsDevices(root);
   const disks = await listSysfsDisks(root);
-  for (const { vm, selector } of reservations) {
-    // If several USB devices match, each of them may have the VM's data.
-    const candidates = selector.type === 'usb' ? all.map((device) => [device]) : [all];
-    const hardware = candidates
-      .map((devices) => matchSelector(selector, devices))
-      .flatMap((match) => ('found' in match ? match.found : []));
+  for (const reservation of reservations) {
+    const match = matchSelector(reservation.selector, all);
+    const isCertain = 'found' in match;
+    const hardware = isCertain ? match.found : findAtAnyAddress(reservation.selector, all);
     for (const { path, file } of disks)
-      if (hardware.some((device) => isWithin(path, device.path)))
-        uses.set(file, { kind: 'reserved', message: `is reserved for VM ${vm}` });
+      if (hardware.some((device) => isWithin(path, device.path)) && (isCertain || !uses.has(file)))
+        uses.set(file, { kind: 'reserved', message: describeReservation(reservation, isCertain) });
   }
   return uses;
+};
+
+/** Returns the hardware that the selector would match if it had another address. */
+const findAtAnyAddress = (selector: DeviceSelector, all: readonly SysfsDevice[]): SysfsDevice[] => {
+  const isWholeSlot = selector.type === 'pci' && !selector.address?.includes('.');
+  return all.flatMap(({ address }) => {
+    const match = matchSelector({ ...selector, address: isWholeSlot ? address.replace(/\.\d$/, '') : address }, all);
+    return 'found' in match ? match.found : [];
+  });
+};
+
+/** The clause fits `HostTextSchema` even with the longest names. */
+const describeReservation = ({ device, vm }: DeviceReservation, isCertain: boolean): string => {
+  const owner = vm === undefined ? `device ${device}` : `VM ${vm}`;
+  if (!isCertain)
+    return `may be reserved for ${owner}, whose hardware is missing or ambiguous (to release the disk, correct or remove the mapping of device ${device})`;
+  const steps = vm === undefined ? "the device's mapping" : `device ${device} from the VM, and then its mapping`;
+  return `is reserved for ${owner} (to release the disk, remove ${steps})`;
 };

@@ -10,7 +10,7 @@ import { systemClock } from '@quorate/kit/clock';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { z } from 'zod';
 import { createResources } from '../../../platform/resources/resource-store';
-import { keys } from '../../../platform/store/keys';
+import { keys, keysForResource } from '../../../platform/store/keys';
 import { commit } from '../../../platform/store/txn';
 import { reviewDataSwitch } from '../../backup/review/apply-review';
 import { readLiveData } from '../../backup/review/data-sets';
@@ -38,6 +38,7 @@ const HARDWARE: HostDevice[] = [
 ];
 const on = (node: string, address = '0000:01:00.0') => ({ node, address, id: ID });
 const GPU = [{ name: 'gpu' }];
+const echo = (() => ({ call: async (_: string, input: unknown) => input })) as unknown as HostCalls;
 
 let server: TestEtcd;
 beforeAll(async () => {
@@ -165,14 +166,42 @@ describe('a VM with a device', () => {
     await name('gpu');
     await create('a', { powerState: 'stopped' });
     await settle('a');
-    const echo = (() => ({ call: async (_: string, input: unknown) => input })) as unknown as HostCalls;
     const calls = withReservations(echo, resources);
-    const reserved = [{ vm: 'a', selector: { type: 'pci', id: ID, address: '0000:01:00.0' } }];
+    const reserved = [{ device: 'gpu', vm: 'a', selector: { type: 'pci', id: ID, address: '0000:01:00.0' } }];
     for (const call of ['listDisks', 'createDiskPool', 'replaceMirrorDisk', 'wipeDisks', 'createOsd'] as const)
       expect(await calls('n2').call(call, {}, signal)).toMatchObject({ reserved });
     expect(HOST_CALLS.listDisks.input.parse(await calls('n2').call('listDisks', {}, signal))).toEqual({ reserved });
     expect(await calls('n1').call('listDisks', {}, signal)).toEqual({ reserved: [] });
     expect(await calls('n2').call('listDevices', {}, signal)).toEqual({});
+  });
+
+  it('keeps its disks reserved while the mapping is changed to a new address', async () => {
+    const { name, change, resources } = setUp();
+    await name('gpu');
+    await change({ mappings: [on('n2', '0000:02:00.0')] });
+    expect(await withReservations(echo, resources)('n2').call('listDisks', {}, signal)).toEqual({
+      reserved: [{ device: 'gpu', selector: { type: 'pci', id: ID, address: '0000:02:00.0' } }],
+    });
+  });
+
+  it('keeps its disks and its mapping while its record is unreadable', async () => {
+    const { name, create, settle, change, devices, resources } = setUp();
+    const corrupt = (plural: string, record: string) => {
+      const key = keysForResource(plural).getKey(record);
+      return server.client.txn({ compares: [], then: [{ kind: 'put', key, value: Buffer.from('{}') }] }, { signal });
+    };
+    const listDisks = () => withReservations(echo, resources)('n2').call('listDisks', {}, signal);
+    await name('gpu');
+    await create('a', { powerState: 'stopped' });
+    await settle('a');
+    await corrupt(vmKind.plural, 'a');
+    expect.soft(await listDisks()).toMatchObject({ reserved: [{ selector: { address: '0000:01:00.0' } }] });
+    const error = { code: 'IN_USE', message: expect.stringContaining('VM a') };
+    await expect(change({ mappings: [on('n1')] })).rejects.toMatchObject(error);
+    await expect(devices.delete({ name: 'gpu' }, request())).rejects.toMatchObject(error);
+    await change({ projects: [] });
+    await corrupt(deviceKind.plural, 'gpu');
+    await expect(listDisks()).rejects.toMatchObject({ code: 'RECORD_UNREADABLE' });
   });
 
   it('says in advance that it cannot migrate, fail over or save its memory', async () => {

@@ -7,7 +7,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { Compare } from '@quorate/etcd/api';
 import { deviceResource, readDeviceDefinitions } from '../../compute/definitions/device';
 import { requireProject } from '../../compute/definitions/project';
-import { createVmsStore, type VmRecord } from '../../compute/definitions/vm';
+import { createVmsStore, type VmInventory, type VmRecord } from '../../compute/definitions/vm';
 import { formatNames } from '../../compute/pools/deps';
 import { createResourceService } from '../../compute/resources/service';
 import type { WriterContext } from '../../compute/resources/writer';
@@ -43,9 +43,19 @@ const requireUnreserved = (action: string, reservations: readonly Reservation[])
   });
 };
 
+/** An unreadable record may have any mapping, and only the mapping then protects that VM's disks from being erased. */
+const requireReadableVms = (action: string, { unreadable: [vm] }: VmInventory): void => {
+  if (vm === undefined) return;
+  throw new AppError('IN_USE', {
+    message: `cannot ${action}, because it may be used by VM ${vm}, whose record is unreadable`,
+    hint: 'Upgrade all replicas to the same version. If the record stays unreadable, report it as a bug.',
+  });
+};
+
 /** Rejects a change that takes hardware or a grant from a VM. */
-const requireReservationsKept = ({ name, before, spec }: Change, reservations: readonly Reservation[]): void => {
+const requireReservationsKept = ({ name, before, spec }: Change, inventory: VmInventory): void => {
   if (before === undefined) return;
+  const reservations = listReservations(inventory.vms, name);
   if (before.type !== spec.type)
     throw new AppError('INVALID_INPUT', {
       message: `the type of device ${name} cannot be changed`,
@@ -56,11 +66,12 @@ const requireReservationsKept = ({ name, before, spec }: Change, reservations: r
       `revoke device ${name} from project ${project}`,
       reservations.filter((reservation) => reservation.project === project),
     );
-  for (const mapping of before.mappings.filter((old) => !spec.mappings.some((kept) => isSameMapping(kept, old))))
-    requireUnreserved(
-      `remove ${formatSelector(mapping)} on ${mapping.node} from device ${name}`,
-      reservations.filter((reservation) => isSameMapping(reservation.mapping, mapping)),
-    );
+  for (const mapping of before.mappings.filter((old) => !spec.mappings.some((kept) => isSameMapping(kept, old)))) {
+    const action = `remove ${formatSelector(mapping)} on ${mapping.node} from device ${name}`;
+    const users = reservations.filter((reservation) => isSameMapping(reservation.mapping, mapping));
+    requireUnreserved(action, users);
+    requireReadableVms(action, inventory);
+  }
 };
 
 /** Creates the API services. Their mutations also throw the errors of a call to a host with a new mapping. */
@@ -104,8 +115,9 @@ export const createDevicesServices = (context: WriterContext, { calls, listHosts
     planSave: async ({ fields, current }, { signal }) => {
       const { name, spec } = fields;
       const change = { name, before: current?.value.spec, spec };
-      const { vms: records, allocationGuard } = await vms.inventory(signal);
-      requireReservationsKept(change, listReservations(records, name));
+      const inventory = await vms.inventory(signal);
+      const { allocationGuard } = inventory;
+      requireReservationsKept(change, inventory);
       const granted: Compare[] = [];
       for (const project of spec.projects.filter((entry) => !change.before?.projects.includes(entry)))
         granted.push((await requireProject(resources, project, signal)).unchanged);
@@ -113,9 +125,10 @@ export const createDevicesServices = (context: WriterContext, { calls, listHosts
       return { record: fields, compares: [...allocationGuard.compares, ...granted], then: allocationGuard.then };
     },
     planDelete: async ({ name }, { signal }) => {
-      const { vms: records, allocationGuard } = await vms.inventory(signal);
-      requireUnreserved(`delete device ${name}`, listReservations(records, name));
-      return allocationGuard;
+      const inventory = await vms.inventory(signal);
+      requireUnreserved(`delete device ${name}`, listReservations(inventory.vms, name));
+      requireReadableVms(`delete device ${name}`, inventory);
+      return inventory.allocationGuard;
     },
     findWarnings: ({ metadata: { name }, spec }) => {
       const message = `No project may use this ${deviceKind.noun} yet. Run "quorate device grant ${name} PROJECT".`;
