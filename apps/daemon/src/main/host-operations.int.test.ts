@@ -164,6 +164,11 @@ describe.skipIf(installedQemu === null)('host operations', { timeout: 120_000 },
     ]);
     expect(await getNodeStates()).toEqual({ n1: 'ready', r0: 'ready' });
     expect(await listHealthChecks()).not.toContain('HOST_OPERATION_FAILED');
+    // The operation does not need n1 after the restart, so it can end before the agent has connected again.
+    await vi.waitFor(
+      async () => expect(await query(HostSchema, 'hosts.get', { name: 'n1' })).toMatchObject({ problem: null }),
+      POLL_OPTIONS,
+    );
   });
 
   it('stops a VM that fits nowhere only with consent, and starts it again', { tags: ['extended'] }, async () => {
