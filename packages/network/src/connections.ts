@@ -5,6 +5,7 @@
 import { isIP } from 'node:net';
 import { cidrContains, getEui64Address } from '@quorate/core/compute/ip-ranges';
 import { PROXY_CIDR } from '@quorate/core/compute/overlay-addresses';
+import { MARK } from './firewall/tracking';
 import type { Host } from './host';
 import type { NetworkModel } from './model';
 import type { CallInput } from './protocol';
@@ -15,11 +16,23 @@ type Nic = CallInput<'exportConnections'>;
 const MAX_ENTRIES = 20_000;
 /** A TCP or UDP entry without address translation, as `conntrack --output save` prints it. */
 const ENTRY =
-  /^-[AI] -t \d{1,9} -u [A-Z_,]+ -s ([\da-f.:]+) -d ([\da-f.:]+) -r \2 -q \1 -p (?:tcp|udp) --sport (\d{1,5}) --dport (\d{1,5}) --reply-port-src \4 --reply-port-dst \3(?: --state (?:SYN_SENT|SYN_RECV|ESTABLISHED|FIN_WAIT|CLOSE_WAIT))? *$/;
+  /^-[AI] -t \d{1,9} -u [A-Z_,]+ -s ([\da-f.:]+) -d ([\da-f.:]+) -r \2 -q \1 -p (?:tcp|udp) --sport (\d{1,5}) --dport (\d{1,5}) --reply-port-src \4 --reply-port-dst \3(?: --state (?:SYN_SENT|SYN_RECV|ESTABLISHED|FIN_WAIT|CLOSE_WAIT))?(?: -m \d{1,10})? *$/;
+/** The original direction and the mark of an entry in conntrack's default format. */
+const MARKED_ENTRY = /^(tcp|udp) .*? src=(\S+) dst=(\S+) sport=(\d+) dport=(\d+) .* mark=(\d+)/gm;
 
-/** Returns the NIC's open connections, one per line. */
-export const exportConnections = async (host: Host, model: NetworkModel | undefined, nic: Nic): Promise<string> =>
-  selectEntries(await host.run(`network-${nic.vni}`, ['conntrack', '--dump', '--output', 'save']), model, nic);
+/** Returns the NIC's open connections, one per line, with the marks that record their senders. */
+export const exportConnections = async (host: Host, model: NetworkModel | undefined, nic: Nic): Promise<string> => {
+  const dump = (...options: string[]) => host.run(`network-${nic.vni}`, ['conntrack', '--dump', ...options]);
+  const entries = selectEntries(await dump('--output', 'save'), model, nic);
+  // That format omits the mark (findings/conntrack-save-omits-mark.sh).
+  const marked = [...(await dump('--mark', `${MARK}/${MARK}`)).matchAll(MARKED_ENTRY)];
+  const marks = new Map(marked.map((match) => [match.slice(1, 6).join(), match[6]]));
+  return entries.replace(/.+/g, (line) => {
+    const protocol = line.includes('-p tcp') ? 'tcp' : 'udp';
+    const mark = marks.get([protocol, ...(ENTRY.exec(line)?.slice(1, 5) ?? [])].join());
+    return mark === undefined ? line : `${line.trimEnd()} -m ${mark}`;
+  });
+};
 
 /** Adds the NIC's connections. The text comes from another node, so all other lines are ignored. */
 export const importConnections = async (

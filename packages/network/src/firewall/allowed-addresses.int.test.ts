@@ -162,6 +162,13 @@ describe.runIf(skipReason === null)('allowed addresses', { timeout: 90_000 }, ()
     await client.sh(`bash -c 'echo >/dev/udp/${VIP}/9'`);
     const exportConnections = () => network.host(1).call('exportConnections', { vni: 1, mac: first.mac });
     await expect.poll(exportConnections, POLL).toContain(VIP);
+    // The target needs the mark of an outgoing connection, which records the VM as its sender.
+    await first.sh(`python3 -IS -c 'from socket import *
+sender = socket(AF_INET, SOCK_DGRAM); sender.bind(("${VIP}", 7300)); sender.sendto(b"x", ("${client.address}", 9))'`);
+    const mark = /--sport 7300 .* -m (\d+)/.exec(await exportConnections())?.[1];
+    await network.host(2).shIn('network-1', 'conntrack --flush');
+    await network.host(2).call('importConnections', { vni: 1, mac: first.mac, connections: await exportConnections() });
+    expect(await network.host(2).shIn('network-1', 'conntrack --dump -p udp --sport 7300')).toContain(`mark=${mark} `);
 
     // After a cluster restore, the port can still have an address that the cluster has assigned since.
     network.overlay.members.push({ vm: 'other', mac: '52:54:00:00:01:99', address: VIP, selectors: [] });
@@ -206,6 +213,22 @@ describe.runIf(skipReason === null)('allowed addresses', { timeout: 90_000 }, ()
     const read = 'nft list table ip observer';
     const counters = [client.sh(read), ...[1, 2].map((index) => network.host(index).shIn('transit', read))];
     expect((await Promise.all(counters)).map((text) => /packets (\d+)/.exec(text)?.[1])).toEqual(['0', '0', '0']);
+  });
+
+  it("include the addresses of the VM's other NICs in the network", EXTENDED, async () => {
+    const { second, client } = guests;
+    const other = await network.addGuest('other', 2);
+    other.port.vmId = second.port.vmId;
+    await other.sh(`ip link set eth0 down name eth1 netns ${second.pid}`);
+    onTestFinished(async () => void (await second.sh('ip link set eth1 down')));
+    // As with DHCP, the routes of the first NIC take precedence, so Linux sends all replies through that NIC.
+    await second.sh(`ip link set eth1 up
+      for cidr in ${other.address}/16 ${other.ipv6}/64; do ip address add $cidr dev eth1 metric 2000 nodad; done`);
+    await network.apply();
+    for (const address of [other.address, other.ipv6]) await expectPing(client, address);
+    other.port.vmId = randomUUID();
+    await network.apply();
+    expect(await canPing(client, other.address)).toBe(false);
   });
 
   it('pass anti-spoofing on a host bridge', EXTENDED, async () => {

@@ -34,10 +34,16 @@ export const renderAntiSpoofing = (ports: readonly LocalPort[], ipv6Cidr: string
   const managed = ports.filter(({ address }) => address !== null);
   const unmanaged = ports.filter(({ address }) => address === null);
   const macs = ports.map((port) => `${quoteTap(port)} . ${port.mac}`);
-  const addresses = managed.flatMap((port) =>
-    [port.address, ...(port.floatingAddresses ?? [])].map((address) => `${quoteTap(port)} . ${address}`),
-  );
-  const ids = managed.map((port) => `${quoteTap(port)} . 0x${Buffer.from(getInterfaceId(port.mac)).toString('hex')}`);
+  // Linux chooses the NIC for a packet by its destination, so a NIC also sends from the VM's other NICs' addresses.
+  const listAllowed = (getValue: (owner: LocalPort) => string | null): string[] =>
+    managed.flatMap((port) =>
+      managed.filter(({ vmId }) => vmId === port.vmId).map((owner) => `${quoteTap(port)} . ${getValue(owner)}`),
+    );
+  const addresses = [
+    ...listAllowed(({ address }) => address),
+    ...managed.flatMap((port) => (port.floatingAddresses ?? []).map((address) => `${quoteTap(port)} . ${address}`)),
+  ];
+  const ids = listAllowed(({ mac }) => `0x${Buffer.from(getInterfaceId(mac)).toString('hex')}`);
   const anyProtocol = [
     // This also drops frames with a VLAN tag, which could hide a packet from the other checks.
     `ether type != { ip, arp, ip6, ${RARP} } drop`,

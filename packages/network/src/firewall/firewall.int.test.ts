@@ -3,7 +3,8 @@ import { spawnSync } from 'node:child_process';
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { findSkipReason } from '../testing/namespaces';
 import { startTestNetwork, type TestNetwork } from '../testing/test-network';
-import { FIREWALL_CHECKS, type FirewallFixture, setUpFirewall } from './testing/checks';
+import { FIREWALL_CHECKS } from './testing/checks';
+import { type FirewallFixture, setUpFirewall } from './testing/fixture';
 
 const skipReason = spawnSync('python3', ['--version']).status === 0 ? findSkipReason() : 'python3 is missing';
 if (skipReason !== null) process.stderr.write(`skipped: the firewall tests cannot run, because ${skipReason}\n`);

@@ -9,12 +9,12 @@ import { RARP } from './anti-spoofing';
 import { type Chain, filterHook, formatRange, formatSet, matchAny, quoteTap, type Table } from './syntax';
 import {
   acceptEstablished,
-  HOST_MARKS,
   hasMark,
+  MAY_REPLY_MARK,
   matchEstablished,
-  matchResponses,
   matchTracked,
-  recordSent,
+  renderResponses,
+  type Senders,
   setMark,
   type Tracking,
 } from './tracking';
@@ -113,31 +113,45 @@ const renderRule = (
 const hasAllowedAddresses = ({ address, floatingAddresses = [], routedRanges = [] }: LocalPort): boolean =>
   address !== null && floatingAddresses.length + routedRanges.length > 0;
 
+/** Returns the ports of an overlay network whose addresses another VM may use too. */
+export const listOverlaySenders = (ports: readonly LocalPort[]): Senders => ({
+  ports: ports.filter(hasAllowedAddresses),
+  namespace: 'overlay',
+});
+
 /**
  * Checks every packet of a connection to a floating or routed address against the groups of the port that it uses. Such
  * a connection can be tracked although that port has never accepted it. See "Allowed addresses" in DESIGN.md.
  */
 const renderRechecks = (
-  inbound: readonly Restriction[],
+  { inbound, senders }: { readonly inbound: readonly Restriction[]; readonly senders: Senders },
   tracking: Tracking,
   checkNew: (direction: Direction, keys: readonly PortKey[]) => string[],
 ): EstablishedRules => {
   const groups = inbound
     .map(({ name, ports, rules }) => ({ name: `${name}_replies`, ports: ports.filter(hasAllowedAddresses), rules }))
     .filter(({ ports }) => ports.length > 0);
-  if (tracking === null || groups.length === 0) return { inbound: [], outbound: [], chains: [] };
+  if (tracking === null || senders.ports.length === 0) return { inbound: [], outbound: [], chains: [] };
+  // Senders are also recorded without groups, so that a VM's first group does not break its connections.
+  const responses = renderResponses(tracking, senders, 'accept');
+  if (groups.length === 0) return { inbound: [], outbound: [], chains: responses.chains };
   const ports = groups.flatMap((group) => group.ports);
   const ownAddresses = formatSet(ports.map((port) => `${quoteTap(port)} . ${port.address}`));
   const matchOtherAddress = (tap: string, field: string) =>
     `${tap} ${formatSet(ports.map(quoteTap))} meta protocol ip ${tap} . ip ${field} != ${ownAddresses}`;
   return {
-    inbound: [`${matchEstablished(tracking, 'original')} ${matchOtherAddress('oifname', 'daddr')} goto inbound_again`],
+    inbound: [
+      `${matchEstablished(tracking, 'original')} ${matchOtherAddress('oifname', 'daddr')} goto inbound_again`,
+      `${matchEstablished(tracking, 'reply')} ${matchOtherAddress('oifname', 'daddr')} goto inbound_reply`,
+    ],
     outbound: [`${matchEstablished(tracking, 'reply')} ${matchOtherAddress('iifname', 'saddr')} goto outbound_again`],
     chains: [
       ...groups.map(({ name, rules }) => ({
         name,
         rules: rules.flatMap((rule) => renderRule(rule, 'outbound', { isReply: true })),
       })),
+      ...responses.chains,
+      { name: 'inbound_reply', rules: [responses.rule, 'goto inbound_again'] },
       { name: 'inbound_again', rules: checkNew('inbound', [BY_TAP.inbound]) },
       {
         name: 'outbound_again',
@@ -179,29 +193,27 @@ const renderBridgeReplies = (
     };
   };
   const received = renderReplies('inbound', 'accept');
-  const sent = renderReplies('outbound', `${setMark(HOST_MARKS.mayReply)} accept`);
+  const sent = renderReplies('outbound', `${setMark(MAY_REPLY_MARK)} accept`);
+  const responses = renderResponses(tracking, { ports, namespace: 'host' }, 'jump to_nic');
   const skipOthers = (key: string) => matchAny(`${key} !=`, taps, 'accept');
   const acceptErrors = ICMP_ERRORS.map((match) => `${matchTracked(tracking)} ${match} accept`);
   return {
-    inbound: [
-      ...skipOthers('oifname'),
-      ...matchResponses(tracking).map((match) => `${match} jump to_nic`),
-      ...acceptErrors,
-    ],
+    inbound: [...skipOthers('oifname'), responses.rule, ...acceptErrors],
     outbound: [
       ...skipOthers('iifname'),
-      `${matchTracked(tracking)} ${hasMark(HOST_MARKS.mayReply)} accept`,
+      `${matchTracked(tracking)} ${hasMark(MAY_REPLY_MARK)} accept`,
       ...acceptErrors,
     ],
     chains: [
       ...received.chains,
       ...sent.chains,
       { name: 'to_nic', rules: received.rules },
+      ...responses.chains,
       {
         // br_netfilter reverses the host's NAT at priority 0, after which a reply would not match its inbound rule.
         name: 'from_nic',
         hook: filterHook('prerouting', -10),
-        rules: [...skipOthers('iifname'), ...recordSent(tracking), ...sent.rules],
+        rules: [...skipOthers('iifname'), ...sent.rules],
       },
     ],
   };
@@ -227,7 +239,7 @@ export const renderGroups = ({ ports, groups, tracking, overlay }: GroupsInput):
   const rechecks =
     overlay === null
       ? renderBridgeReplies(ports, getRestrictions, tracking)
-      : renderRechecks(getRestrictions('inbound'), tracking, checkNew);
+      : renderRechecks({ inbound: getRestrictions('inbound'), senders: listOverlaySenders(ports) }, tracking, checkNew);
   const enforce = (direction: Direction): string[] => [
     ...rechecks[direction],
     ...(overlay === null ? [] : acceptEstablished(tracking)),

@@ -7,7 +7,7 @@ import { BRIDGE_CONTROL_FRAMES, renderAntiSpoofing } from './anti-spoofing';
 import { renderBalancerArp } from './balancer-arp';
 import { renderConnectionLimit } from './connection-limit';
 import { renderEgress } from './egress';
-import { type LocalGroup, listAddressSets, renderGroups } from './groups';
+import { type LocalGroup, listAddressSets, listOverlaySenders, renderGroups } from './groups';
 import { type Chain, filterHook, formatSet, matchAny, quoteTap, type Table } from './syntax';
 import { renderTrackingTables, type Tracking } from './tracking';
 
@@ -62,7 +62,7 @@ export const renderHostBridgeTables = (
   ];
   return [
     { family: 'bridge', name, chains, sets: listAddressSets(groups) },
-    ...(stateful.length === 0 ? [] : renderTrackingTables(tracking, name, 'host')),
+    ...(stateful.length === 0 ? [] : renderTrackingTables(tracking, name, { ports: stateful, namespace: 'host' })),
   ];
 };
 
@@ -139,7 +139,7 @@ export const renderNetworkTables = (
   return [
     { family: 'bridge', name: FILTER_TABLE, chains: bridgeChains, sets: listAddressSets(groups) },
     { ...router, chains: [...renderEgress(filter, overlay), ...router.chains] },
-    ...renderTrackingTables(tracking, FILTER_TABLE, 'overlay'),
+    ...renderTrackingTables(tracking, FILTER_TABLE, listOverlaySenders(ports)),
   ];
 };
 

@@ -1,34 +1,38 @@
 /** Lets rules in the bridge family recognize the packets of established connections, in the way that the kernel allows. */
-import { filterHook, type Table } from './syntax';
+import { createHash } from 'node:crypto';
+import type { LocalPort } from '@quorate/core/compute/network-state';
+import { type Chain, filterHook, formatSet, quoteTap, type Table } from './syntax';
 
 /** The kernel module that tracks bridged connections, or null if there is none. */
 export type Tracking = 'nf_conntrack_bridge' | 'br_netfilter' | null;
+type Port = Pick<LocalPort, 'vmId' | 'tap'>;
+/** The ports whose packets are recorded in their connections. See "Recorded senders" in DESIGN.md. */
+export type Senders = { readonly ports: readonly Port[]; readonly namespace: 'host' | 'overlay' };
+/** An expression that identifies a port's VM in a packet, and its value for a port. */
+type PortKey = readonly [expression: string, getValue: (port: Port) => string | number];
 
 const ESTABLISHED = 'ct state established,related';
-/** A bit of the packet mark. Kubernetes, Calico and Tailscale use higher bits. */
-const MARK = 0x2000;
+/**
+ * The bit of the packet mark for tracked packets. Kubernetes, Calico and Tailscale use higher bits. In a connection
+ * mark, the bit says that a sender is recorded.
+ */
+export const MARK = 0x2000;
+/** On a host bridge, this bit of the packet mark says that the sender's inbound rules allow the opposite direction. */
+export const MAY_REPLY_MARK = 0x1000;
 /** These bits are set only in the namespace of an overlay network, where no other program uses marks. */
-const DIRECTION_MARKS = { original: 0x1, reply: 0x2 };
+const DIRECTION_MARKS = { original: 0x4000, reply: 0x8000 };
 type ConnectionDirection = keyof typeof DIRECTION_MARKS;
-/** On a host bridge, these bits of the connection mark record the directions in which a filtered NIC has sent a packet. */
-const SENT_MARKS = { original: 0x1000, reply: 0x2000 };
-/** Further bits of the packet mark on a host bridge. Only br_netfilter needs `fromNic` and `isResponse`. */
-export const HOST_MARKS = { mayReply: 0x1000, fromNic: 0x800, isResponse: 0x400 };
+/** Each of these fields of the connection mark identifies a VM that has sent a packet. */
+const SENDER_FIELDS = { first: 0xfffc0000, second: 0x30fff };
+type SenderField = keyof typeof SENDER_FIELDS;
 
 /** Returns the expression that matches a bit of the packet mark. */
 export const hasMark = (bit: number): string => `meta mark & ${bit} != 0`;
 /** Returns the statement that sets a bit of the packet mark. */
 export const setMark = (bit: number): string => `meta mark set meta mark | ${bit}`;
 
+const invert = (bits: number): number => ~bits >>> 0;
 const inDirection = (direction: ConnectionDirection): string => `ct state established ct direction ${direction}`;
-
-const RECORD_SENT = Object.entries(SENT_MARKS).map(
-  ([direction, bit]) => `ct state new,established ct direction ${direction} ct mark set ct mark | ${bit}`,
-);
-const RESPONSES = [
-  `${inDirection('reply')} ct mark & ${SENT_MARKS.original} != 0`,
-  `${inDirection('original')} ct mark & ${SENT_MARKS.reply} != 0`,
-];
 
 /** Runs a command in a network namespace and returns its output. Rejects if the command fails. */
 export type RunCommand = (command: readonly [string, ...string[]], input?: string) => Promise<string>;
@@ -49,14 +53,6 @@ export const matchTracked = (tracking: NonNullable<Tracking>): string =>
 export const acceptEstablished = (tracking: Tracking): string[] =>
   tracking === null ? [] : [`${matchTracked(tracking)} accept`];
 
-/** Returns the bridge family statements for a packet from a filtered NIC. They must run before br_netfilter. */
-export const recordSent = (tracking: NonNullable<Tracking>): string[] =>
-  tracking === 'br_netfilter' ? [setMark(HOST_MARKS.fromNic)] : RECORD_SENT;
-
-/** Returns alternative expressions for a packet whose connection has passed `recordSent` in the opposite direction. */
-export const matchResponses = (tracking: NonNullable<Tracking>): string[] =>
-  tracking === 'br_netfilter' ? [hasMark(HOST_MARKS.isResponse)] : RESPONSES;
-
 /**
  * Returns the bridge family expression for one direction of established connections, without related ICMP errors. It
  * works only in an overlay network.
@@ -64,28 +60,96 @@ export const matchResponses = (tracking: NonNullable<Tracking>): string[] =>
 export const matchEstablished = (tracking: NonNullable<Tracking>, direction: ConnectionDirection): string =>
   tracking === 'br_netfilter' ? hasMark(DIRECTION_MARKS[direction]) : inDirection(direction);
 
+/** Returns the value that identifies a VM in a field. It is never zero, and it is the same on every node. */
+const getSenderId = (vmId: string, field: SenderField): number => {
+  const mask = SENDER_FIELDS[field];
+  return (createHash('sha256').update(vmId).digest().readUInt32BE() & mask || mask) >>> 0;
+};
+const hasSender = (mark: 'ct' | 'meta', vmId: string, field: SenderField): string =>
+  `${mark} mark & ${SENDER_FIELDS[field]} == ${getSenderId(vmId, field)}`;
+const setSender = (vmId: string, field: SenderField): string =>
+  `ct mark set ct mark & ${invert(SENDER_FIELDS[field])} | ${getSenderId(vmId, field) + MARK}`;
+
+/** Returns one chain for each VM, and the rule that jumps to them. `ports` must not be empty. */
+const dispatchByVm = (
+  { name, ports, key: [expression, getValue] }: { name: string; ports: readonly Port[]; key: PortKey },
+  getRules: (vmId: string) => string[],
+): { rule: string; chains: Chain[] } => {
+  const vmIds = [...new Set(ports.map(({ vmId }) => vmId))];
+  const jumps = new Map(ports.map((port) => [getValue(port), `jump ${name}_${vmIds.indexOf(port.vmId)}`]));
+  return {
+    rule: `${expression} vmap ${formatSet([...jumps].map(([value, jump]) => `${value} : ${jump}`))}`,
+    chains: vmIds.map((vmId, index) => ({ name: `${name}_${index}`, rules: getRules(vmId) })),
+  };
+};
+
+/** Returns the chains that write the sender of a packet into the mark of its connection. */
+const renderRecording = ({ ports, namespace }: Senders, hook: string, key: PortKey): Chain[] => {
+  const { rule, chains } = dispatchByVm({ name: 'sent_by', ports, key }, (vmId) => [
+    `${hasSender('ct', vmId, 'first')} return`,
+    `${hasSender('ct', vmId, 'second')} return`,
+    `ct mark & ${SENDER_FIELDS.first} == 0 ${setSender(vmId, 'first')} return`,
+    `ct mark & ${SENDER_FIELDS.second} != 0 ${hasMark(MAY_REPLY_MARK)} return`,
+    setSender(vmId, 'second'),
+  ]);
+  const match = `ct state new,established${namespace === 'overlay' ? ' ct direction original' : ''}`;
+  return [...chains, { name: 'record_sender', hook, rules: [`${match} ${rule}`] }];
+};
+
+/**
+ * Returns the bridge family chains that record senders, and a rule that uses the records. The rule applies `statement`
+ * to an established packet if the VM that receives it has sent a packet of the same connection. The chains record after
+ * the priority -10 of the prerouting hook, at which `MAY_REPLY_MARK` is set.
+ */
+export const renderResponses = (
+  tracking: NonNullable<Tracking>,
+  senders: Senders,
+  statement: string,
+): { rule: string; chains: Chain[] } => {
+  const { ports } = senders;
+  const hook = filterHook('prerouting', -5);
+  const byTap: PortKey = ['iifname', quoteTap];
+  const dispatch = (mark: 'ct' | 'meta') =>
+    dispatchByVm({ name: 'received_by', ports, key: ['oifname', quoteTap] }, (vmId) =>
+      (['first', 'second'] as const).map((field) => `${hasSender(mark, vmId, field)} ${statement}`),
+    );
+  if (tracking === 'nf_conntrack_bridge') {
+    const { rule, chains } = dispatch('ct');
+    return { rule: `ct state established ${rule}`, chains: [...chains, ...renderRecording(senders, hook, byTap)] };
+  }
+  const { rule, chains } = dispatch('meta');
+  const marking = dispatchByVm({ name: 'sent_by', ports, key: byTap }, (vmId) => [
+    `meta mark set meta mark & ${invert(SENDER_FIELDS.first)} | ${getSenderId(vmId, 'first')}`,
+  ]);
+  return {
+    rule: `${hasMark(MARK)} ${rule}`,
+    chains: [...chains, ...marking.chains, { name: 'record_sender', hook, rules: [marking.rule] }],
+  };
+};
+
 /**
  * Returns the tables that these expressions depend on. With br_netfilter, only the inet family knows the state of a
  * connection, so it passes the state in the packet mark. If br_netfilter is turned off, no additional packet is allowed.
  */
-export const renderTrackingTables = (tracking: Tracking, name: string, namespace: 'host' | 'overlay'): Table[] => {
+export const renderTrackingTables = (tracking: Tracking, name: string, senders: Senders): Table[] => {
   if (tracking !== 'br_netfilter') return [];
-  const directions: ConnectionDirection[] = namespace === 'overlay' ? ['original', 'reply'] : [];
+  const directions: ConnectionDirection[] = senders.namespace === 'overlay' ? ['original', 'reply'] : [];
   const marks = [
     { match: ESTABLISHED, bit: MARK },
     ...directions.map((direction) => ({ match: inDirection(direction), bit: DIRECTION_MARKS[direction] })),
-    ...(namespace === 'host' ? RESPONSES.map((match) => ({ match, bit: HOST_MARKS.isResponse })) : []),
   ];
-  const allBits = marks.reduce((bits, { bit }) => bits | bit, 0);
+  const hasSenders = `ct state established ct mark & ${MARK} != 0`;
   const rules = [
-    `meta mark set meta mark & ${~allBits >>> 0}`,
+    `${hasSenders} ${hasMark(MAY_REPLY_MARK)} meta mark set ct mark | ${MAY_REPLY_MARK}`,
+    `${hasSenders} meta mark & ${MAY_REPLY_MARK} == 0 meta mark set ct mark`,
+    `meta mark set meta mark & ${invert(marks.reduce((bits, { bit }) => bits | bit, 0))}`,
     ...marks.map(({ match, bit }) => `${match} ${setMark(bit)}`),
   ];
-  const chains = ['prerouting', 'output'].map((hook) => ({ name: hook, hook: filterHook(hook, 0), rules }));
-  if (namespace === 'host') {
-    const record = RECORD_SENT.map((statement) => `${hasMark(HOST_MARKS.fromNic)} ${statement}`);
+  const chains: Chain[] = ['prerouting', 'output'].map((hook) => ({ name: hook, hook: filterHook(hook, 0), rules }));
+  if (senders.ports.length > 0) {
+    const byMark: PortKey = [`meta mark & ${SENDER_FIELDS.first}`, ({ vmId }) => getSenderId(vmId, 'first')];
     // Connections are tracked at priority -200, and other programs change marks at -150.
-    chains.push({ name: 'record_sent', hook: filterHook('prerouting', -190), rules: record });
+    chains.push(...renderRecording(senders, filterHook('prerouting', -190), byMark));
   }
   return [{ family: 'inet', name: `${name}_tracking`, chains }];
 };

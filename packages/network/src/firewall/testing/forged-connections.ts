@@ -79,3 +79,10 @@ client = socket(AF_INET, SOCK_DGRAM); client.settimeout(15); client.connect(("${
 client.send(b"x"); client.recv(1)'`),
     /ConnectionRefusedError/,
   );
+
+/** Sends one datagram to an echo port of the server, without a retry, and asserts that the reply arrives. */
+export const expectFirstReply = async (client: Guest, server: Guest): Promise<void> => {
+  await client.sh(`python3 -IS -c 'from socket import *
+client = socket(AF_INET, SOCK_DGRAM); client.settimeout(15); client.connect(("${server.address}", 81))
+client.send(b"x"); client.recv(1)'`);
+};

@@ -4,7 +4,8 @@ import { execFileSync } from 'node:child_process';
 import { inspect } from 'node:util';
 import { DEVICES } from '../../layout';
 import { startTestNetwork } from '../../testing/test-network';
-import { FIREWALL_CHECKS, setUpFirewall } from './checks';
+import { FIREWALL_CHECKS } from './checks';
+import { setUpFirewall } from './fixture';
 
 const main = async (): Promise<void> => {
   const network = await startTestNetwork({ hostCount: 2, serviceFile: '/mnt/service.cjs' });
