@@ -199,6 +199,7 @@ describe('a VM with a device', () => {
     const error = { code: 'IN_USE', message: expect.stringContaining('VM a') };
     await expect(change({ mappings: [on('n1')] })).rejects.toMatchObject(error);
     await expect(devices.delete({ name: 'gpu' }, request())).rejects.toMatchObject(error);
+    await expect(create('b', { powerState: 'stopped' })).rejects.toMatchObject(error);
     await change({ projects: [] });
     await corrupt(deviceKind.plural, 'gpu');
     await expect(listDisks()).rejects.toMatchObject({ code: 'RECORD_UNREADABLE' });
