@@ -16,9 +16,11 @@ type Nic = CallInput<'exportConnections'>;
 const MAX_ENTRIES = 20_000;
 /** A TCP or UDP entry without address translation, as `conntrack --output save` prints it. */
 const ENTRY =
-  /^-[AI] -t \d{1,9} -u [A-Z_,]+ -s ([\da-f.:]+) -d ([\da-f.:]+) -r \2 -q \1 -p (?:tcp|udp) --sport (\d{1,5}) --dport (\d{1,5}) --reply-port-src \4 --reply-port-dst \3(?: --state (?:SYN_SENT|SYN_RECV|ESTABLISHED|FIN_WAIT|CLOSE_WAIT))?(?: -m \d{1,10})? *$/;
+  /^-[AI] -t \d{1,9} -u [A-Z_,]+ -s ([\da-f.:]+) -d ([\da-f.:]+) -r \2 -q \1 -p (?:tcp|udp) --sport (\d{1,5}) --dport (\d{1,5}) --reply-port-src \4 --reply-port-dst \3(?: --state (?:SYN_SENT|SYN_RECV|ESTABLISHED|FIN_WAIT|CLOSE_WAIT))?(?: -m (\d{1,10}))? *$/;
 /** The original direction and the mark of an entry in conntrack's default format. */
 const MARKED_ENTRY = /^(tcp|udp) .*? src=(\S+) dst=(\S+) sport=(\d+) dport=(\d+) .* mark=(\d+)/gm;
+
+const getProtocol = (entry: string): string => (entry.includes('-p tcp') ? 'tcp' : 'udp');
 
 /** Returns the NIC's open connections, one per line, with the marks that record their senders. */
 export const exportConnections = async (host: Host, model: NetworkModel | undefined, nic: Nic): Promise<string> => {
@@ -26,10 +28,11 @@ export const exportConnections = async (host: Host, model: NetworkModel | undefi
   const entries = selectEntries(await dump('--output', 'save'), model, nic);
   // That format omits the mark (findings/conntrack-save-omits-mark.sh).
   const marked = [...(await dump('--mark', `${MARK}/${MARK}`)).matchAll(MARKED_ENTRY)];
-  const marks = new Map(marked.map((match) => [match.slice(1, 6).join(), match[6]]));
+  const floating = model?.findMembers('mac', nic.mac)[0]?.floatingAddresses ?? [];
+  const outgoing = marked.filter(([, , source = '']) => floating.includes(source));
+  const marks = new Map(outgoing.map((match) => [match.slice(1, 6).join(), match[6]]));
   return entries.replace(/.+/g, (line) => {
-    const protocol = line.includes('-p tcp') ? 'tcp' : 'udp';
-    const mark = marks.get([protocol, ...(ENTRY.exec(line)?.slice(1, 5) ?? [])].join());
+    const mark = marks.get([getProtocol(line), ...(ENTRY.exec(line)?.slice(1, 5) ?? [])].join());
     return mark === undefined ? line : `${line.trimEnd()} -m ${mark}`;
   });
 };
@@ -41,7 +44,14 @@ export const importConnections = async (
   input: CallInput<'importConnections'>,
 ): Promise<null> => {
   const entries = selectEntries(input.connections, model, input);
-  if (entries !== '') await host.run(`network-${input.vni}`, ['conntrack', '--load-file', '-'], entries);
+  // The node already tracks the connections to its own guests, and adding such an entry again does not set its mark.
+  const updates = entries.split('\n').flatMap((line) => {
+    const [, source, destination, sourcePort, port, mark] = ENTRY.exec(line) ?? [];
+    const ports = `-p ${getProtocol(line)} --sport ${sourcePort} --dport ${port}`;
+    return mark === undefined ? [] : `-U -s ${source} -d ${destination} ${ports} -m ${mark}\n`;
+  });
+  if (entries !== '')
+    await host.run(`network-${input.vni}`, ['conntrack', '--load-file', '-'], entries + updates.join(''));
   return null;
 };
 

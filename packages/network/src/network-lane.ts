@@ -67,7 +67,16 @@ type PassOptions = { readonly isRepair: boolean; readonly announces: boolean };
 const createBridgeDriver = (node: NodeState, { network, model, onDrift }: DriverOptions) => {
   const { host, rulesets } = node;
   const prefix = getBridgeTableName(network);
-  const applyFilters = createFilters({ host, rulesets, model, namespace: 'host', prefix, onDrift, ipv6Cidr: null });
+  const applyFilters = createFilters({
+    host,
+    rulesets,
+    getSender: node.getSender,
+    model,
+    namespace: 'host',
+    prefix,
+    onDrift,
+    ipv6Cidr: null,
+  });
   // The filters are rendered again for each new function, so the function changes only with the displaced devices.
   const getRender = memoizeLast(
     (displacedTaps: string) => (input: PortsInput) => renderHostBridgeTables(prefix, input, displacedTaps.split(' ')),

@@ -23,6 +23,8 @@ export type NodeState = {
   /** Returns the endpoints that guests must not reach, including published ports that have allowed sources. */
   readonly getProtectedEndpoints: () => readonly Endpoints[];
   readonly getTracking: () => Tracking;
+  /** Returns the number that identifies a local VM in connection marks. */
+  readonly getSender: (vmId: string) => number;
   /** Resolves when the transit namespace has been configured for the current networks. */
   readonly requireTransit: () => Promise<unknown>;
   /** Starts a pass over another network, for example because one of its TAP devices has returned to the host. */

@@ -47,7 +47,16 @@ export const createOverlayNetwork = (node: NodeState, { model, overlay: first, o
   const namespace = `network-${vni}` as const;
   const proxyNamespace = `proxy-${vni}` as const;
   const applied: AppliedSteps = new Map();
-  const applyFilters = createFilters({ host, rulesets, model, namespace, prefix: FILTER_TABLE, onDrift, ipv6Cidr });
+  const applyFilters = createFilters({
+    host,
+    rulesets,
+    getSender: node.getSender,
+    model,
+    namespace,
+    prefix: FILTER_TABLE,
+    onDrift,
+    ipv6Cidr,
+  });
   const applyNameServer = createNameServer(node, model, first);
   const applyNatForwards = node.natForwards.forNetwork(vni, onDrift);
   const proxy = createProxy(host, vni);

@@ -7,6 +7,7 @@ import { lazy } from '@quorate/kit/lazy';
 import { createRulesets } from './firewall/rulesets';
 import { FILTER_TABLE } from './firewall/tables';
 import type { Tracking } from './firewall/tracking';
+import { createSenderNumbers } from './firewall/tracking';
 import type { Host } from './host';
 import { createLane } from './lane';
 import { createNetworkLane, getBridgeTableName, type NetworkLane } from './network-lane';
@@ -46,6 +47,7 @@ export const startReconciler = (host: Host, options: ReconcilerOptions) => {
   const node: NodeState = {
     ...{ host, rulesets, ...view, getTracking: options.getTracking, vnis: createVniClaims() },
     natForwards: createNatForwards({ host, rulesets, onDrift, listAll: view.listNatForwards }),
+    getSender: createSenderNumbers(() => view.getSettings().ports),
     dns: createUpstreamDns(() => wakeAll()),
     requireTransit: () => shared.run(),
     wake: (network) => getLane(network).wake(),

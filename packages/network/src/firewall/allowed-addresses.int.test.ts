@@ -166,9 +166,10 @@ describe.runIf(skipReason === null)('allowed addresses', { timeout: 90_000 }, ()
     await first.sh(`python3 -IS -c 'from socket import *
 sender = socket(AF_INET, SOCK_DGRAM); sender.bind(("${VIP}", 7300)); sender.sendto(b"x", ("${client.address}", 9))'`);
     const mark = /--sport 7300 .* -m (\d+)/.exec(await exportConnections())?.[1];
-    await network.host(2).shIn('network-1', 'conntrack --flush');
+    const listOnTarget = () => network.host(2).shIn('network-1', 'conntrack --dump -p udp --sport 7300');
+    await expect.poll(listOnTarget, POLL).toContain('mark=0 ');
     await network.host(2).call('importConnections', { vni: 1, mac: first.mac, connections: await exportConnections() });
-    expect(await network.host(2).shIn('network-1', 'conntrack --dump -p udp --sport 7300')).toContain(`mark=${mark} `);
+    expect(await listOnTarget()).toContain(`mark=${mark} `);
 
     // After a cluster restore, the port can still have an address that the cluster has assigned since.
     network.overlay.members.push({ vm: 'other', mac: '52:54:00:00:01:99', address: VIP, selectors: [] });

@@ -35,9 +35,12 @@ export const renderAntiSpoofing = (ports: readonly LocalPort[], ipv6Cidr: string
   const unmanaged = ports.filter(({ address }) => address === null);
   const macs = ports.map((port) => `${quoteTap(port)} . ${port.mac}`);
   // Linux chooses the NIC for a packet by its destination, so a NIC also sends from the VM's other NICs' addresses.
+  // On a host bridge, a NIC without security groups must not carry the traffic of a NIC with them.
   const listAllowed = (getValue: (owner: LocalPort) => string | null): string[] =>
     managed.flatMap((port) =>
-      managed.filter(({ vmId }) => vmId === port.vmId).map((owner) => `${quoteTap(port)} . ${getValue(owner)}`),
+      managed
+        .filter((owner) => owner.vmId === port.vmId && (port.securityGroups || !owner.securityGroups))
+        .map((owner) => `${quoteTap(port)} . ${getValue(owner)}`),
     );
   const addresses = [
     ...listAllowed(({ address }) => address),

@@ -22,6 +22,7 @@ type FilterOptions = Parameters<Rulesets['apply']>[0] & {
   readonly host: Host;
   readonly rulesets: Rulesets;
   readonly model: NetworkModel;
+  readonly getSender: (vmId: string) => number;
   /** Null for a bridge network. */
   readonly ipv6Cidr: string | null;
 };
@@ -64,7 +65,8 @@ export const createFilters = (options: FilterOptions) => {
   /** The remaining arguments identify what `listLocalGroups` reads from the model. */
   const plan = memoizeLast((...[render, ports, tracking]: PlanArguments) => {
     const groups = listLocalGroups(model, ipv6Cidr === null ? ports.filter((port) => port.securityGroups) : ports);
-    return { groups, tables: render({ ports, groups, tracking }) };
+    const tracked = ports.map((port) => ({ ...port, sender: options.getSender(port.vmId) }));
+    return { groups, tables: render({ ports: tracked, groups, tracking }) };
   });
 
   /** A client of the previous VM could otherwise reuse a connection to bypass the groups of the new VM. */

@@ -16,6 +16,7 @@ import {
   renderResponses,
   type Senders,
   setMark,
+  type TrackedPort,
   type Tracking,
 } from './tracking';
 
@@ -27,7 +28,7 @@ export type LocalGroup = Pick<ResolvedGroup, Direction> & {
 };
 type GroupsInput = {
   /** The ports that can have groups. */
-  readonly ports: readonly LocalPort[];
+  readonly ports: readonly TrackedPort[];
   readonly groups: readonly LocalGroup[];
   readonly tracking: Tracking;
   /** The addresses of an overlay network, or null for host bridges. */
@@ -114,7 +115,7 @@ const hasAllowedAddresses = ({ address, floatingAddresses = [], routedRanges = [
   address !== null && floatingAddresses.length + routedRanges.length > 0;
 
 /** Returns the ports of an overlay network whose addresses another VM may use too. */
-export const listOverlaySenders = (ports: readonly LocalPort[]): Senders => ({
+export const listOverlaySenders = (ports: readonly TrackedPort[]): Senders => ({
   ports: ports.filter(hasAllowedAddresses),
   namespace: 'overlay',
 });
@@ -124,21 +125,26 @@ export const listOverlaySenders = (ports: readonly LocalPort[]): Senders => ({
  * a connection can be tracked although that port has never accepted it. See "Allowed addresses" in DESIGN.md.
  */
 const renderRechecks = (
-  { inbound, senders }: { readonly inbound: readonly Restriction[]; readonly senders: Senders },
+  { inbound, ports }: { readonly inbound: readonly Restriction[]; readonly ports: readonly TrackedPort[] },
   tracking: Tracking,
   checkNew: (direction: Direction, keys: readonly PortKey[]) => string[],
 ): EstablishedRules => {
+  if (tracking === null) return { inbound: [], outbound: [], chains: [] };
+  const senders = listOverlaySenders(ports);
+  // Senders are also recorded without groups, so that a VM's first group does not break its connections.
+  const responses = senders.ports.length === 0 ? [] : [renderResponses(tracking, senders, 'accept')];
+  const recording = responses.flatMap(({ chains }) => chains);
+  // Linux accepts a packet for any of its addresses on every NIC, so a port without allowed addresses is checked too.
+  const restricted = [...new Set(inbound.flatMap((group) => group.ports))].filter(({ address }) => address !== null);
+  if (restricted.length === 0) return { inbound: [], outbound: [], chains: recording };
+  const ownAddresses = restricted.flatMap((port) =>
+    ports.flatMap(({ vmId, address }) => (vmId === port.vmId && address ? `${quoteTap(port)} . ${address}` : [])),
+  );
+  const matchOtherAddress = (tap: string, field: string) =>
+    `${tap} ${formatSet(restricted.map(quoteTap))} meta protocol ip ${tap} . ip ${field} != ${formatSet(ownAddresses)}`;
   const groups = inbound
     .map(({ name, ports, rules }) => ({ name: `${name}_replies`, ports: ports.filter(hasAllowedAddresses), rules }))
     .filter(({ ports }) => ports.length > 0);
-  if (tracking === null || senders.ports.length === 0) return { inbound: [], outbound: [], chains: [] };
-  // Senders are also recorded without groups, so that a VM's first group does not break its connections.
-  const responses = renderResponses(tracking, senders, 'accept');
-  if (groups.length === 0) return { inbound: [], outbound: [], chains: responses.chains };
-  const ports = groups.flatMap((group) => group.ports);
-  const ownAddresses = formatSet(ports.map((port) => `${quoteTap(port)} . ${port.address}`));
-  const matchOtherAddress = (tap: string, field: string) =>
-    `${tap} ${formatSet(ports.map(quoteTap))} meta protocol ip ${tap} . ip ${field} != ${ownAddresses}`;
   return {
     inbound: [
       `${matchEstablished(tracking, 'original')} ${matchOtherAddress('oifname', 'daddr')} goto inbound_again`,
@@ -150,8 +156,8 @@ const renderRechecks = (
         name,
         rules: rules.flatMap((rule) => renderRule(rule, 'outbound', { isReply: true })),
       })),
-      ...responses.chains,
-      { name: 'inbound_reply', rules: [responses.rule, 'goto inbound_again'] },
+      ...recording,
+      { name: 'inbound_reply', rules: [...responses.map(({ rule }) => rule), 'goto inbound_again'] },
       { name: 'inbound_again', rules: checkNew('inbound', [BY_TAP.inbound]) },
       {
         name: 'outbound_again',
@@ -169,7 +175,7 @@ const renderRechecks = (
  * connection. Any device on the bridge can cause a connection to be tracked. See "Host bridges" in DESIGN.md.
  */
 const renderBridgeReplies = (
-  ports: readonly LocalPort[],
+  ports: readonly TrackedPort[],
   getRestrictions: (direction: Direction) => Restriction[],
   tracking: Tracking,
 ): EstablishedRules => {
@@ -239,7 +245,7 @@ export const renderGroups = ({ ports, groups, tracking, overlay }: GroupsInput):
   const rechecks =
     overlay === null
       ? renderBridgeReplies(ports, getRestrictions, tracking)
-      : renderRechecks({ inbound: getRestrictions('inbound'), senders: listOverlaySenders(ports) }, tracking, checkNew);
+      : renderRechecks({ inbound: getRestrictions('inbound'), ports }, tracking, checkNew);
   const enforce = (direction: Direction): string[] => [
     ...rechecks[direction],
     ...(overlay === null ? [] : acceptEstablished(tracking)),

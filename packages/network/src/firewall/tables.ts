@@ -1,7 +1,7 @@
 /** Renders the filter tables of each kind of network namespace. All functions are pure. See DESIGN.md. */
 import { getNatAddresses } from '@quorate/core/compute/network';
 import type { GuestFilter } from '@quorate/core/compute/network-rules';
-import type { LocalPort, Overlay, ResolvedBalancer } from '@quorate/core/compute/network-state';
+import type { Overlay, ResolvedBalancer } from '@quorate/core/compute/network-state';
 import { DEVICES, GATEWAY_MAC, VXLAN_PORT } from '../layout';
 import { BRIDGE_CONTROL_FRAMES, renderAntiSpoofing } from './anti-spoofing';
 import { renderBalancerArp } from './balancer-arp';
@@ -9,7 +9,7 @@ import { renderConnectionLimit } from './connection-limit';
 import { renderEgress } from './egress';
 import { type LocalGroup, listAddressSets, listOverlaySenders, renderGroups } from './groups';
 import { type Chain, filterHook, formatSet, matchAny, quoteTap, type Table } from './syntax';
-import { renderTrackingTables, type Tracking } from './tracking';
+import { renderTrackingTables, type TrackedPort, type Tracking } from './tracking';
 
 /** The start of the names of all filter tables. */
 export const FILTER_TABLE = 'quorate_filter';
@@ -23,7 +23,7 @@ const NODE_MACS = '02:51:00:00:00:00-02:51:00:ff:ff:ff';
 
 /** The local ports of one network, and their groups. */
 export type PortsInput = {
-  readonly ports: readonly LocalPort[];
+  readonly ports: readonly TrackedPort[];
   readonly groups: readonly LocalGroup[];
   readonly tracking: Tracking;
 };
@@ -40,7 +40,7 @@ export const renderHostBridgeTables = (
 ): Table[] => {
   if (ports.length === 0) return [];
   const displaced = ports.filter(({ tap }) => displacedTaps.includes(tap)).map(quoteTap);
-  const checked = ports.filter(({ antiSpoofing }) => antiSpoofing);
+  const checked = ports.filter(({ antiSpoofing, tap }) => antiSpoofing && !displacedTaps.includes(tap));
   const stateful = ports.filter(({ securityGroups }) => securityGroups);
   const chains: Chain[] = [
     ...renderAntiSpoofing(checked, null),

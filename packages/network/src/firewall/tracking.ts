@@ -5,17 +5,16 @@ import { type Chain, filterHook, formatSet, quoteTap, type Table } from './synta
 
 /** The kernel module that tracks bridged connections, or null if there is none. */
 export type Tracking = 'nf_conntrack_bridge' | 'br_netfilter' | null;
-type Port = Pick<LocalPort, 'vmId' | 'tap'>;
+/** `sender` identifies the port's VM in connection marks. See `createSenderNumbers`. */
+export type TrackedPort = LocalPort & { readonly sender: number };
+type Port = Pick<TrackedPort, 'sender' | 'tap'>;
 /** The ports whose packets are recorded in their connections. See "Recorded senders" in DESIGN.md. */
 export type Senders = { readonly ports: readonly Port[]; readonly namespace: 'host' | 'overlay' };
 /** An expression that identifies a port's VM in a packet, and its value for a port. */
 type PortKey = readonly [expression: string, getValue: (port: Port) => string | number];
 
 const ESTABLISHED = 'ct state established,related';
-/**
- * The bit of the packet mark for tracked packets. Kubernetes, Calico and Tailscale use higher bits. In a connection
- * mark, the bit says that a sender is recorded.
- */
+/** The bit of the packet mark for tracked packets. In a connection mark, the bit says that a sender is recorded. */
 export const MARK = 0x2000;
 /** On a host bridge, this bit of the packet mark says that the sender's inbound rules allow the opposite direction. */
 export const MAY_REPLY_MARK = 0x1000;
@@ -24,7 +23,8 @@ const DIRECTION_MARKS = { original: 0x4000, reply: 0x8000 };
 type ConnectionDirection = keyof typeof DIRECTION_MARKS;
 /** Each of these fields of the connection mark identifies a VM that has sent a packet. */
 const SENDER_FIELDS = { first: 0xfffc0000, second: 0x30fff };
-type SenderField = keyof typeof SENDER_FIELDS;
+const FIELDS = ['first', 'second'] as const;
+type SenderField = (typeof FIELDS)[number];
 
 /** Returns the expression that matches a bit of the packet mark. */
 export const hasMark = (bit: number): string => `meta mark & ${bit} != 0`;
@@ -60,37 +60,54 @@ export const acceptEstablished = (tracking: Tracking): string[] =>
 export const matchEstablished = (tracking: NonNullable<Tracking>, direction: ConnectionDirection): string =>
   tracking === 'br_netfilter' ? hasMark(DIRECTION_MARKS[direction]) : inDirection(direction);
 
-/** Returns the value that identifies a VM in a field. It is never zero, and it is the same on every node. */
-const getSenderId = (vmId: string, field: SenderField): number => {
-  const mask = SENDER_FIELDS[field];
-  return (createHash('sha256').update(vmId).digest().readUInt32BE() & mask || mask) >>> 0;
+const getSenderId = (sender: number, field: SenderField): number => (sender & SENDER_FIELDS[field]) >>> 0;
+const hasSender = (mark: 'ct' | 'meta', sender: number, field: SenderField): string =>
+  `${mark} mark & ${SENDER_FIELDS[field]} == ${getSenderId(sender, field)}`;
+const setSender = (sender: number, field: SenderField): string =>
+  `ct mark set ct mark & ${invert(SENDER_FIELDS[field])} | ${getSenderId(sender, field) + MARK}`;
+
+/**
+ * Returns the function that gives each VM of a node its `sender`, which is unique and not zero in both fields. It is a
+ * hash of the VM's ID, so that it survives a restart and a migration. After a collision, the later VM gets another hash.
+ */
+export const createSenderNumbers = (listPorts: () => readonly Pick<LocalPort, 'vmId'>[]) => {
+  const senders = new Map<string, number>();
+  return (vmId: string): number => {
+    const known = senders.get(vmId);
+    if (known !== undefined) return known;
+    const present = new Set(listPorts().map((port) => port.vmId));
+    for (const id of senders.keys()) if (!present.has(id)) senders.delete(id);
+    const taken = [0, ...senders.values()];
+    for (let attempt = 0; ; attempt += 1) {
+      const sender = createHash('sha256').update(`${vmId} ${attempt}`).digest().readUInt32BE();
+      if (taken.some((other) => FIELDS.some((field) => getSenderId(other ^ sender, field) === 0))) continue;
+      senders.set(vmId, sender);
+      return sender;
+    }
+  };
 };
-const hasSender = (mark: 'ct' | 'meta', vmId: string, field: SenderField): string =>
-  `${mark} mark & ${SENDER_FIELDS[field]} == ${getSenderId(vmId, field)}`;
-const setSender = (vmId: string, field: SenderField): string =>
-  `ct mark set ct mark & ${invert(SENDER_FIELDS[field])} | ${getSenderId(vmId, field) + MARK}`;
 
 /** Returns one chain for each VM, and the rule that jumps to them. `ports` must not be empty. */
 const dispatchByVm = (
   { name, ports, key: [expression, getValue] }: { name: string; ports: readonly Port[]; key: PortKey },
-  getRules: (vmId: string) => string[],
+  getRules: (sender: number) => string[],
 ): { rule: string; chains: Chain[] } => {
-  const vmIds = [...new Set(ports.map(({ vmId }) => vmId))];
-  const jumps = new Map(ports.map((port) => [getValue(port), `jump ${name}_${vmIds.indexOf(port.vmId)}`]));
+  const senders = [...new Set(ports.map(({ sender }) => sender))];
+  const jumps = new Map(ports.map((port) => [getValue(port), `jump ${name}_${senders.indexOf(port.sender)}`]));
   return {
     rule: `${expression} vmap ${formatSet([...jumps].map(([value, jump]) => `${value} : ${jump}`))}`,
-    chains: vmIds.map((vmId, index) => ({ name: `${name}_${index}`, rules: getRules(vmId) })),
+    chains: senders.map((sender, index) => ({ name: `${name}_${index}`, rules: getRules(sender) })),
   };
 };
 
 /** Returns the chains that write the sender of a packet into the mark of its connection. */
 const renderRecording = ({ ports, namespace }: Senders, hook: string, key: PortKey): Chain[] => {
-  const { rule, chains } = dispatchByVm({ name: 'sent_by', ports, key }, (vmId) => [
-    `${hasSender('ct', vmId, 'first')} return`,
-    `${hasSender('ct', vmId, 'second')} return`,
-    `ct mark & ${SENDER_FIELDS.first} == 0 ${setSender(vmId, 'first')} return`,
+  const { rule, chains } = dispatchByVm({ name: 'sent_by', ports, key }, (sender) => [
+    `${hasSender('ct', sender, 'first')} return`,
+    `${hasSender('ct', sender, 'second')} return`,
+    `ct mark & ${SENDER_FIELDS.first} == 0 ${setSender(sender, 'first')} return`,
     `ct mark & ${SENDER_FIELDS.second} != 0 ${hasMark(MAY_REPLY_MARK)} return`,
-    setSender(vmId, 'second'),
+    setSender(sender, 'second'),
   ]);
   const match = `ct state new,established${namespace === 'overlay' ? ' ct direction original' : ''}`;
   return [...chains, { name: 'record_sender', hook, rules: [`${match} ${rule}`] }];
@@ -110,16 +127,16 @@ export const renderResponses = (
   const hook = filterHook('prerouting', -5);
   const byTap: PortKey = ['iifname', quoteTap];
   const dispatch = (mark: 'ct' | 'meta') =>
-    dispatchByVm({ name: 'received_by', ports, key: ['oifname', quoteTap] }, (vmId) =>
-      (['first', 'second'] as const).map((field) => `${hasSender(mark, vmId, field)} ${statement}`),
+    dispatchByVm({ name: 'received_by', ports, key: ['oifname', quoteTap] }, (sender) =>
+      FIELDS.map((field) => `${hasSender(mark, sender, field)} ${statement}`),
     );
   if (tracking === 'nf_conntrack_bridge') {
     const { rule, chains } = dispatch('ct');
     return { rule: `ct state established ${rule}`, chains: [...chains, ...renderRecording(senders, hook, byTap)] };
   }
   const { rule, chains } = dispatch('meta');
-  const marking = dispatchByVm({ name: 'sent_by', ports, key: byTap }, (vmId) => [
-    `meta mark set meta mark & ${invert(SENDER_FIELDS.first)} | ${getSenderId(vmId, 'first')}`,
+  const marking = dispatchByVm({ name: 'sent_by', ports, key: byTap }, (sender) => [
+    `meta mark set meta mark & ${invert(SENDER_FIELDS.first)} | ${getSenderId(sender, 'first')}`,
   ]);
   return {
     rule: `${hasMark(MARK)} ${rule}`,
@@ -147,7 +164,7 @@ export const renderTrackingTables = (tracking: Tracking, name: string, senders: 
   ];
   const chains: Chain[] = ['prerouting', 'output'].map((hook) => ({ name: hook, hook: filterHook(hook, 0), rules }));
   if (senders.ports.length > 0) {
-    const byMark: PortKey = [`meta mark & ${SENDER_FIELDS.first}`, ({ vmId }) => getSenderId(vmId, 'first')];
+    const byMark: PortKey = [`meta mark & ${SENDER_FIELDS.first}`, ({ sender }) => getSenderId(sender, 'first')];
     // Connections are tracked at priority -200, and other programs change marks at -150.
     chains.push(...renderRecording(senders, filterHook('prerouting', -190), byMark));
   }

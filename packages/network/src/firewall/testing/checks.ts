@@ -193,6 +193,11 @@ const checkAllowedAddresses = async ({ network, web, db, remote, setGroups }: Fi
     await setGroups(defineGroup('app=db', { inbound: [`udp:${ALLOWED_PORT} from app!=db`] }));
     await web.sh(`ip route add ${routed} dev eth0`);
     for (const address of [floating, routed]) await expectNoForgedOrigin({ client: web, holder: db, address });
+    // A guest can also have such an address on another NIC, or behind itself.
+    Object.assign(db.port, { floatingAddresses: [], routedRanges: [] });
+    await network.apply();
+    await expectNoForgedOrigin({ client: web, holder: db, address: routed });
+    setAddresses([floating], [{ first: routed, last: routed }]);
     await web.sh(`ip route delete ${routed}`);
     // The replies to the holder's own connections need no inbound rule.
     await setGroups(defineGroup('app=db', { inbound: [], outbound: ['icmp to any'] }));

@@ -65,9 +65,10 @@ export const expectNoForgedOrigin = async ({ client, holder, address }: Pair): P
     python3 -IS -c 'from socket import *; from struct import pack
 packet = pack("!B7xBB2x4s4s4H", 0x45, 64, IPPROTO_UDP, ${source}, ${destination}, ${DENIED_PORT}, 7200, 8, 0)
 socket(AF_INET, SOCK_RAW, IPPROTO_RAW).sendto(packet, ("${address}", 0))'
-    ip neighbor delete ${address} dev eth0`);
+    ip neighbor replace ${address} dev eth0 lladdr ${holder.mac}`);
   await observe(holder, 'dport');
   await send(client, clientSocket, holderSocket);
+  await client.sh(`ip neighbor delete ${address} dev eth0`);
   assert.deepEqual({ replies: await countDenied(holder) }, { replies: 0 });
 };
 
