@@ -14,13 +14,23 @@ type Nic = CallInput<'exportConnections'>;
 
 /** This many entries fit into one message between a node and a replica. */
 const MAX_ENTRIES = 20_000;
+/**
+ * conntrack reads the whole table for each update, while the guest is paused. Any other connection gets its mark with
+ * the guest's next packet.
+ */
+const MAX_UPDATES = 100;
 /** A TCP or UDP entry without address translation, as `conntrack --output save` prints it. */
 const ENTRY =
   /^-[AI] -t \d{1,9} -u [A-Z_,]+ -s ([\da-f.:]+) -d ([\da-f.:]+) -r \2 -q \1 -p (?:tcp|udp) --sport (\d{1,5}) --dport (\d{1,5}) --reply-port-src \4 --reply-port-dst \3(?: --state (?:SYN_SENT|SYN_RECV|ESTABLISHED|FIN_WAIT|CLOSE_WAIT))?(?: -m (\d{1,10}))? *$/;
 /** The original direction and the mark of an entry in conntrack's default format. */
 const MARKED_ENTRY = /^(tcp|udp) .*? src=(\S+) dst=(\S+) sport=(\d+) dport=(\d+) .* mark=(\d+)/gm;
 
-const getProtocol = (entry: string): string => (entry.includes('-p tcp') ? 'tcp' : 'udp');
+/** Formats the protocol, the two addresses and the two ports of a connection as options of conntrack. */
+const formatTuple = ([protocol, source, destination, sourcePort, port]: readonly string[]): string =>
+  `-s ${source} -d ${destination} -p ${protocol} --sport ${sourcePort} --dport ${port}`;
+const getTuple = (entry: string): string =>
+  formatTuple([entry.includes('-p tcp') ? 'tcp' : 'udp', ...(ENTRY.exec(entry)?.slice(1, 5) ?? [])]);
+const getMark = (entry: string): string | undefined => ENTRY.exec(entry)?.[5];
 
 /** Returns the NIC's open connections, one per line, with the marks that record their senders. */
 export const exportConnections = async (host: Host, model: NetworkModel | undefined, nic: Nic): Promise<string> => {
@@ -30,9 +40,9 @@ export const exportConnections = async (host: Host, model: NetworkModel | undefi
   const marked = [...(await dump('--mark', `${MARK}/${MARK}`)).matchAll(MARKED_ENTRY)];
   const floating = model?.findMembers('mac', nic.mac)[0]?.floatingAddresses ?? [];
   const outgoing = marked.filter(([, , source = '']) => floating.includes(source));
-  const marks = new Map(outgoing.map((match) => [match.slice(1, 6).join(), match[6]]));
+  const marks = new Map(outgoing.map((match) => [formatTuple(match.slice(1, 6)), match[6]]));
   return entries.replace(/.+/g, (line) => {
-    const mark = marks.get([getProtocol(line), ...(ENTRY.exec(line)?.slice(1, 5) ?? [])].join());
+    const mark = marks.get(getTuple(line));
     return mark === undefined ? line : `${line.trimEnd()} -m ${mark}`;
   });
 };
@@ -44,14 +54,17 @@ export const importConnections = async (
   input: CallInput<'importConnections'>,
 ): Promise<null> => {
   const entries = selectEntries(input.connections, model, input);
+  if (entries === '') return null;
+  const run = (options: string[], text?: string) => host.run(`network-${input.vni}`, ['conntrack', ...options], text);
   // The node already tracks the connections to its own guests, and adding such an entry again does not set its mark.
-  const updates = entries.split('\n').flatMap((line) => {
-    const [, source, destination, sourcePort, port, mark] = ENTRY.exec(line) ?? [];
-    const ports = `-p ${getProtocol(line)} --sport ${sourcePort} --dport ${port}`;
-    return mark === undefined ? [] : `-U -s ${source} -d ${destination} ${ports} -m ${mark}\n`;
-  });
-  if (entries !== '')
-    await host.run(`network-${input.vni}`, ['conntrack', '--load-file', '-'], entries + updates.join(''));
+  const marked = entries.split('\n').filter((entry) => getMark(entry) !== undefined);
+  const existing = marked.length === 0 ? '' : await run(['--dump', '--output', 'save']);
+  const tuples = new Set(existing.split('\n').map(getTuple));
+  const updates = marked
+    .filter((entry) => tuples.has(getTuple(entry)))
+    .slice(0, MAX_UPDATES)
+    .map((entry) => `-U ${getTuple(entry)} -m ${getMark(entry)}\n`);
+  await run(['--load-file', '-'], entries + updates.join(''));
   return null;
 };
 
