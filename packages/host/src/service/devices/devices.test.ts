@@ -274,7 +274,7 @@ describe('reserved disks', () => {
     const moved = { device: 'old', selector: { ...CARD, address: '0000:09:00.0' } };
     for (const uses of [await find(present, moved), await find(moved, present)]) {
       expect(uses.get('/dev/nvme2n1')?.message).toMatch(/^is reserved for VM nas .*remove device ssd from the VM/);
-      expect(uses.get('/dev/nvme4n1')?.message).toMatch(/^may be reserved for device old.*correct or remove/);
+      expect(uses.get('/dev/nvme4n1')?.message).toMatch(/^may be reserved for device old.*reconnect the hardware/);
     }
   });
 });

@@ -42,8 +42,9 @@ const findAtAnyAddress = (selector: DeviceSelector, all: readonly SysfsDevice[])
 /** The clause fits `HostTextSchema` even with the longest names. */
 const describeReservation = ({ device, vm }: DeviceReservation, isCertain: boolean): string => {
   const owner = vm === undefined ? `device ${device}` : `VM ${vm}`;
+  const remedy = vm === undefined ? 'correct its mapping' : 'remove the device from the VM and correct its mapping';
   if (!isCertain)
-    return `may be reserved for ${owner}, whose hardware is missing or ambiguous (to release the disk, correct or remove the mapping of device ${device})`;
+    return `may be reserved for ${owner}, whose hardware is missing or ambiguous (reconnect the hardware, or ${remedy})`;
   const steps = vm === undefined ? "the device's mapping" : `device ${device} from the VM, and then its mapping`;
   return `is reserved for ${owner} (to release the disk, remove ${steps})`;
 };

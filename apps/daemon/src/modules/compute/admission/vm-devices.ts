@@ -32,13 +32,15 @@ export const admitVmDevices = async (
   const guard = allocationGuard ?? (await store.inventory(signal)).allocationGuard;
   const definitions = await readDeviceDefinitions(resources, signal);
   requireUsableDevices(spec, definitions);
-  const [unreadable] = store.cache.unreadable();
+  const [unreadable] = store.cache.unreadableWithProjects();
   const held = before?.node === node ? (before.spec.devices ?? []) : [];
-  if (unreadable !== undefined && !spec.devices.every((device) => held.some((old) => isDeepStrictEqual(old, device))))
+  if (unreadable !== undefined && !spec.devices.every((device) => held.some((old) => isDeepStrictEqual(old, device)))) {
+    const owner = unreadable.project === spec.project ? `VM ${unreadable.name}` : 'a VM of another project';
     throw new AppError('IN_USE', {
-      message: `the devices for VM ${spec.name} may belong to VM ${unreadable}, whose record is unreadable`,
+      message: `the devices for VM ${spec.name} may belong to ${owner}, whose record is unreadable`,
       hint: 'Upgrade all replicas to the same version. If the record stays unreadable, report it as a bug.',
     });
+  }
   const vms = store.cache.find('node', node).flatMap(({ value }) => (value.spec.id === spec.id ? [] : [value.spec]));
   const result = assignDevices(spec, { name: node, definitions, vms });
   if ('devices' in result) return guard;
