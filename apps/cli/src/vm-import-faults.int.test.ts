@@ -134,7 +134,7 @@ describe.skipIf(installedQemu === null)('quorate vm import with a separate node'
   it('cancels an import from a pipe on Ctrl-C, so that the same command works immediately', async () => {
     const interrupt = new AbortController();
     const { command } = await startUpload('piped', { signal: interrupt.signal });
-    expect(await outputOf('vm list')).toMatch(/piped +importing +n1/);
+    expect(await outputOf('vm list')).toMatch(/piped +creating \(importing\) +n1/);
     interrupt.abort();
     expect((await command).err).toContain('The import was canceled');
     await importBackup('--name piped');
