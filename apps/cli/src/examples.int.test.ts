@@ -95,7 +95,7 @@ describe('a new administrator', () => {
     expect((await shell('quorate session list --json', contextOnly)).stdout).toContain('"sessions":[]');
     const complete =
       'source <(quorate completion bash); COMP_WORDS=(quorate cluster member remove n); COMP_CWORD=4; _quorate; echo "${COMPREPLY[@]}"';
-    // Completion offers nothing if the cluster takes more than a second to respond, which happens on a busy host.
+    // Completion offers nothing if the cluster takes more than three seconds to respond, as on a busy host.
     await expect.poll(async () => (await shell(complete, contextOnly)).stdout, { timeout: 30_000 }).toBe('n1\n');
     expect((await shell('quorate logout', contextOnly)).stdout).toBe('signed out of lab and revoked the token\n');
     await expect(shell('quorate whoami', contextOnly)).rejects.toMatchObject({ code: 77 });

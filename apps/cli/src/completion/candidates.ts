@@ -13,8 +13,8 @@ import { getRouter, type QuorateClient } from '../client';
 import { createSession, type Session, type SessionDeps } from '../session';
 import { OTHER_CANDIDATE_KINDS, type OtherCandidateKind } from './tree';
 
-/** The timeout is short because the user is waiting after pressing Tab. */
-const TIMEOUT_MS = 1_000;
+/** The user is waiting after pressing Tab, but the time also includes a TLS handshake with a remote or busy replica. */
+const TIMEOUT_MS = 3_000;
 const PAGE = { limit: 200 };
 
 /** Prints one candidate per line. `args` has the form `__complete KIND [--context NAME] [--project NAME]`. */
