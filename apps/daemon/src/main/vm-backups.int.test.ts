@@ -194,7 +194,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
   });
 
   it('restore a deleted VM with its ID, addresses and port forwards, unless another VM has taken the address', async () => {
-    const nics = [{ network: 'default', forwards: [{ hostPort: 42_022, guestPort: 22 }] }];
+    const nics = [{ network: 'default', forwards: [{ hostPort: 22_722, guestPort: 22 }] }];
     await createVm('lost', { powerState: 'stopped', nics, profile: 'emulated' });
     const original = await getVm('lost');
     const id = await createBackup({ vm: 'lost', to: 'node', node: 'n1', verify: false });
