@@ -12,8 +12,7 @@ describe('the sender numbers of a node', () => {
     let present = ports;
     const getSender = createSenderNumbers(() => present);
     const senders = ports.map(({ vmId }) => getSender(vmId));
-    for (const field of [0xfffc0000, 0x30fff])
-      expect(new Set(senders.map((sender) => sender & field)).size).toBe(400);
+    for (const field of [0xfffc0000, 0x30fff]) expect(new Set(senders.map((sender) => sender & field)).size).toBe(400);
     present = ports.slice(200);
     getSender('new');
     expect(present.map(({ vmId }) => getSender(vmId))).toEqual(senders.slice(200));
