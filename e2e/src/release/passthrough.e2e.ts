@@ -20,11 +20,12 @@ import { expectSuccess } from '../harness/run-command';
 
 const NVME = '0000:00:10.0';
 const USB_ID = '46f4:0001';
+const DRIVES = ['nvme', 'stick', 'twin'];
 const USB_DISK = { driver: 'usb-storage', id: 'stick', bus: 'xhci.0', drive: 'stick' };
 
 const buildHardware = (dir: string): string[] => [
   ...['-machine', 'kernel-irqchip=split', '-device', 'intel-iommu,intremap=on,caching-mode=on'],
-  ...['nvme', 'stick'].flatMap((name) => ['-blockdev', `driver=file,node-name=${name},filename=${dir}/${name}.raw`]),
+  ...DRIVES.flatMap((name) => ['-blockdev', `driver=file,node-name=${name},filename=${dir}/${name}.raw`]),
   ...['-device', 'nvme,addr=0x10,drive=nvme,serial=guest', '-device', 'qemu-xhci,addr=0x11,id=xhci'],
   ...['-device', JSON.stringify({ ...USB_DISK, port: '1' }), '-qmp', `unix:${dir}/qmp,server=on,wait=off`],
 ];
@@ -35,7 +36,7 @@ describe('passthrough on a real host', { timeout: 3 * STEP_TIMEOUT_MS }, () => {
   let dir: string;
   beforeAll(() => {
     dir = mkdtempSync(path.join(tmpdir(), 'quorate-passthrough-'));
-    for (const name of ['nvme', 'stick']) writeFileSync(path.join(dir, `${name}.raw`), tinyGuestImage());
+    for (const name of DRIVES) writeFileSync(path.join(dir, `${name}.raw`), tinyGuestImage());
     // The host would not offer a smaller disk for a pool.
     truncateSync(path.join(dir, 'nvme.raw'), MIN_DISK_BYTES);
   });
@@ -120,6 +121,7 @@ describe('passthrough on a real host', { timeout: 3 * STEP_TIMEOUT_MS }, () => {
     expect(drive).toMatchObject({ use: { kind: 'reserved' }, fingerprint: null });
     const selection = `--disk ${drive?.id}@${'0'.repeat(32)} --yes`;
     expect(await readError(`host disk create-pool h1 one ${selection}`)).toContain('is reserved for VM pci');
+    expect(await host.run('cat /var/lib/quorate-host/devices/known-disks.json')).toMatch(/ guest"/);
   });
 
   it('stops an idle RAID array on the drive when the VM starts', async () => {
@@ -164,5 +166,38 @@ describe('passthrough on a real host', { timeout: 3 * STEP_TIMEOUT_MS }, () => {
       return stick?.vm === null && stick.driver === 'usb-storage';
     }, "the host's driver");
     expect(await host.run('find /dev/bus/usb -type c ! -user root')).toBe('');
+  });
+
+  it('does not start a VM with an identical disk that has taken the port of its own disk', async () => {
+    await cli('vm delete usb --yes');
+    await cli('device delete stick --yes');
+    const listPorts = async () =>
+      (await list()).devices.filter(({ id }) => id === USB_ID).map(({ address }) => address);
+    const countDisks = async () => Number(await host.run('lsblk -dno TRAN | grep -c usb || true'));
+    const replug = async (plugged: readonly string[], drives: readonly string[]) => {
+      for (const id of plugged) await changeHardware('device_del', { id });
+      await getHosts().waitFor(async () => (await listPorts()).length === 0, 'the USB disks to disappear');
+      for (const [index, id] of drives.entries())
+        await changeHardware('device_add', { ...USB_DISK, id, drive: id, serial: id, port: `${index + 1}` });
+      await getHosts().waitFor(async () => (await countDisks()) === 2, 'both USB disks');
+    };
+    await replug(['stick'], ['stick', 'twin']);
+    const [first, second] = await listPorts();
+    await cli(`device create stick --map h1=${first} --grant default`);
+    await cli('vm create usb --memory 32M --disk 16M --network none --device stick,boot --no-start');
+    await replug(['stick', 'twin'], ['twin', 'stick']);
+    await waitForMissingCheck(true);
+    expect(await readError('vm start usb')).toContain(`its disks are now at ${second}`);
+    const { disks } = ListHostDisksOutputSchema.parse(await replica().query('hostDisks.list', { name: 'h1' }));
+    expect(disks.find(({ id }) => id.includes('stick'))?.use).toMatchObject({ kind: 'reserved' });
+
+    await cli('vm poweroff usb');
+    await cli('vm set usb --device none');
+    await cli(`device set stick --map h1=${second}`);
+    await cli('vm set usb --device stick,boot');
+    await cli('vm start usb');
+    await waitForBoots('usb', 1);
+    await type('usb', 'D', 'disk 1');
+    await waitForMissingCheck(false);
   });
 });

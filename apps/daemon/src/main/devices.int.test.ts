@@ -26,6 +26,8 @@ const WITH_STICK = { devices: [{ name: 'stick', boot: false }] };
 let replica: LocalReplica;
 let host: FakeHost;
 let admin: ManifestClient;
+/** The names of the devices whose disks the host has last recorded. */
+let recorded: string[] = [];
 const { getVm, mutate, query, waitForReadyNodes } = createApiHelpers(() => replica);
 
 describe.skipIf(installedQemu === null)('a named device', { timeout: 120_000 }, () => {
@@ -33,6 +35,10 @@ describe.skipIf(installedQemu === null)('a named device', { timeout: 120_000 }, 
     host = await startFakeHost('n1');
     host.report.devices = [STICK];
     host.handlers.listDevices = async () => ({ pciProblem: null, devices: [HARDWARE] });
+    host.handlers.recordDeviceDisks = async ({ reserved }) => {
+      recorded = reserved.map((reservation) => reservation.device);
+      return {};
+    };
     replica = await createLocalReplica('127.0.186.2', 'n1');
     await replica.serve({ node: { enabled: true, accel: 'tcg' }, host: { service_dir: host.dir } });
     await waitForReadyNodes(1);
@@ -51,6 +57,7 @@ describe.skipIf(installedQemu === null)('a named device', { timeout: 120_000 }, 
     ]);
     const documents = [...projects, device(['shop', 'default']), vm(WITH_STICK)];
     await admin.apply(documents);
+    expect(recorded).toEqual(['stick']);
     expect((await getVm('home.shop')).spec.devices).toEqual([{ name: 'stick' }]);
     expect((await admin.plan(documents)).resources.filter(({ action }) => action !== 'none')).toEqual([]);
   });

@@ -5,7 +5,7 @@ import { HostDevicesSchema } from '../hosts/devices';
 export const ListHostDevicesOutputSchema = HostDevicesSchema.extend({
   name: z.string(),
   devices: z.array(
-    HostDevicesSchema.shape.devices.element.extend({
+    HostDevicesSchema.shape.devices.element.omit({ mismatch: true }).extend({
       /** The named device that maps to this hardware. */
       device: z.string().nullable(),
     }),

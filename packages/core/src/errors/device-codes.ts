@@ -7,7 +7,7 @@ export const deviceErrors = {
   DEVICE_MISSING: {
     ...conflict,
     remedy:
-      'Run "quorate host device list HOST". Connect the hardware, or change the mapping with "quorate device set" if its address has changed.',
+      'Run "quorate host device list HOST". Connect the hardware, or change the mapping with "quorate device set" if its address has changed. To accept other hardware at the same address, remove the mapping and add it again.',
   },
   DEVICE_UNUSABLE: {
     ...conflict,

@@ -21,6 +21,8 @@ export const DeviceIdentitySchema = z.object({
   address: z.string().max(40),
   id: z.string().max(9),
   serial: z.string().max(128).optional(),
+  /** Set if the disks show that this is not the hardware of its mapping. It is a sentence without its subject. */
+  mismatch: HostTextSchema.optional(),
 });
 export type DeviceIdentity = z.infer<typeof DeviceIdentitySchema>;
 
@@ -68,6 +70,11 @@ export const RESERVED_FIELD = { reserved: z.array(DeviceReservationSchema).max(M
 export const deviceCalls = {
   listDevices: hostCall(z.strictObject({}), HostDevicesSchema, 60_000),
   /**
+   * Records the disks of new mappings, and forgets removed mappings. Throws `RECORD_UNREADABLE`. `reserved` has no
+   * default, because an empty list would forget all disks.
+   */
+  recordDeviceDisks: hostCall(z.strictObject({ reserved: RESERVED_FIELD.reserved.unwrap() }), z.object({})),
+  /**
    * Checks a device and takes it from the host for one slot of a VM. Throws `DEVICE_MISSING`, `DEVICE_UNUSABLE`, or
    * `IN_USE` if another VM has it. `uid` is the user of the VM's process, or null if that is root.
    */
@@ -104,6 +111,7 @@ export const matchSelector = <Device extends DeviceIdentity>(
   const expected = `${type.toUpperCase()} device at ${formatSelector(selector)}`;
   if (first === undefined) return { mismatch: `there is no ${expected}` };
   if (!hasIdentity(first)) return { mismatch: `the ${expected} was replaced by ${formatSelector(first)}` };
+  if (first.mismatch !== undefined) return { mismatch: `the ${expected} ${first.mismatch}` };
   if (type === 'usb' && others.length > 0)
     return { mismatch: `${others.length + 1} USB devices have the ID ${id}, so a port or a serial number is required` };
   return { found: [first, ...others] };

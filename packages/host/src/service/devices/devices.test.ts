@@ -23,7 +23,13 @@ const setUp = () => {
     host.close();
   });
   const clock = { uptimeMs: 0 };
-  const context = { runDir: join(host.kernel.root, 'run'), logger: silentLogger, signal: stop.signal };
+  const { root } = host.kernel;
+  const context = {
+    stateDir: join(root, 'state'),
+    runDir: join(root, 'run'),
+    logger: silentLogger,
+    signal: stop.signal,
+  };
   const restart = () => startDevices(context, host.kernel, () => clock.uptimeMs);
   const { handlers } = restart();
   const list = async () => (await handlers.listDevices({})).devices;
@@ -237,7 +243,8 @@ describe('reserved disks', () => {
     const controller = host.addPci('0000:02:00.0', { id: '1b36:000d' });
     host.add(host.addUsb(controller, '1-1', { number: 2, files: { serial: 'A' } }), 'block/sdb');
     host.add(host.addUsb(controller, '1-2', { number: 3, files: { serial: 'B' } }), 'block/sdc');
-    const find = (...reservations: DeviceReservation[]) => findReservedDisks(reservations, host.kernel.root);
+    const { root } = host.kernel;
+    const find = (...reservations: DeviceReservation[]) => findReservedDisks(reservations, join(root, 'state'), root);
     const listPaths = async (selector: DeviceSelector) => [...(await find({ device: 'ssd', selector })).keys()].sort();
     return { find, listPaths };
   };

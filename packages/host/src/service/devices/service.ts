@@ -1,6 +1,7 @@
 /** The host service's operations for PCI and USB passthrough. See DESIGN.md. */
 import { uptime } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { AppError } from '@quorate/core/errors/app-error';
 import {
   type DeviceClaim,
@@ -18,25 +19,34 @@ import type { HostContext, HostHandlers } from '../context';
 import { type Claim, createClaimStore, returnDevices, takeDevices, VFIO_DRIVER } from './claims';
 import { inspectHostUses, listGroupMembers } from './host-uses';
 import type { Kernel } from './kernel';
+import { createKnownDisks, type KnownDisks } from './known-disks';
 import { isWithin, listSysfsDisks, readSysfsDevices, type SysfsDevice } from './sysfs';
 
 type ClaimRequest = z.output<typeof deviceCalls.claimDevice.input>;
-type Deps = { readonly kernel: Kernel; readonly store: ReturnType<typeof createClaimStore> };
+type Deps = Pick<HostContext, 'logger'> & {
+  readonly kernel: Kernel;
+  readonly store: ReturnType<typeof createClaimStore>;
+  readonly knownDisks: KnownDisks;
+};
 
 const SWEEP_EVERY_MS = 30_000;
 /** A claim precedes the start of QEMU, for which systemd may take four minutes. */
 export const CLAIM_GRACE_MS = 300_000;
+/** After a boot, a controller may take this long to find its disks. */
+export const DISK_SCAN_MS = 60_000;
+const DISK_SCAN_POLL_MS = 250;
 const NO_IOMMU =
   'The host has no active IOMMU. Enable VT-d or AMD-Vi in its firmware, add intel_iommu=on to the kernel command line for an Intel CPU, and reboot.';
 
 /** Starts the loop that returns abandoned devices. `getUptimeMs` must keep counting when the service restarts. */
 export const startDevices = (
-  { runDir, logger, signal }: Pick<HostContext, 'runDir' | 'logger' | 'signal'>,
+  { stateDir, runDir, logger, signal }: Omit<HostContext, 'run'>,
   kernel: Kernel,
   getUptimeMs = () => uptime() * 1_000,
 ) => {
   const store = createClaimStore(join(runDir, 'devices'));
-  const deps = { kernel, store };
+  const knownDisks = createKnownDisks({ stateDir, root: kernel.root });
+  const deps = { kernel, store, knownDisks, logger };
   const exclusively = createMutex();
 
   /** Returns the devices of a VM that has stopped while its agent or this service was down. */
@@ -55,6 +65,8 @@ export const startDevices = (
 
   const handlers: HostHandlers<keyof typeof deviceCalls> = {
     listDevices: shareNextRun(() => listDevices(deps)),
+    recordDeviceDisks: ({ reserved }) =>
+      exclusively(() => knownDisks.replace(reserved.map(({ selector }) => selector)), signal).then(() => ({})),
     claimDevice: (request) => exclusively(() => claimDevice(deps, request, getUptimeMs), signal),
     releaseDevices: ({ vmId }) =>
       exclusively(async () => {
@@ -66,17 +78,17 @@ export const startDevices = (
     handlers,
     sweep,
     /** Lists the hardware that exists. The result does not change when a VM starts or stops. */
-    observe: async (): Promise<DeviceIdentity[]> =>
-      (await readListedDevices(kernel)).devices.map((device) => DeviceIdentitySchema.parse(device)),
+    observe: async (): Promise<DeviceIdentity[]> => {
+      // An unreadable file must not hide the other topics of the report. The other operations throw its error.
+      const all = await knownDisks.readDevices().catch(() => readSysfsDevices(kernel.root));
+      return selectListed(all).map((device) => DeviceIdentitySchema.parse(device));
+    },
   };
 };
 
-/** A large server has hundreds of bridges, so `devices` omits them. */
-const readListedDevices = async ({ root }: Kernel) => {
-  const all = await readSysfsDevices(root);
-  const devices = all.filter(({ type, classCode }) => type === 'usb' || !classCode.startsWith('06'));
-  return { all, devices: devices.slice(0, MAX_HOST_DEVICES) };
-};
+/** A large server has hundreds of bridges, so lists omit them. */
+const selectListed = (all: readonly SysfsDevice[]): SysfsDevice[] =>
+  all.filter(({ type, classCode }) => type === 'usb' || !classCode.startsWith('06')).slice(0, MAX_HOST_DEVICES);
 
 /** Finds the claim that has the device, its IOMMU group, or a USB device that is connected to one of those. */
 const findHolder = (device: SysfsDevice, all: readonly SysfsDevice[], claims: readonly Claim[]): Claim | undefined => {
@@ -86,15 +98,17 @@ const findHolder = (device: SysfsDevice, all: readonly SysfsDevice[], claims: re
   return claims.find(({ files }) => affected.some(({ file }) => file !== null && files.includes(file)));
 };
 
-const listDevices = async ({ kernel, store }: Deps): Promise<HostDevices> => {
-  const { all, devices } = await readListedDevices(kernel);
+const listDevices = async ({ kernel, store, knownDisks }: Deps): Promise<HostDevices> => {
+  const all = await knownDisks.readDevices();
+  const devices = selectListed(all);
   const claims = await store.list();
   const findProblem = await inspectHostUses(kernel, { devices, all, heldFiles: claims.flatMap(({ files }) => files) });
   return {
     pciProblem: all.some(({ iommuGroup }) => iommuGroup !== null) ? null : NO_IOMMU,
     devices: devices.map((device) => {
       const { path: _path, classCode: _classCode, file: _file, ...fields } = device;
-      return { ...fields, problem: findProblem(device), vm: findHolder(device, all, claims)?.vm.name ?? null };
+      const problem = device.mismatch ?? findProblem(device);
+      return { ...fields, problem, vm: findHolder(device, all, claims)?.vm.name ?? null };
     }),
   };
 };
@@ -110,9 +124,10 @@ const release = async ({ kernel, store }: Deps, claim: Claim): Promise<void> => 
 };
 
 const claimDevice = async (deps: Deps, request: ClaimRequest, getUptimeMs: () => number): Promise<DeviceClaim> => {
-  const { kernel, store } = deps;
+  const { kernel, store, knownDisks, logger } = deps;
   const { vm, slot, selector } = request;
-  const all = await readSysfsDevices(kernel.root);
+  while (getUptimeMs() < DISK_SCAN_MS && (await knownDisks.isUndecided(selector))) await sleep(DISK_SCAN_POLL_MS);
+  const all = await knownDisks.readDevices([selector]);
   const match = matchSelector(selector, all);
   if ('mismatch' in match) throw new AppError('DEVICE_MISSING', { message: match.mismatch });
   const { found: devices } = match;
@@ -131,6 +146,10 @@ const claimDevice = async (deps: Deps, request: ClaimRequest, getUptimeMs: () =>
     if (problem !== null) throw new AppError('DEVICE_UNUSABLE', { message: `${device.address} ${problem}` });
   }
 
+  // A full system disk must not keep a VM from starting.
+  await knownDisks
+    .add(selector)
+    .catch((err: unknown) => logger.warn({ err }, 'failed to record the disks of a device'));
   const members = [...new Set(devices.flatMap((device) => listGroupMembers(device, all)))];
   const files = [...new Set(devices.flatMap(({ file }) => file ?? []))];
   const isRepeated = previous?.files.join() === files.join();

@@ -32,7 +32,11 @@ export const listOwnedStorage = async (store: MountStore): Promise<OwnedStorage>
 };
 
 /** Implements `createDiskPool`. Throws `CONFLICT`, `UNSUPPORTED`, and the errors of `withErasedDisks`. */
-export const createLocalPool = async (store: MountStore, input: DiskCallInput<'createDiskPool'>): Promise<void> => {
+export const createLocalPool = async (
+  store: MountStore,
+  input: DiskCallInput<'createDiskPool'>,
+  stateDir: string,
+): Promise<void> => {
   const { pool, disks: selections } = input;
   const fingerprints = selections.map(({ fingerprint }) => fingerprint);
   const existing = await store.find(pool);
@@ -51,7 +55,7 @@ export const createLocalPool = async (store: MountStore, input: DiskCallInput<'c
     selections,
     listDisks: listBlockDisks,
     owned: await listOwnedStorage(store),
-    reserved: await findReservedDisks(input.reserved),
+    reserved: await findReservedDisks(input.reserved, stateDir),
     beforeErase: () => store.save(record),
     use: async (disks) => {
       const device = kind === 'mirror' ? await createMirror(record.source, disks) : (disks[0]?.kname ?? '');
@@ -70,6 +74,7 @@ export const createLocalPool = async (store: MountStore, input: DiskCallInput<'c
 export const replaceMirrorDisk = async (
   store: MountStore,
   input: DiskCallInput<'replaceMirrorDisk'>,
+  stateDir: string,
 ): Promise<void> => {
   const { pool, disk: selection } = input;
   const record = await store.find(pool);
@@ -95,7 +100,7 @@ export const replaceMirrorDisk = async (
       selections: [selection],
       listDisks: listBlockDisks,
       owned: await listOwnedStorage(store),
-      reserved: await findReservedDisks(input.reserved),
+      reserved: await findReservedDisks(input.reserved, stateDir),
       beforeErase: async ([disk]) => {
         if ((disk?.size ?? 0) < array.memberBytes)
           throw new AppError('INVALID_INPUT', {

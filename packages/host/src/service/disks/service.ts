@@ -69,7 +69,7 @@ export const createDisks = ({ stateDir, signal }: Pick<HostContext, 'stateDir' |
     const mounts = await describeMounts(store, blockDisks);
     const owned = await listOwnedStorage(store);
     await Promise.all(blockDisks.map((disk) => readSmart(disk, LIST_SMART_AGE_MS)));
-    const reserved = await findReservedDisks(reservations);
+    const reserved = await findReservedDisks(reservations, stateDir);
     const otherUses = await findOtherUses(reserved);
     // Most hosts have no old storage, and do not need these facts.
     let facts: Promise<StorageFacts> | undefined;
@@ -98,7 +98,7 @@ export const createDisks = ({ stateDir, signal }: Pick<HostContext, 'stateDir' |
   const readHost = async (reservations: readonly DeviceReservation[]) => ({
     listDisks: listBlockDisks,
     owned: await listOwnedStorage(store),
-    reserved: await findReservedDisks(reservations),
+    reserved: await findReservedDisks(reservations, stateDir),
   });
   const wipe = async (input: DiskCallInput<'wipeDisks'>) =>
     wipeDisks({ ...(await readHost(input.reserved)), usedStorage }, input);
@@ -110,8 +110,8 @@ export const createDisks = ({ stateDir, signal }: Pick<HostContext, 'stateDir' |
       latestReservations = reserved;
       return listShared();
     },
-    createDiskPool: (input) => exclusively(() => createLocalPool(store, input), signal).then(() => ({})),
-    replaceMirrorDisk: (input) => exclusively(() => replaceMirrorDisk(store, input), signal).then(() => ({})),
+    createDiskPool: (input) => exclusively(() => createLocalPool(store, input, stateDir), signal).then(() => ({})),
+    replaceMirrorDisk: (input) => exclusively(() => replaceMirrorDisk(store, input, stateDir), signal).then(() => ({})),
     wipeDisks: (input) => exclusively(() => wipe(input), signal).then(() => ({})),
     deleteDiskPool: (input) => exclusively(() => deleteLocalPool(store, input), signal),
     mountNfs: (input) => exclusively(() => mountNfs(store, input), signal),

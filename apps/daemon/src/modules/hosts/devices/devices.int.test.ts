@@ -3,7 +3,7 @@ import { createHash, randomUUID } from 'node:crypto';
 import { deviceKind } from '@quorate/core/api/devices';
 import { projectKind } from '@quorate/core/api/projects';
 import { vmKind } from '@quorate/core/api/vms';
-import type { HostDevice } from '@quorate/core/hosts/devices';
+import type { DeviceReservation, HostDevice } from '@quorate/core/hosts/devices';
 import { HOST_CALLS } from '@quorate/core/hosts/protocol';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { systemClock } from '@quorate/kit/clock';
@@ -58,10 +58,16 @@ const setUp = (options: Partial<Parameters<typeof startReplica>[1]> = {}) => {
   const nodes = ['n1', 'n2'].map(fakeNode);
   const replica = startReplica(server.client, { nodes, ...options });
   const resources = createResources({ etcd: server.client });
+  /** The addresses in each call of `recordDeviceDisks`. */
+  const recorded: (string | undefined)[][] = [];
+  const call = async (name: string, { reserved = [] }: { reserved?: DeviceReservation[] }) => {
+    if (name === 'recordDeviceDisks') recorded.push(reserved.map(({ selector }) => selector.address));
+    return { pciProblem: null, devices: HARDWARE };
+  };
   const { devices } = createDevicesServices(
     { resources, clock: systemClock },
     {
-      calls: (() => ({ call: async () => ({ pciProblem: null, devices: HARDWARE }) })) as unknown as HostCalls,
+      calls: withReservations((() => ({ call })) as unknown as HostCalls, resources),
       listHosts: async () => nodes.map(({ name }) => ({ name, node: {} }) as ClusterHost),
       refresh: async () => undefined,
     },
@@ -70,7 +76,9 @@ const setUp = (options: Partial<Parameters<typeof startReplica>[1]> = {}) => {
     deviceKind.spec.parse({ type: 'pci', mappings: [on('n2')], projects: ['default'], ...spec });
   const readVm = async (name: string) => (await createVmsStore(resources).get(name, signal))?.value;
   const create = (name: string, spec: z.input<typeof vmKind.spec> = {}, { vms } = replica) => {
-    const input = { metadata: { name }, spec: { pool: 'nas', nics: [], memory: '64MiB', devices: GPU, ...spec } };
+    const [shortName, project] = name.split('.');
+    const metadata = { name: shortName, project };
+    const input = { metadata, spec: { pool: 'nas', nics: [], memory: '64MiB', devices: GPU, ...spec } };
     return vms.create(vmKind.createSchema.parse(input), request());
   };
   const settle = (name: string) =>
@@ -80,7 +88,7 @@ const setUp = (options: Partial<Parameters<typeof startReplica>[1]> = {}) => {
       })
       .toBe(true);
   return {
-    ...{ ...replica, nodes, resources, devices, readVm, create, settle },
+    ...{ ...replica, nodes, resources, devices, readVm, create, settle, recorded },
     name: (name: string, spec: DeviceSpec = {}) =>
       devices.create({ metadata: { name }, spec: toSpec(spec) }, request()),
     change: (spec: DeviceSpec) => devices.update({ name: 'gpu', spec: toSpec(spec) }, request()),
@@ -109,6 +117,15 @@ describe('naming hardware', () => {
     const { name } = setUp();
     const results = await Promise.allSettled([name('a'), name('b', { mappings: [on('n2', '0000:01:00.1')] })]);
     expect(results.map(({ status }) => status).sort()).toEqual(['fulfilled', 'rejected']);
+  });
+
+  it('sends the stored mappings to the host before it adds a mapping, and after every change of a mapping', async () => {
+    const { name, change, devices, recorded } = setUp();
+    await name('gpu');
+    await change({ mappings: [on('n2', '0000:02:00.0')] });
+    await change({ mappings: [on('n2', '0000:02:00.0')], projects: [] });
+    await devices.delete({ name: 'gpu' }, request());
+    expect(recorded).toEqual([[], ['0000:01:00.0'], ['0000:01:00.0'], ['0000:02:00.0'], []]);
   });
 
   it('reports a mapping whose hardware is gone, until it returns', () => {
@@ -185,7 +202,7 @@ describe('a VM with a device', () => {
   });
 
   it('keeps its disks and its mapping while its record is unreadable', async () => {
-    const { name, create, settle, change, devices, resources } = setUp();
+    const { name, create, settle, change, devices, resources, addProject } = setUp();
     const corrupt = (plural: string, record: string) => {
       const key = keysForResource(plural).getKey(record);
       return server.client.txn({ compares: [], then: [{ kind: 'put', key, value: Buffer.from('{}') }] }, { signal });
@@ -200,6 +217,9 @@ describe('a VM with a device', () => {
     await expect(change({ mappings: [on('n1')] })).rejects.toMatchObject(error);
     await expect(devices.delete({ name: 'gpu' }, request())).rejects.toMatchObject(error);
     await expect(create('b', { powerState: 'stopped' })).rejects.toMatchObject(error);
+    await addProject('lab');
+    await change({ projects: ['default', 'lab'] });
+    await expect(create('b.lab', { powerState: 'stopped' })).rejects.toThrow('may belong to a VM of another project,');
     await change({ projects: [] });
     await corrupt(deviceKind.plural, 'gpu');
     await expect(listDisks()).rejects.toMatchObject({ code: 'RECORD_UNREADABLE' });

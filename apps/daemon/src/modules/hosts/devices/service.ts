@@ -79,6 +79,27 @@ export const createDevicesServices = (context: WriterContext, { calls, listHosts
   const { resources } = context;
   const vms = createVmsStore(resources);
 
+  /** `calls` fills in the stored mappings. */
+  const recordDisks = (node: string, signal: AbortSignal) =>
+    calls(node).call('recordDeviceDisks', { reserved: [] }, signal);
+
+  /**
+   * Runs a write, and then sends the mappings to each node whose mappings have changed. The write has succeeded by then,
+   * so errors are ignored. The start of a VM records the disks too.
+   */
+  const withRecordedDisks = async <Result>(name: string, write: () => Promise<Result>, signal: AbortSignal) => {
+    const readMappings = async () => (await readDeviceDefinitions(resources, signal)).get(name)?.mappings ?? [];
+    const before = await readMappings();
+    const result = await write();
+    const after = await readMappings().catch(() => before);
+    const changed = [...before, ...after].filter(
+      (mapping) => ![before, after].every((list) => list.some((other) => isSameMapping(other, mapping))),
+    );
+    const nodes = [...new Set(changed.map(({ node }) => node))];
+    await Promise.allSettled(nodes.map((node) => recordDisks(node, signal).then(() => refresh(node, signal))));
+    return result;
+  };
+
   /** A node whose mappings have no additions is not called, so a grant can be revoked while that node is down. */
   const checkHardware = async ({ name, before, spec }: Change, signal: AbortSignal): Promise<void> => {
     const isNew = (mapping: DeviceMapping) => {
@@ -94,12 +115,14 @@ export const createDevicesServices = (context: WriterContext, { calls, listHosts
         });
       const mappings = listMappings(definitions, node);
       const added = mappings.filter((mapping) => mapping.device === name && isNew(mapping));
+      // The host may have missed the removal of an earlier mapping with the same address.
+      await recordDisks(node, signal);
       requireUsableMappings({ added, mappings }, await calls(node).call('listDevices', {}, signal));
       await refresh(node, signal);
     }
   };
 
-  const devices = createResourceService(context, deviceResource, {
+  const service = createResourceService(context, deviceResource, {
     maxCount: MAX_DEVICES,
     prepareDescribe: async (_, signal) => {
       const users = (await vms.read(signal)).all().filter(({ value }) => value.spec.devices?.length);
@@ -135,6 +158,14 @@ export const createDevicesServices = (context: WriterContext, { calls, listHosts
       return spec.projects.length === 0 ? [{ code: 'DEVICE_NOT_GRANTED', message }] : [];
     },
   });
+
+  const devices: typeof service = {
+    ...service,
+    create: (input, mutation) =>
+      withRecordedDisks(input.metadata.name, () => service.create(input, mutation), mutation.signal),
+    update: (input, mutation) => withRecordedDisks(input.name, () => service.update(input, mutation), mutation.signal),
+    delete: (input, mutation) => withRecordedDisks(input.name, () => service.delete(input, mutation), mutation.signal),
+  };
 
   const list = async (name: string, signal: AbortSignal): Promise<ListHostDevicesOutput> => {
     findHost(await listHosts(signal), name);

@@ -1,0 +1,205 @@
+/** Tells identical controllers and drives apart by the disks that each mapping had. See DESIGN.md. */
+import { mkdir } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { isSameHardware } from '@quorate/core/compute/device-assignment';
+import { type DeviceSelector, DeviceSelectorSchema, formatSelector } from '@quorate/core/compute/passthrough';
+import { AppError } from '@quorate/core/errors/app-error';
+import { matchSelector } from '@quorate/core/hosts/devices';
+import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
+import { z } from 'zod';
+import { VFIO_DRIVER } from './claims';
+import { isWithin, listSysfsDisks, listUsbInterfaces, readSysfsDevices, readText, type SysfsDevice } from './sysfs';
+
+const EntrySchema = z.object({
+  selector: DeviceSelectorSchema,
+  /** The identities of the disks that identify the hardware. */
+  disks: z.array(z.string()),
+  /** The identities of all disks that the mapping has had. */
+  history: z.array(z.string()),
+});
+type Entry = z.infer<typeof EntrySchema>;
+const FileSchema = z.object({ v: z.literal(1), mappings: z.array(EntrySchema) });
+
+type Disk = { readonly path: string; readonly identity: string; readonly isUsb: boolean };
+type Hardware = { readonly all: readonly SysfsDevice[]; readonly disks: readonly Disk[] };
+/** `root` is "/" except in tests. */
+type Directories = { readonly stateDir: string; readonly root?: string };
+
+const MAX_DISKS_PER_MAPPING = 1_024;
+const USB_MASS_STORAGE = '08';
+/** The host cannot see the disks of hardware that has one of these drivers. */
+const GUEST_DRIVERS: readonly (string | null)[] = [VFIO_DRIVER, 'usbfs'];
+/** NVMe and SCSI disks have different attributes. Some NVMe models report the same `wwid` for all of their drives. */
+const IDENTITY_FILES = ['wwid', 'device/wwid', 'device/serial'];
+
+/** A USB disk has the serial number of its USB device, which the kernel knows seconds before it finds the disk. */
+const readHardware = async (root: string): Promise<Hardware> => {
+  const all = await readSysfsDevices(root);
+  const blockDisks = await listSysfsDisks(root);
+  const disks: Disk[] = [];
+  for (const { type, path, id, serial } of all) {
+    if (type !== 'usb' || serial === undefined) continue;
+    const classes = await Promise.all(
+      (await listUsbInterfaces(path)).map((entry) => readText(entry, 'bInterfaceClass')),
+    );
+    if (classes.includes(USB_MASS_STORAGE)) disks.push({ path, identity: `${id} ${serial}`, isUsb: true });
+  }
+  for (const { path } of blockDisks) {
+    // With NVMe multipath, each disk appears a second time below no device.
+    const parent = all.findLast((device) => isWithin(path, device.path));
+    if (parent === undefined || disks.some((disk) => isWithin(path, disk.path))) continue;
+    const identity = (await Promise.all(IDENTITY_FILES.map((name) => readText(path, name)))).filter(Boolean).join(' ');
+    if (identity !== '') disks.push({ path, identity, isUsb: parent.type === 'usb' });
+  }
+  return { all, disks };
+};
+
+const findSelected = (selector: DeviceSelector, { all }: Hardware): readonly SysfsDevice[] => {
+  const match = matchSelector(selector, all);
+  return 'found' in match ? match.found : [];
+};
+
+const isConnected = (disk: Disk, devices: readonly SysfsDevice[]): boolean =>
+  devices.some((device) => isWithin(disk.path, device.path));
+
+/** Returns the identical hardware that has an entry's disks, if the selected hardware has none of them. */
+const findMoved = ({ selector, disks }: Entry, hardware: Hardware): SysfsDevice[] => {
+  const selected = findSelected(selector, hardware);
+  if (selected.some(({ driver }) => GUEST_DRIVERS.includes(driver))) return [];
+  const known = hardware.disks.filter(({ identity }) => disks.includes(identity));
+  if (known.length === 0 || known.some((disk) => isConnected(disk, selected))) return [];
+  return listCandidates(selector, hardware.all)
+    .filter((candidate) => known.some((disk) => isConnected(disk, candidate)))
+    .flat();
+};
+
+/** Returns each match that the selector would have with any address, whichever disks the hardware has. */
+export const listCandidates = (selector: DeviceSelector, all: readonly SysfsDevice[]): (readonly SysfsDevice[])[] => {
+  const isWholeSlot = selector.type === 'pci' && !selector.address?.includes('.');
+  const unmarked = all.map((device) => ({ ...device, mismatch: undefined, device }));
+  return all.flatMap((device) => {
+    const address = isWholeSlot ? device.address.replace(/\.\d$/, '') : device.address;
+    const match = matchSelector({ ...selector, address }, unmarked);
+    return 'found' in match ? [match.found.map((entry) => entry.device)] : [];
+  });
+};
+
+/** Returns a sentence without its subject if the selected hardware is not the hardware that an entry had. */
+const findMismatch = (entry: Entry, entries: readonly Entry[], hardware: Hardware): string | undefined => {
+  const [moved] = findMoved(entry, hardware);
+  if (moved !== undefined) return `was replaced by identical hardware, and its disks are now at ${moved.address}`;
+  const selected = findSelected(entry.selector, hardware);
+  if (hardware.disks.some((disk) => entry.disks.includes(disk.identity) && isConnected(disk, selected))) return;
+  const owner = entries.find((other) => findMoved(other, hardware).some((device) => selected.includes(device)));
+  return owner && `has the disks of the mapping ${formatSelector(owner.selector)}`;
+};
+
+/** Keeps the disks that are not visible, because a controller finds its disks some seconds after its VM has stopped. */
+const addVisibleDisks = (entry: Entry, hardware: Hardware): Entry => {
+  const { selector } = entry;
+  const selected = findSelected(selector, hardware);
+  const list = (disks: readonly Disk[]) => disks.map(({ identity }) => identity);
+  const connected = hardware.disks.filter((disk) => isConnected(disk, selected));
+  // This includes a disk that has two paths, and an identity that several disks share.
+  const elsewhere = list(hardware.disks.filter((disk) => !connected.includes(disk)));
+  // Users often move a USB disk to another controller, so it does not identify a controller.
+  const identifying = list(connected.filter(({ isUsb }) => isUsb === (selector.type === 'usb')));
+  const limit = (identities: string[]) => [...new Set(identities)].slice(0, MAX_DISKS_PER_MAPPING);
+  return {
+    selector,
+    disks: limit([...identifying, ...entry.disks].filter((identity) => !elsewhere.includes(identity))),
+    history: limit([...list(connected), ...entry.history]),
+  };
+};
+
+/** Creates the store. Its functions throw `RECORD_UNREADABLE`, and changes must take turns. */
+export const createKnownDisks = ({ stateDir, root = '/' }: Directories) => {
+  const file = join(stateDir, 'devices', 'known-disks.json');
+
+  const load = async (): Promise<Entry[]> => {
+    const text = await readFileIfExists(file);
+    try {
+      return text === null ? [] : FileSchema.parse(JSON.parse(text)).mappings;
+    } catch (cause) {
+      throw new AppError('RECORD_UNREADABLE', {
+        message: `the list of the disks of passthrough devices, ${file}, is unreadable`,
+        hint: 'Check that each mapping has the right disks. Then delete that file as root on the host.',
+        cause,
+      });
+    }
+  };
+
+  /** Returns the stored entries and an empty entry for each new selector. */
+  const addSelectors = (stored: readonly Entry[], selectors: readonly DeviceSelector[]): Entry[] => {
+    const entries = [...stored];
+    for (const selector of selectors)
+      if (!entries.some((entry) => isSameHardware(entry.selector, selector)))
+        entries.push({ selector, disks: [], history: [] });
+    return entries;
+  };
+
+  const update = async (change: (stored: readonly Entry[]) => Entry[], isRecorded: (entry: Entry) => boolean) => {
+    const stored = await load();
+    const entries = change(stored);
+    const hardware = await readHardware(root);
+    const mappings = entries.map((entry) =>
+      isRecorded(entry) && findMismatch(entry, entries, hardware) === undefined
+        ? addVisibleDisks(entry, hardware)
+        : entry,
+    );
+    if (JSON.stringify(mappings) === JSON.stringify(stored)) return;
+    await mkdir(dirname(file), { recursive: true, mode: 0o700 });
+    await writeFileAtomic(file, JSON.stringify({ v: 1, mappings }));
+  };
+
+  return {
+    /** Like `readSysfsDevices`, but sets `mismatch` for the stored mappings and for `selectors`. */
+    readDevices: async (selectors: readonly DeviceSelector[] = []): Promise<SysfsDevice[]> => {
+      const entries = addSelectors(await load(), selectors);
+      if (entries.length === 0) return readSysfsDevices(root);
+      const hardware = await readHardware(root);
+      const mismatches = new Map(
+        entries.flatMap((entry) => {
+          const mismatch = findMismatch(entry, entries, hardware);
+          const selected = mismatch === undefined ? [] : findSelected(entry.selector, hardware);
+          return selected.map((device) => [device, mismatch] as const);
+        }),
+      );
+      return hardware.all.map((device) =>
+        mismatches.has(device) ? { ...device, mismatch: mismatches.get(device) } : device,
+      );
+    },
+    /** Returns a function that lists the directories in sysfs of all disks that a mapping has had. */
+    readHistory: async () => {
+      const entries = await load();
+      const { disks } = entries.length === 0 ? { disks: [] } : await readHardware(root);
+      return (selector: DeviceSelector): string[] => {
+        const history = entries.find((entry) => isSameHardware(entry.selector, selector))?.history;
+        return disks.flatMap(({ identity, path }) => (history?.includes(identity) ? [path] : []));
+      };
+    },
+    /** Returns true if identical hardware exists, and the host sees none of the disks that identify the mapping. */
+    isUndecided: async (selector: DeviceSelector): Promise<boolean> => {
+      const known = (await load()).find((entry) => isSameHardware(entry.selector, selector))?.disks ?? [];
+      if (known.length === 0) return false;
+      const { all, disks } = await readHardware(root);
+      return listCandidates(selector, all).length > 1 && !disks.some(({ identity }) => known.includes(identity));
+    },
+    /** Records the disks of a mapping. Also throws the errors of a write. */
+    add: (selector: DeviceSelector) =>
+      update(
+        (stored) => addSelectors(stored, [selector]),
+        (entry) => isSameHardware(entry.selector, selector),
+      ),
+    /** Records the disks of new mappings, and forgets those of removed mappings. Also throws the errors of a write. */
+    replace: (selectors: readonly DeviceSelector[]) =>
+      update(
+        (stored) => {
+          const kept = stored.filter((entry) => selectors.some((selector) => isSameHardware(entry.selector, selector)));
+          return addSelectors(kept, selectors);
+        },
+        ({ history }) => history.length === 0,
+      ),
+  };
+};
+export type KnownDisks = ReturnType<typeof createKnownDisks>;
