@@ -47,10 +47,10 @@ const report = async (index: number) => (await network.host(index).call('balance
 const readHealth = async () =>
   (await report(balancer.ownerIndex ?? 0))?.backends.map(({ health, detail }) => detail || health);
 const backendsOn = (port: number) => [a, b].map(({ name, address }) => ({ vm: name, address, port }));
+/** Omits the processes that have exited, whose records the service removes only later. */
 const listHaproxyPids = () =>
-  network
-    .host(1)
-    .sh(`cat ${network.host(1).dir}/run/processes/haproxy-*.json | grep -o '"pid":[0-9]*' | cut -d: -f2 | xargs`);
+  network.host(1).sh(`cat ${network.host(1).dir}/run/processes/haproxy-*.json | grep -o '"pid":[0-9]*' | cut -d: -f2 |
+      while read -r pid; do [ ! -e /proc/$pid/exe ] || echo $pid; done | xargs`);
 
 beforeAll(async () => {
   if (skipReason !== null) return;
