@@ -46,7 +46,8 @@ const duplicateSignalMs = 300;
  * Runs a program in this terminal and resolves with its exit status, which is 128 + n if signal n killed it.
  *
  * The program gets its own process group, so it receives each Ctrl-C exactly once, forwarded by this process. A second
- * Ctrl-C is also forwarded, and the program decides how to handle it.
+ * Ctrl-C is also forwarded, and the program decides how to handle it. When an interrupted program exits, the rest of
+ * its group is killed, because Vitest can leave a worker that still runs a cluster.
  *
  * @param {string} file
  * @param {string[]} args
@@ -78,8 +79,19 @@ export function runInTerminal(
       process.stderr.write(`${file}: ${error.message}\n`);
       finish(127);
     });
-    child.on('exit', (code, signal) => finish(code ?? 128 + os.signals[signal]));
+    child.on('exit', (code, signal) => {
+      if (detached && Number.isFinite(lastSignalAt)) killGroup(child.pid);
+      finish(code ?? 128 + os.signals[signal]);
+    });
   });
+}
+
+function killGroup(pid) {
+  try {
+    process.kill(-pid, 'SIGKILL');
+  } catch {
+    // The group has no other process.
+  }
 }
 
 /**
