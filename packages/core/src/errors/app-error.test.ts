@@ -52,6 +52,12 @@ describe('errorChain', () => {
     loop.cause = loop;
     expect(errorChain(loop)).toHaveLength(8);
   });
+
+  it('does not repeat a cause that the message already states', () => {
+    const cause = new Error('the disk is in use', { cause: new Error('EBUSY') });
+    const message = 'cannot use device ssd: the disk is in use';
+    expect(errorChain(new Error(message, { cause }))).toEqual([message, 'EBUSY']);
+  });
 });
 
 describe('errorTable', () => {

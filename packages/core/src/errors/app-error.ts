@@ -60,6 +60,7 @@ const toDiskError = (error: unknown): AppError | null => {
 
 /**
  * Returns the messages of an error and its causes, outermost first. Stops after eight, in case the causes form a cycle.
+ * A message is omitted if the previous one already ends with a colon and that message.
  */
 export const errorChain = (error: unknown): string[] => {
   const lines: string[] = [];
@@ -69,5 +70,5 @@ export const errorChain = (error: unknown): string[] => {
     current = current instanceof Error ? current.cause : undefined
   )
     lines.push(current instanceof Error ? current.message : String(current));
-  return lines;
+  return lines.filter((line, index) => !lines[index - 1]?.endsWith(`: ${line}`));
 };
