@@ -1,5 +1,12 @@
-/** Tests the packaged agent with a real KVM whose module is loaded late, and with vhost-net. */
+/** Tests the packaged agent with a real KVM whose module is loaded late, with vhost-net, and with an import. */
+import { createHash } from 'node:crypto';
+import { writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { gzipSync } from 'node:zlib';
+import { buildVma } from '@quorate/core/vm-import/testing/build-vma';
+import { TINY_GREETING, tinyGuestImage } from '@quorate/qemu/tiny-guest';
 import { describe, expect, it } from 'vitest';
+import { addLinuxImage, LINUX_GUEST } from '../harness/linux-guests';
 import { createVmHelpers } from '../harness/node-host';
 import { STEP_TIMEOUT_MS } from '../harness/real-hosts/host-shell';
 import type { RealNode } from '../harness/real-hosts/roles';
@@ -13,7 +20,7 @@ describe('KVM on a real host', { timeout: 2 * STEP_TIMEOUT_MS }, () => {
   const replica = () => getHosts().cluster.replica(0);
   const tryCli = (args: string) => replica().quorate(args.split(' '), { timeoutMs: STEP_TIMEOUT_MS });
   const cli = async (args: string) => expectSuccess(args, await tryCli(args));
-  const getVm = () => createVmHelpers(replica()).vm('web');
+  const getVm = (name = 'web') => createVmHelpers(replica()).vm(name);
   const statusIncludes = async (text: string) =>
     JSON.stringify(await replica().query('cluster.status', undefined)).includes(text);
 
@@ -35,6 +42,36 @@ describe('KVM on a real host', { timeout: 2 * STEP_TIMEOUT_MS }, () => {
     const commandLine = await host.run(`xargs -0 </proc/${(await getVm()).status.pid}/cmdline`);
     for (const option of [/aio\W+io_uring/, /direct\W+(true|on)/, /iothread/]) expect(commandLine).toMatch(option);
     await cli('vm poweroff web');
+  });
+
+  it("imports and boot-tests a Proxmox VE backup within the agent's sandbox", async () => {
+    const config = 'name: shop\nmemory: 32\nscsihw: virtio-scsi-single\nscsi0: local:vm-1-disk-0,size=2M\n';
+    const devices = [{ name: 'drive-scsi0', content: Buffer.concat([tinyGuestImage()], 2 * 2 ** 20) }];
+    const backup = buildVma({ config, devices }, (parts) => createHash('md5').update(Buffer.concat(parts)).digest());
+    const file = path.join(getHosts().cluster.dir, 'shop.vma.gz');
+    writeFileSync(file, gzipSync(backup));
+    await cli(`vm import ${file} --source-is-off --start`);
+    const log = `${host.getVmDir((await getVm('shop')).metadata.id)}/console.log`;
+    await host.run(`until grep -aq '${TINY_GREETING}' ${log}; do sleep 1; done`);
+    await cli('vm poweroff shop');
+  });
+
+  it('migrates a Linux guest live to a node without vhost-net and back, and its NIC keeps working', async () => {
+    const other = await getHosts().addNode('h2');
+    await other.run('rm -f /dev/vhost-net; ip link add guests type bridge; ip link set guests up');
+    await addLinuxImage(replica());
+    await cli(`vm create linux --image ${LINUX_GUEST.image} --memory 128M --cpus 2 --network lan --node ${host.name}`);
+    const { id } = (await getVm('linux')).metadata;
+    // The two bridges are not connected, so the guest reaches the address of the host that it runs on.
+    for (const node of [host, other]) await node.run('ip address add 192.0.2.1/24 dev guests');
+    const ping = 'ip neigh flush all; until ping -c 1 192.0.2.1; do sleep 1; done';
+    await host.runInGuest(id, `ip address add 192.0.2.2/24 dev eth0; ${ping}`);
+    for (const node of [other, host]) {
+      await cli(`vm migrate linux --to ${node.name} --live-only`);
+      expect(await node.runInGuest(id, ping)).toContain('1 packets received');
+      expect((await cli('vm nic list linux')).stdout).toContain(`${node === host ? 'with' : 'without'} vhost-net`);
+    }
+    await cli('vm poweroff linux');
   });
 
   it('reports a missing /dev/kvm, and does not emulate the VM', async () => {
