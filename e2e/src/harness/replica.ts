@@ -75,7 +75,7 @@ export type Replica = ReplicaProcess & {
   readonly ensureConfig: () => void;
   readonly call: (call: HttpRequest) => Promise<HttpResponse>;
   /** Calls a tRPC query over the admin socket, which avoids the cost of starting the CLI. Throws if the call fails. */
-  readonly query: (procedure: string, input?: object) => Promise<unknown>;
+  readonly query: (procedure: string, input?: object, options?: Pick<HttpRequest, 'timeoutMs'>) => Promise<unknown>;
   /** Calls a tRPC mutation over the admin socket. Throws if the call fails. */
   readonly mutate: (procedure: string, input: object) => Promise<unknown>;
   readonly quorated: (args: readonly string[], options?: RunOptions) => Promise<CommandResult>;
@@ -147,8 +147,9 @@ export const createReplica = (group: ProcessGroup, spec: ReplicaSpec): Replica =
       writeFileSync(configFile, text, { mode: 0o600 });
     },
     call: (call) => sendHttpRequest(target, { agent, ...call }),
-    query: (procedure, input) =>
+    query: (procedure, input, options) =>
       callAdminSocket({
+        ...options,
         path: `/trpc/${procedure}${input === undefined ? '' : `?input=${encodeURIComponent(JSON.stringify(input))}`}`,
       }),
     mutate: (procedure, body) => callAdminSocket({ method: 'POST', path: `/trpc/${procedure}`, body }),

@@ -38,7 +38,7 @@ describe('passthrough on a real host', { timeout: 3 * STEP_TIMEOUT_MS }, () => {
     dir = mkdtempSync(path.join(tmpdir(), 'quorate-passthrough-'));
     for (const name of DRIVES) writeFileSync(path.join(dir, `${name}.raw`), tinyGuestImage());
     // The host would not offer a smaller disk for a pool.
-    truncateSync(path.join(dir, 'nvme.raw'), MIN_DISK_BYTES);
+    for (const name of DRIVES) truncateSync(path.join(dir, `${name}.raw`), MIN_DISK_BYTES);
   });
   afterAll(() => rmSync(dir, { recursive: true, force: true }));
 
@@ -46,7 +46,8 @@ describe('passthrough on a real host', { timeout: 3 * STEP_TIMEOUT_MS }, () => {
   const tryCli = (command: string) => replica().quorate(command.split(' '), { timeoutMs: STEP_TIMEOUT_MS });
   const cli = async (command: string): Promise<string> => expectSuccess(command, await tryCli(command)).stdout;
   const readError = async (command: string) => (await tryCli(command)).stderr.replaceAll(/\s+/g, ' ');
-  const list = async () => ListHostDevicesOutputSchema.parse(await replica().query('hostDevices.list', { name: 'h1' }));
+  const queryHost = (procedure: string) => replica().query(procedure, { name: 'h1' }, { timeoutMs: STEP_TIMEOUT_MS });
+  const list = async () => ListHostDevicesOutputSchema.parse(await queryHost('hostDevices.list'));
   const getVm = (name: string) => createVmHelpers(replica()).vm(name);
   const type = async (name: string, keys: string, until: string) =>
     host.typeInGuest((await getVm(name)).metadata.id, keys, until);
@@ -116,7 +117,7 @@ describe('passthrough on a real host', { timeout: 3 * STEP_TIMEOUT_MS }, () => {
 
   it('does not erase the drive of the stopped VM', async () => {
     await host.run('until [ -b /dev/nvme0n1 ]; do sleep 1; done; udevadm settle');
-    const { disks } = ListHostDisksOutputSchema.parse(await replica().query('hostDisks.list', { name: 'h1' }));
+    const { disks } = ListHostDisksOutputSchema.parse(await queryHost('hostDisks.list'));
     const drive = disks.find((disk) => disk.path === '/dev/nvme0n1');
     expect(drive).toMatchObject({ use: { kind: 'reserved' }, fingerprint: null });
     const selection = `--disk ${drive?.id}@${'0'.repeat(32)} --yes`;
@@ -188,7 +189,7 @@ describe('passthrough on a real host', { timeout: 3 * STEP_TIMEOUT_MS }, () => {
     await replug(['stick', 'twin'], ['twin', 'stick']);
     await waitForMissingCheck(true);
     expect(await readError('vm start usb')).toContain(`its disks are now at ${second}`);
-    const { disks } = ListHostDisksOutputSchema.parse(await replica().query('hostDisks.list', { name: 'h1' }));
+    const { disks } = ListHostDisksOutputSchema.parse(await queryHost('hostDisks.list'));
     expect(disks.find(({ id }) => id.includes('stick'))?.use).toMatchObject({ kind: 'reserved' });
 
     await cli('vm poweroff usb');
