@@ -45,7 +45,7 @@ const readHardware = async (root: string): Promise<Hardware> => {
     if (classes.includes(USB_MASS_STORAGE)) disks.push({ path, identity: `${id} ${serial}`, isUsb: true });
   }
   for (const { path } of blockDisks) {
-    // With NVMe multipath, each disk appears a second time below no device.
+    // With NVMe multipath, sysfs lists each disk a second time, outside the directory of its controller.
     const parent = all.findLast((device) => isWithin(path, device.path));
     if (parent === undefined || disks.some((disk) => isWithin(path, disk.path))) continue;
     const identity = (await Promise.all(IDENTITY_FILES.map((name) => readText(path, name)))).filter(Boolean).join(' ');
@@ -94,13 +94,16 @@ const findMismatch = (entry: Entry, entries: readonly Entry[], hardware: Hardwar
   return owner && `has the disks of the mapping ${formatSelector(owner.selector)}`;
 };
 
-/** Keeps the disks that are not visible, because a controller finds its disks some seconds after its VM has stopped. */
+/**
+ * Adds the disks of the selected hardware to an entry. The entry keeps the disks that are not visible, because a
+ * controller finds its disks some seconds after its VM has stopped.
+ */
 const addVisibleDisks = (entry: Entry, hardware: Hardware): Entry => {
   const { selector } = entry;
   const selected = findSelected(selector, hardware);
   const list = (disks: readonly Disk[]) => disks.map(({ identity }) => identity);
   const connected = hardware.disks.filter((disk) => isConnected(disk, selected));
-  // This includes a disk that has two paths, and an identity that several disks share.
+  // A disk with two paths, or with the identity of another disk, also appears elsewhere and so identifies nothing.
   const elsewhere = list(hardware.disks.filter((disk) => !connected.includes(disk)));
   // Users often move a USB disk to another controller, so it does not identify a controller.
   const identifying = list(connected.filter(({ isUsb }) => isUsb === (selector.type === 'usb')));
@@ -112,7 +115,7 @@ const addVisibleDisks = (entry: Entry, hardware: Hardware): Entry => {
   };
 };
 
-/** Creates the store. Its functions throw `RECORD_UNREADABLE`, and changes must take turns. */
+/** Creates the store. Its functions throw `RECORD_UNREADABLE`. Calls of `add` and `replace` must not overlap. */
 export const createKnownDisks = ({ stateDir, root = '/' }: Directories) => {
   const file = join(stateDir, 'devices', 'known-disks.json');
 

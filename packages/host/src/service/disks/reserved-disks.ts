@@ -8,8 +8,8 @@ import { isWithin, listSysfsDisks } from '../devices/sysfs';
 export type ReservedDisks = ReadonlyMap<string, DiskUse>;
 
 /**
- * Returns the disks that are or were connected to the reserved hardware. If a selector has no unique match, all hardware that
- * may be the device counts as reserved. `root` is "/" except in tests.
+ * Returns the disks that are or were connected to the reserved hardware. If a selector has no unique match, all
+ * hardware that may be the device counts as reserved. `root` is "/" except in tests.
  *
  * @throws AppError `RECORD_UNREADABLE` if the list of known disks is unreadable.
  */

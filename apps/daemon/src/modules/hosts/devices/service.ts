@@ -79,7 +79,7 @@ export const createDevicesServices = (context: WriterContext, { calls, listHosts
   const { resources } = context;
   const vms = createVmsStore(resources);
 
-  /** `calls` fills in the stored mappings. */
+  /** Tells a host to record the disks of its mappings. `withReservations` replaces the empty list with those mappings. */
   const recordDisks = (node: string, signal: AbortSignal) =>
     calls(node).call('recordDeviceDisks', { reserved: [] }, signal);
 
