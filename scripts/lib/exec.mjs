@@ -62,7 +62,6 @@ export function runInTerminal(
   { cwd = root, env = process.env, stdin = 'ignore', output = 'inherit', detached = true } = {},
 ) {
   return new Promise((resolve) => {
-    const child = spawn(file, args, { cwd, env, stdio: [stdin, output, output], detached });
     let lastSignalAt = Number.NEGATIVE_INFINITY;
     const forward = (signal) => {
       const now = performance.now();
@@ -70,7 +69,9 @@ export function runInTerminal(
       lastSignalAt = now;
       child.kill(signal);
     };
+    // The handlers come first. Otherwise, an early signal would end this process and leave the program running.
     for (const signal of forwardedSignals) process.on(signal, forward);
+    const child = spawn(file, args, { cwd, env, stdio: [stdin, output, output], detached });
     const finish = (status) => {
       for (const signal of forwardedSignals) process.removeListener(signal, forward);
       resolve(status);
