@@ -19,7 +19,9 @@ import { useRealHosts } from '../harness/real-hosts/use-real-hosts';
 import { expectSuccess } from '../harness/run-command';
 
 const NVME = '0000:00:10.0';
+const NIC = '0000:00:12.0';
 const USB_ID = '46f4:0001';
+const RECORDS_FILE = '/var/lib/quorate-host/devices/known-disks.json';
 const DRIVES = ['nvme', 'stick', 'twin'];
 const USB_DISK = { driver: 'usb-storage', id: 'stick', bus: 'xhci.0', drive: 'stick' };
 
@@ -27,6 +29,7 @@ const buildHardware = (dir: string): string[] => [
   ...['-machine', 'kernel-irqchip=split', '-device', 'intel-iommu,intremap=on,caching-mode=on'],
   ...DRIVES.flatMap((name) => ['-blockdev', `driver=file,node-name=${name},filename=${dir}/${name}.raw`]),
   ...['-device', 'nvme,addr=0x10,drive=nvme,serial=guest', '-device', 'qemu-xhci,addr=0x11,id=xhci'],
+  ...['-device', 'e1000e,addr=0x12,mac=52:54:00:12:34:99,romfile='],
   ...['-device', JSON.stringify({ ...USB_DISK, port: '1' }), '-qmp', `unix:${dir}/qmp,server=on,wait=off`],
 ];
 
@@ -72,7 +75,8 @@ describe('passthrough on a real host', { timeout: 3 * STEP_TIMEOUT_MS }, () => {
 
   it("lists the hardware, and rejects the host's own disk, NIC and watchdog", async () => {
     await getHosts().cluster.bootstrap();
-    host = await getHosts().addNode('h1', { qemuArgs: buildHardware(dir), kernelArgs: ['intel_iommu=on'] });
+    const kernelArgs = ['intel_iommu=on', 'module_blacklist=e1000e'];
+    host = await getHosts().addNode('h1', { qemuArgs: buildHardware(dir), kernelArgs });
     await getHosts().waitFor(async () => (await list()).devices.some(({ id }) => id === USB_ID), 'the USB disk');
     const { pciProblem, devices } = await list();
     expect(pciProblem).toBeNull();
@@ -81,6 +85,15 @@ describe('passthrough on a real host', { timeout: 3 * STEP_TIMEOUT_MS }, () => {
       const address = devices.find(({ problem }) => problem?.includes(reason))?.address;
       expect(await readError(`device create own --map h1=${address}`)).toContain(reason);
     }
+  });
+
+  it('records the slot and the serial number of a card without a driver', async () => {
+    await cli(`device create nic --map h1=${NIC}`);
+    // QEMU derives the Device Serial Number of this model from the MAC address.
+    expect(JSON.parse(await host.run(`cat ${RECORDS_FILE}`)).mappings).toMatchObject([
+      { location: '\\_SB_.PCI0/12.0=0x10d3', serial: '525400ffff123499' },
+    ]);
+    await cli('device delete nic --yes');
   });
 
   it('boots a guest from an NVMe drive, which the guest writes to', async () => {
@@ -122,7 +135,7 @@ describe('passthrough on a real host', { timeout: 3 * STEP_TIMEOUT_MS }, () => {
     expect(drive).toMatchObject({ use: { kind: 'reserved' }, fingerprint: null });
     const selection = `--disk ${drive?.id}@${'0'.repeat(32)} --yes`;
     expect(await readError(`host disk create-pool h1 one ${selection}`)).toContain('is reserved for VM pci');
-    expect(await host.run('cat /var/lib/quorate-host/devices/known-disks.json')).toMatch(/ guest"/);
+    expect(await host.run(`cat ${RECORDS_FILE}`)).toMatch(/ guest"/);
   });
 
   it('stops an idle RAID array on the drive when the VM starts', async () => {

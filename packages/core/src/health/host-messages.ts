@@ -27,10 +27,10 @@ export const hostMessages = {
   }),
   HOST_DEVICE_MISSING: (devices) => ({
     severity: 'warning',
-    title: `A PCI or USB device is missing on ${nameHosts(devices)}.`,
+    title: `A PCI or USB device is missing or cannot be identified on ${nameHosts(devices)}.`,
     impact: 'A VM that has the device cannot start. A running VM gets a USB device again when it is reconnected.',
     evidence: describeFirst(devices, ({ host, device, reason }) => `${host}, device ${device}: ${reason}`),
-    remedy: `Run "quorate host device list ${devices[0]?.host}". Connect the hardware, or change the mapping with "quorate device set ${devices[0]?.device}".`,
+    remedy: `Run "quorate host device list ${devices[0]?.host}". Connect the hardware, or change the mapping with "quorate device set ${devices[0]?.device}". To accept other hardware at the same address, remove the mapping and add it again.`,
     subject: null,
   }),
   HOST_MIRROR_DEGRADED: (mirrors) => ({

@@ -21,7 +21,7 @@ export const DeviceIdentitySchema = z.object({
   address: z.string().max(40),
   id: z.string().max(9),
   serial: z.string().max(128).optional(),
-  /** Set if the disks show that this is not the hardware of its mapping. It is a sentence without its subject. */
+  /** Set if this may not be the hardware that its mapping had. It is a sentence without its subject. */
   mismatch: HostTextSchema.optional(),
 });
 export type DeviceIdentity = z.infer<typeof DeviceIdentitySchema>;
@@ -111,7 +111,8 @@ export const matchSelector = <Device extends DeviceIdentity>(
   const expected = `${type.toUpperCase()} device at ${formatSelector(selector)}`;
   if (first === undefined) return { mismatch: `there is no ${expected}` };
   if (!hasIdentity(first)) return { mismatch: `the ${expected} was replaced by ${formatSelector(first)}` };
-  if (first.mismatch !== undefined) return { mismatch: `the ${expected} ${first.mismatch}` };
+  // A mismatch concerns the mapping that has this address, and not a mapping that finds the device at any port.
+  if (first.mismatch !== undefined && address !== undefined) return { mismatch: `the ${expected} ${first.mismatch}` };
   if (type === 'usb' && others.length > 0)
     return { mismatch: `${others.length + 1} USB devices have the ID ${id}, so a port or a serial number is required` };
   return { found: [first, ...others] };

@@ -19,6 +19,8 @@ type PciOptions = {
   readonly classCode?: string;
   readonly group?: number;
   readonly driver?: string;
+  /** The directory of the bridge above the device. */
+  readonly parent?: string;
 };
 type UsbOptions = { readonly id?: string; readonly number: number; readonly files?: Files };
 
@@ -76,24 +78,27 @@ export const createFakeKernel = () => {
   };
   return {
     ...{ kernel, openFiles, diskUses, activeDisks, links, rejected, add, link, writeFiles },
-    addPci: (address: string, { id = '1b36:0010', classCode = '010802', group, driver }: PciOptions = {}): string => {
+    addPci: (address: string, options: PciOptions = {}): string => {
+      const { id = '1b36:0010', classCode = '010802', group, driver } = options;
+      const { parent = join(root, 'sys/devices/pci0000:00') } = options;
       const [vendor, device] = id.split(':');
       const files = { vendor: `0x${vendor}\n`, device: `0x${device}\n`, class: `0x${classCode}\n` };
-      const path = add(join(root, 'sys/devices/pci0000:00'), `bus/pci/devices/${address}`, files);
+      const path = add(parent, `bus/pci/devices/${address}`, files);
       if (group !== undefined) link(join(path, 'iommu_group'), join(root, `sys/kernel/iommu_groups/${group}`));
       if (driver !== undefined) nativeDrivers.set(address, driver);
       probe('pci', address);
       return path;
     },
-    /** Plugs in a device on bus 1. The kernel gives a device a new `number` each time. */
+    /** Plugs in a device. The kernel gives a device a new `number` each time. */
     addUsb: (controller: string, port: string, { id = '46f4:0001', number, files }: UsbOptions): string => {
       const [idVendor = '', idProduct = ''] = id.split(':');
-      const attributes = { idVendor, idProduct, busnum: '1', devnum: `${number}`, bDeviceClass: '00', ...files };
-      const path = add(join(controller, 'usb1'), `bus/usb/devices/${port}`, attributes);
+      const [busnum = ''] = port.split('-');
+      const attributes = { idVendor, idProduct, busnum, devnum: `${number}`, bDeviceClass: '00', ...files };
+      const path = add(join(controller, `usb${busnum}`), `bus/usb/devices/${port}`, attributes);
       add(path, `bus/usb/devices/${port}:1.0`);
       nativeDrivers.set(`${port}:1.0`, 'usb-storage');
       probe('usb', `${port}:1.0`);
-      writeFiles(join(root, 'dev/bus/usb/001'), { [`${number}`.padStart(3, '0')]: '' });
+      writeFiles(join(root, 'dev/bus/usb', busnum.padStart(3, '0')), { [`${number}`.padStart(3, '0')]: '' });
       return path;
     },
     close: () => rmSync(root, { recursive: true, force: true }),

@@ -187,7 +187,7 @@ describe('hardware that has not moved', () => {
   });
 });
 
-it('erases no disk while the list of known disks is unreadable, and still reports the hardware', async () => {
+it('erases no disk while the list of known disks is unreadable, and reports the file with the hardware', async () => {
   const { stateDir, connect, map, listReserved, observe } = setUp();
   connect(['data'], []);
   await map(FIRST);
@@ -195,5 +195,5 @@ it('erases no disk while the list of known disks is unreadable, and still report
   expect(existsSync(file)).toBe(true);
   writeFileSync(file, '{');
   await expect(listReserved(FIRST)).rejects.toMatchObject({ code: 'RECORD_UNREADABLE' });
-  expect(await observe()).toHaveLength(2);
+  expect(matchSelector(FIRST, await observe())).toEqual({ mismatch: expect.stringContaining(file) });
 });

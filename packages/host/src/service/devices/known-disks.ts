@@ -1,4 +1,4 @@
-/** Tells identical controllers and drives apart by the disks that each mapping had. See DESIGN.md. */
+/** Distinguishes identical hardware by the disks, serial number and location that each mapping had. See DESIGN.md. */
 import { mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { isSameHardware } from '@quorate/core/compute/device-assignment';
@@ -8,6 +8,7 @@ import { matchSelector } from '@quorate/core/hosts/devices';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { z } from 'zod';
 import { VFIO_DRIVER } from './claims';
+import { readLocation, readSerial } from './identity';
 import { isWithin, listSysfsDisks, listUsbInterfaces, readSysfsDevices, readText, type SysfsDevice } from './sysfs';
 
 const EntrySchema = z.object({
@@ -16,12 +17,24 @@ const EntrySchema = z.object({
   disks: z.array(z.string()),
   /** The identities of all disks that the mapping has had. */
   history: z.array(z.string()),
+  /** See `readLocation`. It is absent for a mapping without an address, and until the hardware has been seen. */
+  location: z.string().optional(),
+  /** See `readSerial`. It is absent if identical hardware had the same number. */
+  serial: z.string().optional(),
+  /** True if the host had no identical hardware. */
+  isUnique: z.boolean().optional(),
 });
 type Entry = z.infer<typeof EntrySchema>;
 const FileSchema = z.object({ v: z.literal(1), mappings: z.array(EntrySchema) });
 
 type Disk = { readonly path: string; readonly identity: string; readonly isUsb: boolean };
-type Hardware = { readonly all: readonly SysfsDevice[]; readonly disks: readonly Disk[] };
+type Identity = Pick<Entry, 'location' | 'serial'>;
+type Hardware = {
+  readonly all: readonly SysfsDevice[];
+  readonly disks: readonly Disk[];
+  /** This map has only the devices whose vendor and device ID a mapping names. */
+  readonly identities: ReadonlyMap<SysfsDevice, Identity>;
+};
 /** `root` is "/" except in tests. */
 type Directories = { readonly stateDir: string; readonly root?: string };
 
@@ -33,7 +46,7 @@ const GUEST_DRIVERS: readonly (string | null)[] = [VFIO_DRIVER, 'usbfs'];
 const IDENTITY_FILES = ['wwid', 'device/wwid', 'device/serial'];
 
 /** A USB disk has the serial number of its USB device, which the kernel knows seconds before it finds the disk. */
-const readHardware = async (root: string): Promise<Hardware> => {
+const readHardware = async (root: string, entries: readonly Entry[] = []): Promise<Hardware> => {
   const all = await readSysfsDevices(root);
   const blockDisks = await listSysfsDisks(root);
   const disks: Disk[] = [];
@@ -51,12 +64,21 @@ const readHardware = async (root: string): Promise<Hardware> => {
     const identity = (await Promise.all(IDENTITY_FILES.map((name) => readText(path, name)))).filter(Boolean).join(' ');
     if (identity !== '') disks.push({ path, identity, isUsb: parent.type === 'usb' });
   }
-  return { all, disks };
+  const identities = new Map<SysfsDevice, Identity>();
+  for (const device of all.filter(({ id }) => entries.some(({ selector }) => selector.id === id)))
+    identities.set(device, { location: await readLocation(root, device), serial: await readSerial(device) });
+  return { all, disks, identities };
 };
 
 const findSelected = (selector: DeviceSelector, { all }: Hardware): readonly SysfsDevice[] => {
   const match = matchSelector(selector, all);
   return 'found' in match ? match.found : [];
+};
+
+/** A mapping without an address accepts its model at any port, so it has no identity. */
+const findIdentity = (selector: DeviceSelector, hardware: Hardware): Identity => {
+  const [first] = selector.address === undefined ? [] : findSelected(selector, hardware);
+  return (first && hardware.identities.get(first)) ?? {};
 };
 
 const isConnected = (disk: Disk, devices: readonly SysfsDevice[]): boolean =>
@@ -84,6 +106,32 @@ export const listCandidates = (selector: DeviceSelector, all: readonly SysfsDevi
   });
 };
 
+const listOthersOfModel = (entry: Entry, entries: readonly Entry[]): Entry[] =>
+  entries.filter((other) => other !== entry && other.selector.id === entry.selector.id);
+
+/** An unknown serial number is no mismatch, because users replace broken hardware. */
+const findExchange = (entry: Entry, entries: readonly Entry[], hardware: Hardware): string | undefined => {
+  const { serial } = findIdentity(entry.selector, hardware);
+  if (serial === undefined || entry.serial === undefined || serial === entry.serial) return;
+  const twins = listCandidates(entry.selector, hardware.all).flat();
+  const own = twins.find((device) => hardware.identities.get(device)?.serial === entry.serial);
+  if (own !== undefined) return `was replaced by identical hardware, and its serial number is now at ${own.address}`;
+  // The functions of one card share a serial number, so only a mapping that has lost its hardware counts.
+  const owner = listOthersOfModel(entry, entries).find(
+    (other) => other.serial === serial && findIdentity(other.selector, hardware).serial !== serial,
+  );
+  return owner && `has the serial number of the mapping ${formatSelector(owner.selector)}`;
+};
+
+/** A firmware update can change a location, so hardware that is and was the only one of its model is accepted anywhere. */
+const findRelocation = (entry: Entry, entries: readonly Entry[], hardware: Hardware): string | undefined => {
+  const { location = entry.location } = findIdentity(entry.selector, hardware);
+  if (entry.location === undefined || location === entry.location) return;
+  const isUnique = listCandidates(entry.selector, hardware.all).length === 1;
+  if (entry.isUnique && isUnique && listOthersOfModel(entry, entries).length === 0) return;
+  return 'is not in the slot or port that its mapping had, so it may be other hardware of the same model';
+};
+
 /** Returns a sentence without its subject if the selected hardware is not the hardware that an entry had. */
 const findMismatch = (entry: Entry, entries: readonly Entry[], hardware: Hardware): string | undefined => {
   const [moved] = findMoved(entry, hardware);
@@ -91,14 +139,26 @@ const findMismatch = (entry: Entry, entries: readonly Entry[], hardware: Hardwar
   const selected = findSelected(entry.selector, hardware);
   if (hardware.disks.some((disk) => entry.disks.includes(disk.identity) && isConnected(disk, selected))) return;
   const owner = entries.find((other) => findMoved(other, hardware).some((device) => selected.includes(device)));
-  return owner && `has the disks of the mapping ${formatSelector(owner.selector)}`;
+  if (owner !== undefined) return `has the disks of the mapping ${formatSelector(owner.selector)}`;
+  return findExchange(entry, entries, hardware) ?? findRelocation(entry, entries, hardware);
+};
+
+const recordIdentity = (selector: DeviceSelector, hardware: Hardware): Identity & Pick<Entry, 'isUnique'> => {
+  const { location, serial } = findIdentity(selector, hardware);
+  if (location === undefined) return {};
+  const candidates = listCandidates(selector, hardware.all).map(([first]) => first as SysfsDevice);
+  // Many cheap USB devices have the same serial number. The functions of one PCI card are not counted separately.
+  const holders = candidates
+    .filter((device) => hardware.identities.get(device)?.serial === serial)
+    .map(({ type, address }) => (type === 'pci' ? address.replace(/\.\d$/, '') : address));
+  return { location, serial: new Set(holders).size > 1 ? undefined : serial, isUnique: candidates.length === 1 };
 };
 
 /**
- * Adds the disks of the selected hardware to an entry. The entry keeps the disks that are not visible, because a
- * controller finds its disks some seconds after its VM has stopped.
+ * Adds the disks and the identity of the selected hardware to an entry. The entry keeps the disks that are not visible,
+ * because a controller finds its disks some seconds after its VM has stopped.
  */
-const addVisibleDisks = (entry: Entry, hardware: Hardware): Entry => {
+const recordHardware = (entry: Entry, hardware: Hardware): Entry => {
   const { selector } = entry;
   const selected = findSelected(selector, hardware);
   const list = (disks: readonly Disk[]) => disks.map(({ identity }) => identity);
@@ -109,7 +169,8 @@ const addVisibleDisks = (entry: Entry, hardware: Hardware): Entry => {
   const identifying = list(connected.filter(({ isUsb }) => isUsb === (selector.type === 'usb')));
   const limit = (identities: string[]) => [...new Set(identities)].slice(0, MAX_DISKS_PER_MAPPING);
   return {
-    selector,
+    ...entry,
+    ...recordIdentity(selector, hardware),
     disks: limit([...identifying, ...entry.disks].filter((identity) => !elsewhere.includes(identity))),
     history: limit([...list(connected), ...entry.history]),
   };
@@ -144,10 +205,10 @@ export const createKnownDisks = ({ stateDir, root = '/' }: Directories) => {
   const update = async (change: (stored: readonly Entry[]) => Entry[], isRecorded: (entry: Entry) => boolean) => {
     const stored = await load();
     const entries = change(stored);
-    const hardware = await readHardware(root);
+    const hardware = await readHardware(root, entries);
     const mappings = entries.map((entry) =>
       isRecorded(entry) && findMismatch(entry, entries, hardware) === undefined
-        ? addVisibleDisks(entry, hardware)
+        ? recordHardware(entry, hardware)
         : entry,
     );
     if (JSON.stringify(mappings) === JSON.stringify(stored)) return;
@@ -160,7 +221,7 @@ export const createKnownDisks = ({ stateDir, root = '/' }: Directories) => {
     readDevices: async (selectors: readonly DeviceSelector[] = []): Promise<SysfsDevice[]> => {
       const entries = addSelectors(await load(), selectors);
       if (entries.length === 0) return readSysfsDevices(root);
-      const hardware = await readHardware(root);
+      const hardware = await readHardware(root, entries);
       const mismatches = new Map(
         entries.flatMap((entry) => {
           const mismatch = findMismatch(entry, entries, hardware);

@@ -2,7 +2,7 @@
 import { uptime } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { AppError } from '@quorate/core/errors/app-error';
+import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import {
   type DeviceClaim,
   type DeviceIdentity,
@@ -35,6 +35,7 @@ export const CLAIM_GRACE_MS = 300_000;
 /** After a boot, a controller may take this long to find its disks. */
 export const DISK_SCAN_MS = 60_000;
 const DISK_SCAN_POLL_MS = 250;
+const MAX_MISMATCH_LENGTH = 200;
 const NO_IOMMU =
   'The host has no active IOMMU. Enable VT-d or AMD-Vi in its firmware, add intel_iommu=on to the kernel command line for an Intel CPU, and reboot.';
 
@@ -79,8 +80,11 @@ export const startDevices = (
     sweep,
     /** Lists the hardware that exists. The result does not change when a VM starts or stops. */
     observe: async (): Promise<DeviceIdentity[]> => {
-      // An unreadable file must not hide the other topics of the report. The other operations throw its error.
-      const all = await knownDisks.readDevices().catch(() => readSysfsDevices(kernel.root));
+      // An unreadable file must not hide the other topics of the report, so the mappings' health check reports it.
+      const all = await knownDisks.readDevices().catch(async (error: unknown) => {
+        const mismatch = `cannot be verified, because ${toAppError(error).message}`.slice(0, MAX_MISMATCH_LENGTH);
+        return (await readSysfsDevices(kernel.root)).map((device) => ({ ...device, mismatch }));
+      });
       return selectListed(all).map((device) => DeviceIdentitySchema.parse(device));
     },
   };
@@ -126,8 +130,11 @@ const release = async ({ kernel, store }: Deps, claim: Claim): Promise<void> => 
 const claimDevice = async (deps: Deps, request: ClaimRequest, getUptimeMs: () => number): Promise<DeviceClaim> => {
   const { kernel, store, knownDisks, logger } = deps;
   const { vm, slot, selector } = request;
-  while (getUptimeMs() < DISK_SCAN_MS && (await knownDisks.isUndecided(selector))) await sleep(DISK_SCAN_POLL_MS);
-  const all = await knownDisks.readDevices([selector]);
+  // Without an address, the ID and the serial number alone select the hardware, so the records do not matter.
+  const hasAddress = selector.address !== undefined;
+  while (hasAddress && getUptimeMs() < DISK_SCAN_MS && (await knownDisks.isUndecided(selector)))
+    await sleep(DISK_SCAN_POLL_MS);
+  const all = hasAddress ? await knownDisks.readDevices([selector]) : await readSysfsDevices(kernel.root);
   const match = matchSelector(selector, all);
   if ('mismatch' in match) throw new AppError('DEVICE_MISSING', { message: match.mismatch });
   const { found: devices } = match;
