@@ -13,7 +13,8 @@ import { createSignInPage } from '../pages/sign-in-page';
 import type { OpenPage } from './testing/browser-fixtures';
 import { test } from './testing/drill-fixtures';
 
-const UI_TIMEOUT_MS = 15_000;
+/** Each return from the provider loads the whole dashboard, while the service worker may still be caching all pages. */
+const UI_TIMEOUT_MS = 60_000;
 
 test.use({ clusterOptions: { name: 'oidc', count: 3, founders: 3, block: 39, first: 41 } });
 
