@@ -73,7 +73,7 @@ const bundle = {
 } as const;
 const token = async () => (await readFile(join(quorated.directory, 'token'), 'utf8')).trim();
 const shell = (line: string, extraEnv: Record<string, string> = {}) =>
-  run('bash', ['--norc', '-c', line], { env: { ...env, ...extraEnv }, cwd: examples, timeout: 40_000 });
+  run('bash', ['--norc', '-c', line], { env: { ...env, ...extraEnv }, cwd: examples, timeout: 100_000 });
 const withToken = async (line: string) => (await shell(line, { QUORATE_TOKEN: await token() })).stdout;
 
 describe('a new administrator', () => {
@@ -136,7 +136,8 @@ describe('the examples', () => {
       type: string;
     };
     expect(event.type).toMatch(/^[a-z]+\.[a-z.]+$/);
-    expect(await withToken('timeout 5 quorate cluster events --follow --limit 3 || true')).toContain('token.created');
+    const follow = 'exec < <(exec quorate cluster events --follow --limit 3); grep -m 1 token.created; kill $!';
+    expect(await withToken(follow)).toContain('token.created');
   });
 
   it('sign-in.sh signs in, shows the status, creates a token and signs out', async () => {

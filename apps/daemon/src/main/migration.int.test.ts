@@ -441,6 +441,7 @@ describe.skipIf(installedQemu === null)('a migrated VM', { tags: ['extended'], t
     await qmp.run('migrate-set-parameters', { 'downtime-limit': 1 });
     let differentPages = Number.NaN;
     failpointActions.set('migration.transferred', () => {
+      qmp.close();
       differentPages = countDifferentPages(['r0', 'h1'].map(getVmDir), 16 * MIB);
     });
     const waitForRound = (round: number) =>
@@ -458,7 +459,11 @@ describe.skipIf(installedQemu === null)('a migrated VM', { tags: ['extended'], t
       await waitForRound(5);
       await qmp.run('migrate-set-parameters', { 'downtime-limit': 60_000 });
     };
-    await Promise.all([expectTaskSucceeds('migrate', options), allowSwitchover().finally(qmp.close)]);
+    // The transfer can finish, and close the connection, before QEMU's last response was read.
+    const unlessTransferred = (error: unknown) => (Number.isNaN(differentPages) ? Promise.reject(error) : undefined);
+    await Promise.all([expectTaskSucceeds('migrate', options), allowSwitchover().catch(unlessTransferred)]).finally(
+      qmp.close,
+    );
     return differentPages;
   };
   const bootMemoryWriter = async (node: string): Promise<void> => {

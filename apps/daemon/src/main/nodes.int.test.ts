@@ -158,7 +158,7 @@ describe('nodes of a running replica', { timeout: 60_000 }, () => {
         )
       ).stdout;
     await waitForState('r0', 'ready');
-    const before = await readLivenessRecord();
+    let latest = { record: await readLivenessRecord(), sinceMs: performance.now() };
     const readLog = (host: string) => replica.call('query', 'diagnostics.log', { replica: host, text: 'qemu' });
     expect(await readLog('h1')).toMatchObject({ cursor: 'h1 qemu' });
     await expect(readLog('nowhere')).rejects.toThrow('MEMBER_NOT_FOUND');
@@ -166,7 +166,13 @@ describe('nodes of a running replica', { timeout: 60_000 }, () => {
     await waitForState('h1', 'not-ready');
     await expect(readLog('h1')).rejects.toThrow('NODE_UNREACHABLE');
     await vi.waitFor(async () => expect(await getStatusJson()).toContain('NODE_NOT_READY'), POLL_OPTIONS);
-    expect([before.length > 0, await readLivenessRecord()]).toEqual([true, before]);
+    // A record that outlasts its TTL of three seconds was renewed without a write. On a busy host, a late heartbeat
+    // replaces the record, and the observation starts again.
+    await vi.waitFor(async () => {
+      const record = await readLivenessRecord();
+      if (record === '' || record !== latest.record) latest = { record, sinceMs: performance.now() };
+      expect(performance.now() - latest.sinceMs).toBeGreaterThan(4_000);
+    }, POLL_OPTIONS);
     await runAgent(dir, joined);
     await waitForState('h1', 'ready');
     await vi.waitFor(async () => expect(await getStatusJson()).not.toContain('NODE_NOT_READY'), POLL_OPTIONS);

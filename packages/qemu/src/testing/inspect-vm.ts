@@ -18,12 +18,15 @@ require('node:readline').createInterface({ input: socket }).on('line', (line) =>
   if (id === 1) process.exit(0);
 });`;
 
-/** Runs a QMP command and blocks until it is done, so that a failpoint can hold its job meanwhile. */
+/**
+ * Runs a QMP command and blocks until it is done, so that a failpoint can hold its job meanwhile. The monitor serves one
+ * client at a time, so the caller must close its own connection first.
+ */
 const runQmpSync = (dir: string, command: string, args: object): void =>
   void execFileSync(
     process.execPath,
     ['-e', QMP_CLIENT, JSON.stringify({ execute: command, arguments: args, id: 1 })],
-    { cwd: dir },
+    { cwd: dir, timeout: 60_000 },
   );
 
 /** Creates an empty file that QEMU can write, also when it runs as another user. Returns the file's name. */
