@@ -1,12 +1,12 @@
-// Checks that the repository paths in Markdown files exist. The changelog and the decision records are exempt, because
-// they describe earlier versions.
+// Checks that the repository paths in Markdown files exist. The decision records are exempt, because they describe
+// earlier designs.
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { readDocuments, stripCodeBlocks } from './documents.mjs';
 import { root } from './paths.mjs';
 
-const HISTORICAL_DOCUMENT = /^CHANGELOG\.md$|^docs\/decisions\//;
+const HISTORICAL_DOCUMENT = /^docs\/decisions\//;
 const REPOSITORY_PATH = /^(?:apps|packages|scripts|e2e|deploy|docs|integrations)\//;
 /** Matches from the first path segment that contains a wildcard or a placeholder, such as `*.ts` or `<name>`. */
 const VARIABLE_SUFFIX = /[^/]*[*<{…].*$/;

@@ -35,12 +35,8 @@ export type Step = {
 /** A sequence of steps that runs on four new hosts. */
 export type Scenario = { readonly name: string; readonly steps: readonly Step[] };
 
-/**
- * Splits a code block into commands, removing comments and joining continuation lines. A script with a shebang counts
- * as one command.
- */
+/** Splits a code block into commands, removing comments and joining continuation lines. */
 const splitCommands = (block: string): readonly string[] => {
-  if (block.startsWith('#!')) return [block];
   const lines = block
     .replaceAll(/ *\\\n */g, ' ')
     .replaceAll(/(?:^| +)# .*/gm, '')

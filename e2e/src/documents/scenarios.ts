@@ -117,8 +117,7 @@ const members: readonly Step[] = [
   run(0, 'quorate cluster leader transfer quorate-1', {
     after: `soon 'q $url/v1/cluster/leader | jq -e ".leader.name == \\"quorate-1\\""'`,
   }),
-  run(0, 'q $url/v1/cluster/leader -d', { before: 'member quorate-0' }),
-  run(0, ['q -X POST $url/v1/cluster/leader', 'quorate cluster leader transfer']),
+  run(0, 'quorate cluster leader transfer'),
   stalledLearner,
   // This test needs a stalled learner, because a learner that has caught up is promoted automatically before the
   // command could run.
@@ -139,14 +138,6 @@ const members: readonly Step[] = [
     `q -X DELETE ${MEMBER_URL}`,
     ...['a30', '42f', 'quorate-2 --yes'].map((member) => `quorate cluster member remove ${member}`),
   ].flatMap((remove) => [...rejoinThirdReplica, ...stopThirdReplica, run(0, remove, { after: 'voters 2' })]),
-  setUp(
-    0,
-    `ssh-keygen -qN '' -f /root/.ssh/id_ed25519; cp /root/.ssh/*.pub key; echo 10.0.0.13 n3.test >> /etc/hosts; ssh-keyscan n3.test > /root/.ssh/known_hosts`,
-  ),
-  setUp(3, 'wipe; install -D -m 0600 key /root/.ssh/authorized_keys'),
-  ...[/n3: joined/, /n3: is a voter/].map((expectedOutput) =>
-    run(0, '#!/usr/bin/env bash', { before: 'CA_FILE=cluster-ca.crt; set -- $url n3.test', expectedOutput }),
-  ),
 ];
 
 const ENQUEUE_WEBHOOK = `quorate job enqueue http.request --payload '{"url": "https://example.net/hook"`;

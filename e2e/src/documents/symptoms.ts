@@ -38,7 +38,7 @@ const GROUPS: readonly SymptomGroup[] = [
         cause:
           'The host or its daemon has failed. The cluster keeps working while it has a quorum, but tolerates one less failure.',
         fix: 'Restart the replica. If the host is permanently lost, run `quorate cluster member remove NAME` and add a new replica.',
-        guide: 'guides/replace-a-replica',
+        guide: 'guides/replace-a-host#remove-a-replica',
       },
       {
         symptom: 'All writes fail with NO_SPACE',
@@ -50,7 +50,7 @@ const GROUPS: readonly SymptomGroup[] = [
         symptom: 'The cluster does not resume after a power failure or a network change',
         cause: 'The replicas are waiting for each other, or their IP addresses have changed.',
         fix: 'Start all replicas, in any order. If `quorate status` reports changed addresses, run `sudo quorated address set NAME=ADDRESS`.',
-        guide: 'guides/change-ip-addresses',
+        guide: 'guides/host-networking#change-the-ip-addresses-of-replicas',
       },
     ],
   },
@@ -68,7 +68,7 @@ const GROUPS: readonly SymptomGroup[] = [
         symptom: 'The CLI fails with DAEMON_UNREACHABLE on a replica',
         cause: 'The daemon is not running, or your user cannot access the admin socket.',
         fix: 'Check the daemon with `systemctl status quorated`. If the daemon is running, repeat the command with `sudo`.',
-        guide: 'guides/restart-a-replica#troubleshooting',
+        guide: 'guides/hosts#if-a-replica-does-not-become-ready',
       },
       {
         symptom: 'A new host cannot join the cluster',

@@ -1,6 +1,6 @@
 /**
  * Runs a cluster until its first S3 Object Locks have ended, destroys the site, attacks the bucket with the cluster's
- * own access key, and recovers the site as docs/guides/object-lock.md describes.
+ * own access key, and recovers the site as docs/guides/backup-protection.md describes.
  */
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';

@@ -34,7 +34,7 @@ const runGuide = async (name: string): Promise<void> => {
 
 describe.skipIf(!hasPrograms)('stock age (skipped without age or jq)', { tags: ['extended'], timeout: 60_000 }, () => {
   it('extracts the keys from a recovery kit', async () => {
-    await runGuide('recovery-kit.md');
+    await runGuide('off-site-backups.md');
     const files = ['cluster-ca.crt', 'cluster-ca.key', 'cluster.key'];
     const texts = await Promise.all(files.map((name) => readFile(join(directory, name), 'utf8')));
     expect(texts).toEqual([kitContent.caCert, kitContent.caKey, kitContent.clusterKey].map((text) => `${text}\n`));

@@ -78,7 +78,7 @@ export const routes: readonly Route[] = [
     label: 'Images',
     icon: Disc,
     key: 'i',
-    help: 'guides/storage-and-images',
+    help: 'guides/images',
     page: createLazyComponent(() => import('./images/images-route').then((file) => file.ImagesRoute)),
   },
   {
@@ -102,7 +102,7 @@ export const routes: readonly Route[] = [
     label: 'Storage',
     icon: HardDrive,
     key: 'p',
-    help: 'guides/storage-and-images',
+    help: 'guides/storage-pools',
     page: createLazyComponent(() => import('./storage/storage-route').then((file) => file.StorageRoute)),
   },
   {
@@ -126,7 +126,7 @@ export const routes: readonly Route[] = [
     label: 'Replicas',
     icon: Boxes,
     key: 'm',
-    help: 'guides/replace-a-replica',
+    help: 'guides/replica-roles',
     page: createLazyComponent(() => import('./replicas/replicas-route').then((file) => file.ReplicasRoute)),
   },
   {
@@ -190,7 +190,7 @@ export const routes: readonly Route[] = [
     label: 'Files',
     icon: File,
     key: 'f',
-    help: 'guides/replicated-files',
+    help: 'guides/key-value-store#replicated-files',
     page: createLazyComponent(() => import('./files/files-route').then((file) => file.FilesRoute)),
   },
   {
@@ -214,7 +214,7 @@ export const routes: readonly Route[] = [
     label: 'Diagnostics',
     icon: Activity,
     key: 'd',
-    help: 'guides/logs-and-diagnostics',
+    help: 'guides/monitoring#logs-and-diagnostics',
     page: createLazyComponent(() => import('./diagnostics/diagnostics-route').then((file) => file.DiagnosticsRoute)),
   },
   {
@@ -238,7 +238,7 @@ export const routes: readonly Route[] = [
     label: 'Downloads',
     icon: Download,
     key: 'z',
-    help: 'guides/api-and-automation#use-the-cli-in-scripts',
+    help: 'guides/cli-scripts',
     page: createLazyComponent(() => import('./downloads/downloads-route').then((file) => file.DownloadsRoute)),
   },
   {

@@ -1,7 +1,7 @@
 /**
  * The budgets of a project, which bound its share of everything that projects have in common. Unlike a quota, a budget
  * has a default. The project's spec and status, the CLI, the dashboard and the metrics derive from this table, and
- * `docs/guides/budgets.md` must list every entry.
+ * `docs/guides/projects.md` must list every entry.
  */
 import { z } from 'zod';
 import { AppError } from '../errors/app-error';

@@ -1,6 +1,6 @@
 /**
  * How a migration, a drain or a rebalance treats a VM, and which of those methods need the user's consent. See
- * docs/guides/vm-downtime.md.
+ * docs/guides/vm-migration.md.
  */
 import { z } from 'zod';
 import { AppError } from '../errors/app-error';

@@ -50,7 +50,7 @@ contains the response schemas.
   \`problem\`.
 - **Startup and shutdown.** A replica returns 503 \`STARTING\` while it starts and 503 \`STOPPING\` while it stops. Retry the request on
   another replica.
-- **Rate limits.** Each IP address can send 12,000 unauthenticated requests per minute. The requests of project members are limited by [budgets](../guides/budgets.md). A response with status 429 has a \`Retry-After\` header.
+- **Rate limits.** Each IP address can send 12,000 unauthenticated requests per minute. The requests of project members are limited by [budgets](../guides/projects.md#budgets). A response with status 429 has a \`Retry-After\` header.
 `;
 
 const renderEndpointTable = (): string => {

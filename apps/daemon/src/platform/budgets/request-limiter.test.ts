@@ -81,6 +81,6 @@ describe('open requests', () => {
 });
 
 it('has every budget in the guide', () => {
-  const guide = readFileSync(new URL('../../../../../docs/guides/budgets.md', import.meta.url), 'utf8');
+  const guide = readFileSync(new URL('../../../../../docs/guides/projects.md', import.meta.url), 'utf8');
   expect(BUDGET_NAMES.filter((name) => !guide.includes(`| \`${name}\` |`))).toEqual([]);
 });

@@ -10,7 +10,7 @@ const catalog = listCatalog('admin');
 describe('the command palette', () => {
   it.each([
     ['migrate', '/vms'],
-    ['live migration', 'guides/virtual-machines'],
+    ['live migration', 'guides/vm-migration'],
     ['resize', 'guides/virtual-machines'],
     ['reboot', '/vms'],
     ['shutdown', '/vms'],
@@ -29,8 +29,8 @@ describe('the command palette', () => {
     ['notification', '/alerts?new=1'],
     ['slack', '/alerts?new=1'],
     ['email', '/alerts?new=1'],
-    ['cloud-init', 'guides/virtual-machines'],
-    ['vnc', 'guides/vm-console'],
+    ['cloud-init', 'guides/cloud-init'],
+    ['vnc', 'guides/vm-access#vnc-and-serial-consoles'],
     ['defrag', 'troubleshooting/full-or-corrupt-database'],
     ['cordon', '/hosts'],
     ['learner', '/replicas'],
@@ -52,7 +52,7 @@ describe('the command palette', () => {
 
   it('links only to pages and guides that exist', () => {
     const guideExists = (address: string): boolean => {
-      const file = address === '' || address.endsWith('/') ? `${address}README.md` : `${address}.md`;
+      const file = address === '' || address.endsWith('/') ? `${address}README.md` : `${address.split('#')[0]}.md`;
       return existsSync(new URL(`../../../../../docs/${file}`, import.meta.url));
     };
     const broken = catalog.filter(({ address, isGuide }) =>

@@ -101,16 +101,16 @@ export const ACTIONS: readonly PaletteLink[] = [
 
 /** Documentation for the terms that users search for. The address is relative to `/docs/`. */
 export const GUIDES: readonly PaletteLink[] = [
-  ['Live migration', 'guides/virtual-machines', 'migrate move vm vmotion'],
+  ['Live migration', 'guides/vm-migration', 'migrate move vm vmotion'],
   ['Resize a VM or its disk', 'guides/virtual-machines', 'grow extend enlarge vcpu cpu memory ram', 'member'],
-  ['Add or detach a VM disk', 'guides/vm-disks', 'hotplug hot-plug iops cdrom rescue', 'member'],
-  ['Configure a VM with cloud-init', 'guides/virtual-machines', 'cloudinit ssh keys user password', 'member'],
+  ['Add or detach a VM disk', 'guides/vm-hardware#disks-and-cd-drives', 'hotplug hot-plug iops cdrom rescue', 'member'],
+  ['Configure a VM with cloud-init', 'guides/cloud-init', 'cloudinit ssh keys user password', 'member'],
   ['VM high availability (HA) and failover', 'guides/vm-high-availability', 'fencing watchdog split brain'],
   ['Moving from Proxmox VE', 'guides/moving-from-proxmox', 'pve vzdump vma qm'],
   ['Replicated storage guide', 'guides/replicated-storage', 'ceph osd monitor shared hyperconverged'],
-  ['VM placement and anti-affinity', 'guides/vm-placement', 'scheduler selector overcommit rebalance'],
-  ['SSH and port forwarding by VM name', 'guides/ssh', 'scp tunnel ansible', 'member'],
-  ['VNC and serial consoles', 'guides/vm-console', 'novnc terminal screen', 'member'],
+  ['VM placement and anti-affinity', 'guides/vm-migration#vm-placement', 'scheduler selector overcommit rebalance'],
+  ['SSH and port forwarding by VM name', 'guides/vm-access#ssh-and-port-forwarding', 'scp tunnel ansible', 'member'],
+  ['VNC and serial consoles', 'guides/vm-access#vnc-and-serial-consoles', 'novnc terminal screen', 'member'],
   ['Virtual IP (VIP) and failover', 'guides/virtual-ip', 'floating keepalived vrrp'],
   ['Single sign-on (SSO, OIDC)', 'guides/authentication', 'openid oauth keycloak identity provider login'],
   ['Two-factor authentication (2FA)', 'guides/authentication', 'mfa totp passkey'],
@@ -119,7 +119,7 @@ export const GUIDES: readonly PaletteLink[] = [
   ['Roll back the cluster to a backup', 'guides/restore-a-cluster', 'rollback restore undo'],
   ['Roll back a VM to a snapshot', 'guides/virtual-machines', 'rollback revert', 'member'],
   ['Roll back an upgrade', 'guides/upgrade', 'rollback downgrade'],
-  ['Continuous backup', 'guides/continuous-backup', 'rpo'],
+  ['Continuous backup', 'guides/off-site-backups#continuous-backup', 'rpo'],
   [
     'Defragment the etcd database',
     'troubleshooting/full-or-corrupt-database',

@@ -126,7 +126,8 @@ const Details = ({
         {PHASES[phase].label}
       </StatusLabel>
       <span className="max-w-prose text-soft">
-        {PHASES[phase].text} <DocumentLink to="guides/acme-certificates">Read the ACME guide</DocumentLink>
+        {PHASES[phase].text}{' '}
+        <DocumentLink to="guides/tls-certificates#acme-certificates">Read the ACME guide</DocumentLink>
       </span>
     </p>
     {failure && (

@@ -264,7 +264,7 @@ const MountNfsDialog = ({ onNfsResult, onClose }: NfsProps) => {
     >
       <NameField control={control} name="pool" />
       <FormText control={control} name="source" label="Export" mono required placeholder="nas:/srv/vms" />
-      <DocumentLink to="guides/nfs">How to export a directory</DocumentLink>
+      <DocumentLink to="guides/nfs-and-ceph#nfs-storage">How to export a directory</DocumentLink>
     </FormDialog>
   );
 };

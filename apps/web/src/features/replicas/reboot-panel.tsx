@@ -19,7 +19,10 @@ export const RebootPanel = ({ name }: { readonly name: string }) => {
   const member = usePageContext().status.members.find((candidate) => candidate.name === name);
   return (
     member && (
-      <Panel title="Reboot check" actions={<DocumentLink to="guides/maintenance-mode">Maintenance guide</DocumentLink>}>
+      <Panel
+        title="Reboot check"
+        actions={<DocumentLink to="guides/hosts#check-whether-a-reboot-is-safe">Maintenance guide</DocumentLink>}
+      >
         <RebootVerdict id={member.id} />
       </Panel>
     )

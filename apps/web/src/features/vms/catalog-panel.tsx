@@ -240,7 +240,7 @@ const CatalogDialog = ({ catalog, names = [], onClose }: CatalogDialogProps) => 
         }
       />
       <FormTextArea control={control} name="images" label="Custom images" rows={6} hint="An optional JSON list." />
-      <DocumentLink to="guides/image-catalog">Read about the format of the list</DocumentLink>
+      <DocumentLink to="guides/images#add-a-catalog">Read about the format of the list</DocumentLink>
     </FormDialog>
   );
 };

@@ -183,7 +183,8 @@ export const PlacementSection = ({ draft }: { readonly draft: VmDraft }) => {
       <details>
         <summary className="w-fit rounded-sm font-medium text-accent select-none">Placement rules</summary>
         <p className="my-3 text-xs text-soft">
-          Enter one label selector per line. <DocumentLink to="guides/vm-placement">About placement rules</DocumentLink>
+          Enter one label selector per line.{' '}
+          <DocumentLink to="guides/vm-migration#vm-placement">About placement rules</DocumentLink>
         </p>
         <div className="grid items-start gap-3 sm:grid-cols-2">
           {PLACEMENT_RULES.map(([name, label, placeholder, hint]) => (

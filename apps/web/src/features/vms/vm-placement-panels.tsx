@@ -42,7 +42,7 @@ export const VmPlacementPanels = ({ vm }: { readonly vm: Vm }) => {
   const [editedVm, setEditedVm] = useState<Vm | null>(null);
   const actions = (
     <>
-      <DocumentLink to="guides/vm-placement" className="text-xs text-soft underline underline-offset-4">
+      <DocumentLink to="guides/vm-migration#vm-placement" className="text-xs text-soft underline underline-offset-4">
         How to set rules
       </DocumentLink>
       <Button size="small" icon={Pencil} disabledReason={disabledReason} onClick={() => setEditedVm(vm)}>
