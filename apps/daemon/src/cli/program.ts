@@ -77,6 +77,7 @@ Examples:
   program.addCommand(recoveryKitCommand());
   program.addCommand(installCommand());
   program.addCommand(installRecommendedCommand());
+  program.addCommand(installerCommand());
   program.addCommand(uninstallCommand());
   program
     .command('version')
@@ -142,6 +143,15 @@ const installRecommendedCommand = (): Command =>
         const host = { env: readEnvironment(), isRoot: process.getuid?.() === 0, aptArgs, write };
         await ensureFeaturePackages(host, RECOMMENDED_PACKAGES);
       }),
+    );
+
+const installerCommand = (): Command =>
+  new Command('installer')
+    .description('Install Debian and Quorate on the disks of this host. Only the installer image runs this command.')
+    .option('--unattended', 'read the settings from the answer file instead of asking for them')
+    .addHelpText('after', '\nExample:\n  quorated installer')
+    .action((options: { unattended?: boolean }) =>
+      runCommand(async () => (await import('./installer')).runInstaller(options)),
     );
 
 const backupCommand = (): Command =>
