@@ -1,10 +1,20 @@
 // `npm run package [-- --out DIR]`: builds the release files, which are the Debian packages, archives, CLI, client
 // library, SBOM and checksums. The build is reproducible: the same commit produces identical files.
-import { chmodSync, copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { gzipSync } from 'node:zlib';
 import { capture, which } from './lib/exec.mjs';
+import { buildIso, prepareIso } from './lib/iso.mjs';
 import { withSetupLock } from './lib/lock.mjs';
 import { switchToPinnedNode } from './lib/node.mjs';
 import { root, stateDir } from './lib/paths.mjs';
@@ -12,7 +22,7 @@ import { SetupProblem } from './lib/problem.mjs';
 import { publishRelease, removePreviousRelease } from './lib/publish-release.mjs';
 import { chooseEtcdToPack, nodeVersionWarning, requireSelfContainedNode } from './lib/runtime.mjs';
 import { printProblem, setup } from './lib/setup.mjs';
-import { stageBundledNode, stageInstallation, stageProgram, stageRuntime } from './lib/stage.mjs';
+import { stageAppliance, stageBundledNode, stageInstallation, stageProgram, stageRuntime } from './lib/stage.mjs';
 
 /** EX_USAGE from sysexits(3): the command line is invalid. */
 const exitUsage = 64;
@@ -25,17 +35,18 @@ const releaseDir = join(workDir, 'release');
 
 const log = (line) => process.stdout.write(`setup   ${line}\n`);
 
-const outDir = readArguments();
+const { outDir, hasIso, repository } = readArguments();
 await switchToPinnedNode();
 try {
   if (`${outDir}/`.startsWith(`${workDir}/`))
     throw new SetupProblem(`--out must not be in ${workDir}`, { detail: 'Every build deletes that directory.' });
   requireTools();
+  const iso = hasIso ? { aptSource: await prepareIso(repository, { log }) } : undefined;
   await requireSelfContainedNode();
   const etcd = await withSetupLock({ log, work: () => chooseEtcdToPack({ log }) });
   await setup({ etcd: false });
   log(`packaging Node.js ${nodeVersion} and etcd ${etcd.version} from ${etcd.bin}`);
-  await makePackages(etcd);
+  await makePackages(etcd, iso);
   for (const warning of [nodeVersionWarning(), etcd.warning]) {
     if (warning !== undefined) process.stderr.write(`\nwarning: ${warning}\n`);
   }
@@ -46,9 +57,21 @@ try {
 
 function readArguments() {
   try {
-    return resolve(parseArgs({ options: { out: { type: 'string', default: defaultOutDir } } }).values.out);
+    const { values } = parseArgs({
+      options: {
+        out: { type: 'string', default: defaultOutDir },
+        iso: { type: 'boolean', default: false },
+        'repository-url': { type: 'string' },
+        'repository-key': { type: 'string' },
+      },
+    });
+    const repository = { url: values['repository-url'], keyFile: values['repository-key'] };
+    if (!values.iso && (repository.url ?? repository.keyFile) !== undefined)
+      throw new Error('--repository-url and --repository-key require --iso');
+    return { outDir: resolve(values.out), hasIso: values.iso, repository };
   } catch (error) {
-    process.stderr.write(`${error.message}\nUsage: npm run package [-- --out DIR]\n`);
+    const usage = 'npm run package -- [--out DIR] [--iso [--repository-url URL --repository-key FILE]]';
+    process.stderr.write(`${error.message}\nUsage: ${usage}\n`);
     process.exit(exitUsage);
   }
 }
@@ -62,7 +85,7 @@ function requireTools() {
   });
 }
 
-async function makePackages(etcd) {
+async function makePackages(etcd, iso) {
   const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
   const [commit, builtAt] = (await run('git', ['log', '-1', '--format=%H %ct'])).trim().split(' ');
   // dpkg-deb reads this variable, and `tar` below uses it as the modification time.
@@ -93,10 +116,20 @@ async function makePackages(etcd) {
   copyFileSync(join(program, 'quorate-client.tgz'), join(releaseDir, `quorate-client-${version}.tgz`));
   writeFileSync(join(releaseDir, `quorate-${version}.cdx.json`), await billOfMaterials());
 
+  if (iso !== undefined) await makeIso({ ...iso, version, etcdVersion: etcd.version });
   if (outDir === defaultOutDir) removePreviousRelease(outDir);
   const files = publishRelease(releaseDir, outDir);
   rmSync(workDir, { recursive: true, force: true });
   process.stdout.write(`${files.join('\n')}\n`);
+}
+
+/** Only the image's hosts need the package quorate-appliance, so the other builds omit it. */
+async function makeIso({ aptSource, version, etcdVersion }) {
+  const appliance = join(workDir, 'appliance');
+  stageAppliance(appliance);
+  await makeDeb(appliance, { name: 'quorate-appliance', version, architecture: 'all', etcdVersion });
+  const packages = readdirSync(releaseDir).flatMap((name) => (name.endsWith('.deb') ? join(releaseDir, name) : []));
+  await buildIso({ packages, aptSource, workDir, outputPrefix: join(releaseDir, `quorate-${version}-amd64`), log });
 }
 
 /** Runs tar with options that make the archive reproducible. */
@@ -129,11 +162,11 @@ async function makeDeb(dir, { name, version, architecture, etcdVersion }) {
     join(control, 'control'),
     `Package: ${name}\nVersion: ${version}\nArchitecture: ${architecture}\nMaintainer: ${maintainer}\n${fields}\n`,
   );
-  for (const script of ['preinst', 'postinst', 'prerm', 'postrm']) {
+  for (const script of ['preinst', 'postinst', 'prerm', 'postrm', 'triggers']) {
     const source = join(root, `deploy/debian/${name}.${script}`);
     if (!existsSync(source)) continue;
     writeFileSync(join(control, script), readFileSync(source, 'utf8').replaceAll('@ETCD_VERSION@', etcdVersion));
-    chmodSync(join(control, script), 0o755);
+    chmodSync(join(control, script), script === 'triggers' ? 0o644 : 0o755);
   }
   await run('dpkg-deb', [
     '--root-owner-group',

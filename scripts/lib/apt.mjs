@@ -77,6 +77,12 @@ export async function findMirrors() {
   return mirrors;
 }
 
+/** Returns the base URL of the host's mirror for security updates, or undefined if it has none. */
+export async function findSecurityMirror() {
+  const { stdout } = await capture('apt-get', ['update', '--print-uris']);
+  return /^'([^']+\/)dists\/[a-z]+-security\/InRelease'/m.exec(stdout)?.[1];
+}
+
 /**
  * Extracts the mirrors from apt's output.
  *

@@ -60,6 +60,20 @@ export function stageInstallation(dir, program) {
   copyFileSync(join(installDir, 'LICENSE'), join(doc, 'copyright'));
 }
 
+/** Creates `dir`/usr with the files of the package quorate-appliance. */
+export function stageAppliance(dir) {
+  const source = join(root, 'deploy/appliance');
+  const unitDir = join(dir, 'usr/lib/systemd/system');
+  const programDir = join(dir, 'usr/lib/quorate-appliance');
+  const doc = join(dir, 'usr/share/doc/quorate-appliance');
+  for (const entry of [unitDir, programDir, doc]) mkdirSync(entry, { recursive: true });
+  for (const name of readdirSync(source)) {
+    if (/\.(path|service|target|timer)$/.test(name)) copyFileSync(join(source, name), join(unitDir, name));
+    else copyExecutable(join(source, name), join(programDir, name));
+  }
+  copyFileSync(join(root, 'LICENSE'), join(doc, 'copyright'));
+}
+
 /**
  * Creates `dir`/usr with the files of the package quorate-runtime.
  *
