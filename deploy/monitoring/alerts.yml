@@ -115,7 +115,7 @@ groups:
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: "A mirror has no redundancy"
+          summary: "A mirror is degraded"
           description: 'Run "quorate status" to see the mirror, and "quorate host disk replace" to repair it.'
       - alert: QuorateStorageUnavailable
         expr: max(quorate_health_check_status{code=~"STORAGE_DATA_UNAVAILABLE|STORAGE_FULL|STORAGE_LOST|STORAGE_NOT_RESPONDING"}) == 1

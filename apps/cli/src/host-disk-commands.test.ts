@@ -22,7 +22,11 @@ const run = async (command: string, answer?: string) => {
     erased.push(input);
     return fake.wipe(input, mutation);
   };
-  const services = fakeServices({ hostDisks: { ...fake, createPool, wipe } });
+  const replace: typeof fake.replace = (input, mutation) => {
+    erased.push(input);
+    return fake.replace(input, mutation);
+  };
+  const services = fakeServices({ hostDisks: { ...fake, createPool, wipe, replace } });
   const local = { restart: () => undefined, state: () => ({}) as never };
   const socket = await createAdminSocket({ services: () => services, local, logger: silentLogger });
   onTestFinished(() => socket.close({ graceMs: 100 }).then(() => rm(directory, { recursive: true })));
@@ -37,6 +41,20 @@ describe('quorate host disk', () => {
     expect(out).toMatch(/SERIAL-C .*available, fingerprint c{32}/);
     expect(out).toMatch(/safe +mirror +mounted, mirror degraded/);
     expect(out).toContain('Disk SERIAL-B: unreadable sectors: 8.');
+    expect(out).toContain('The system mirror is degraded: SERIAL-A (active), SERIAL-G (stale).');
+  });
+
+  it('adds a former system disk only to the system mirror', async () => {
+    const { erased } = await run('replace n1 --system --disk SERIAL-G --discard-changes', 'SERIAL-G');
+    const disk = { id: 'SERIAL-G', fingerprint: '7'.repeat(32) };
+    expect(erased).toEqual([{ name: 'n1', pool: null, disk, discardChanges: true }]);
+    expect((await run('replace n1 safe --disk SERIAL-G', 'SERIAL-G')).err).toContain('DISK_IN_USE');
+  });
+
+  it.each(['n1', 'n1 safe --system'])('replaces no disk if "%s" does not name one mirror', async (args) => {
+    const { err, erased } = await run(`replace ${args} --disk SERIAL-C`, 'SERIAL-C');
+    expect(err).toContain('either a storage pool or --system');
+    expect(erased).toEqual([]);
   });
 
   it('shows the content of a disk, and erases that content after the user types the ID', async () => {

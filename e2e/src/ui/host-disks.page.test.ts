@@ -58,6 +58,20 @@ test.describe('the disks of a host', () => {
     expect(await submit(page, 'Erase and replace')).toContain('"pool":"safe","disk":{"id":"SERIAL-C"');
   });
 
+  test('rejoin the system mirror after running alone only if their newer data is discarded', async ({ page }) => {
+    await resetAndGoTo(page, TAB);
+    const panel = page.getByRole('region', { name: 'System mirror' });
+    await expect(panel).toContainText(/Degraded.*SERIAL-A \(active\), SERIAL-G \(stale\)/);
+    await panel.getByRole('button', { name: 'Replace a system disk' }).click();
+    await page.getByLabel(/Type the ID/).fill('SERIAL-G');
+    await expect(page.getByRole('button', { name: 'Erase and replace' })).toBeDisabled();
+    await page.getByRole('checkbox', { name: /may have newer data/ }).check();
+    await expectAccessibleAndResponsive(page, 'host-disks-system');
+    expect(await submit(page, 'Erase and replace')).toContain(
+      `"pool":null,"disk":{"id":"SERIAL-G","fingerprint":"${'7'.repeat(32)}"},"discardChanges":true`,
+    );
+  });
+
   test('show the nodes that have not mounted an NFS export', async ({ page }) => {
     await resetAndGoTo(page, TAB);
     await page.getByRole('button', { name: 'Mount NFS export' }).click();

@@ -7,6 +7,7 @@ import {
   MountNfsInputSchema,
   type NfsOutput,
   NfsOutputSchema,
+  ReplaceDiskOutputSchema,
   UnmountNfsInputSchema,
   WipeDisksInputSchema,
   WipeDisksOutputSchema,
@@ -16,6 +17,8 @@ import { AppError } from '@quorate/core/errors/app-error';
 import {
   collectOldStorage,
   type Disk,
+  describeMembers,
+  describeMirror,
   describeMount,
   describeOldStorage,
   type OldStorageKind,
@@ -28,6 +31,7 @@ import { defineListCommand, WATCH_OPTION } from './declared-commands';
 
 type Mount = ListHostDisksOutput['mounts'][number];
 type Confirmable = { readonly yes?: boolean };
+type ReplaceOptions = Confirmable & { disk: string; system?: boolean; old?: string; discardChanges?: boolean };
 
 const HOST_ARGUMENT = ['<host>', 'name of the host'] as const;
 const POOL_ARGUMENT = ['<pool>', 'name of the storage pool'] as const;
@@ -50,7 +54,17 @@ const formatWipeAdvice = (name: string, disks: readonly Disk[]): string[] => {
   return [...new Set(lines)];
 };
 
-const formatDisks = ({ name, disks, mounts, missingPackages }: ListHostDisksOutput, { terminal }: Session): string => {
+const formatSystemMirror = ({ name, systemMirror: mirror }: ListHostDisksOutput): string => {
+  if (mirror === undefined) return '';
+  const advice = `To repair it, run "quorate host disk replace ${name} --system --disk ID" with a new or stale disk.`;
+  return toLines([
+    `The system mirror is ${describeMirror(mirror)}: ${describeMembers(mirror)}.`,
+    ...(mirror.state === 'degraded' && mirror.isReplaceable ? [advice] : []),
+  ]);
+};
+
+const formatDisks = (output: ListHostDisksOutput, { terminal }: Session): string => {
+  const { name, disks, mounts, missingPackages } = output;
   const diskTable = formatTable<Disk>(
     [
       { title: 'ID', cell: ({ id }) => id },
@@ -81,6 +95,7 @@ const formatDisks = ({ name, disks, mounts, missingPackages }: ListHostDisksOutp
   ]);
   const sections = [
     disks.length > 0 ? diskTable : `Host ${name} has no disks.\n`,
+    formatSystemMirror(output),
     mounts.length > 0 && mountTable,
     notes,
   ];
@@ -108,11 +123,16 @@ const connect = async (session: Session, { name, pool }: { readonly name: string
 
 /**
  * Returns the selections for a request that erases disks. The user either sees each disk and types its ID, or has
- * passed its fingerprint. A script that runs again later can therefore not erase other data.
+ * passed its fingerprint. A script that runs again later can therefore not erase other data. `accepts` selects the
+ * disks that the request can erase although they are not available.
  */
 const selectDisks = async (
   session: Session,
-  { values, yes, isWipe }: Confirmable & { readonly values: readonly string[]; readonly isWipe?: boolean },
+  {
+    values,
+    yes,
+    accepts,
+  }: Confirmable & { readonly values: readonly string[]; readonly accepts?: (disk: Disk) => boolean },
   list: () => Promise<ListHostDisksOutput>,
 ) => {
   const named = values.map((value) => {
@@ -136,7 +156,7 @@ const selectDisks = async (
         message: `host ${name} has no disk with the ID ${id}`,
         hint: `Run "quorate host disk list ${name}" to list the disks.`,
       });
-    if (disk.fingerprint === null || (disk.use !== null && !isWipe))
+    if (disk.fingerprint === null || (disk.use !== null && !accepts?.(disk)))
       throw new AppError('DISK_IN_USE', { message: `disk ${id} (${disk.path}) ${disk.use?.message}` });
     const facts = [disk.path, disk.model, formatBytes(disk.sizeBytes), `SMART ${disk.smart.status}`].filter(Boolean);
     session.terminal.err(toLines([`Disk ${id} of ${name} (${facts.join(', ')}) has: ${formatContents(disk)}.`]));
@@ -162,7 +182,7 @@ const wipeCommand: CommandFactory = (run) =>
     .action(
       run(async (session, options: Confirmable & { disk: string[]; destroy?: string }, [name = '']) => {
         const { client, list } = await connect(session, { name });
-        const disks = await selectDisks(session, { values: options.disk, yes: options.yes, isWipe: true }, list);
+        const disks = await selectDisks(session, { values: options.disk, yes: options.yes, accepts: () => true }, list);
         let destroy = options.destroy?.split(',') ?? [];
         if (!options.yes && options.destroy === undefined)
           destroy = await confirmOldStorage(
@@ -216,24 +236,34 @@ const createPoolCommand: CommandFactory = (run) =>
     );
 
 const replaceCommand: CommandFactory = (run) =>
-  defineCommand('replace', 'Replace a disk of a mirror. The new disk is erased, and the pool stays available.', [
+  defineCommand('replace', 'Replace a disk of a mirror. The new disk is erased, and VMs keep running.', [
     'quorate host disk replace n1 fast --disk S4EWNX0R3',
+    'quorate host disk replace n1 --system --disk S4EWNX0R3',
   ])
     .argument(...HOST_ARGUMENT)
-    .argument(...POOL_ARGUMENT)
+    .argument('[pool]', POOL_ARGUMENT[1])
+    .option('--system', 'replace a disk of the system mirror instead of a storage pool')
     .requiredOption('--disk <id>', DISK_HELP)
     .option('--old <id>', 'ID of the disk to replace, if both disks still work')
+    .option('--discard-changes', 'overwrite a system disk that has run alone and may have newer data')
     .option(...YES_OPTION)
     .action(
-      run(async (session, options: Confirmable & { disk: string; old?: string }, [name = '', pool = '']) => {
+      run(async (session, options: ReplaceOptions, [name = '', pool]) => {
+        const { system = false, old, discardChanges } = options;
+        if (system === (pool !== undefined))
+          throw new AppError('INVALID_INPUT', {
+            message: 'the command requires either a storage pool or --system',
+            hint: `Run "quorate host disk list ${name}" to list the mirrors.`,
+          });
         const { client, list } = await connect(session, { name, pool });
+        const accepts = ({ systemCopy }: Disk) => system && systemCopy !== undefined;
         const [disk = { id: '', fingerprint: '' }] = await selectDisks(
           session,
-          { values: [options.disk], yes: options.yes },
+          { values: [options.disk], yes: options.yes, accepts },
           list,
         );
-        const result = await client.request(DiskPoolOutputSchema, (api, call) =>
-          api.hostDisks.replace.mutate({ name, pool, disk, old: options.old }, call),
+        const result = await client.request(ReplaceDiskOutputSchema, (api, call) =>
+          api.hostDisks.replace.mutate({ name, pool: pool ?? null, disk, old, discardChanges }, call),
         );
         printResult(session, result, () =>
           toLines([

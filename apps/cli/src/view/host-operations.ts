@@ -14,11 +14,12 @@ import { type DisplayOptions, formatTable, sanitizeLine } from './table';
 const toLines = (lines: readonly string[]): string => lines.map((line) => `${sanitizeLine(line)}\n`).join('');
 
 const formatPlannedHost = (host: PlannedHost, { kind }: HostOperationPlan, display: DisplayOptions): string => {
-  const { name, skipReason, blockers, losesQuorum, vms, updates } = host;
+  const { name, skipReason, blockers, warnings, losesQuorum, vms, updates } = host;
   if (skipReason !== null) return toLines([`${name} is skipped: ${skipReason}`]);
   const lines = [
     `${name}: ${blockers.length === 0 ? 'the safety check passed' : 'not safe'}`,
     ...blockers.map((blocker) => `  ${blocker}`),
+    ...warnings.map((warning) => `  Warning: ${warning}`),
     ...(kind === 'update' && updates ? [`  Updates at the last check: ${describeUpdates(updates)}`] : []),
     ...(losesQuorum
       ? ['  The cluster has no quorum while this host is down. The API is unavailable until it is back.']

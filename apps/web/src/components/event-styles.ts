@@ -106,6 +106,7 @@ export const EVENT_STYLES: Readonly<Record<EventType, EventStyle>> = {
   'node.confirmed-off': { icon: Power, before: 'Node', after: 'was confirmed to be off' },
   'ha.suspended': { icon: ShieldAlert, before: 'Holder', after: 'suspended HA' },
   'ha.released': { icon: Play, before: 'Holder', after: 'released its suspension of HA' },
+  'host.disk-replaced': { icon: HardDrive, before: 'Host', after: 'received a replacement system disk' },
   'host.replacement-started': { icon: UserMinus, before: 'Host', after: 'is being replaced' },
   'host.replacement-canceled': { icon: UserMinus, before: 'The replacement of', after: 'was canceled' },
   'host.replaced': { icon: UserPlus, before: 'Host', after: 'was replaced' },

@@ -3,11 +3,11 @@ import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { ComputeNameSchema } from '../compute/vm';
 import {
-  DiskSelectionSchema,
   DiskSelectionsSchema,
   HostDisksSchema,
   HostMountSchema,
   NfsSourceSchema,
+  ReplaceRequestSchema,
   WipeRequestSchema,
 } from '../hosts/disks';
 
@@ -31,11 +31,9 @@ export const CreateDiskPoolInputSchema = HostPoolSchema.extend({
 });
 export type CreateDiskPoolInput = z.infer<typeof CreateDiskPoolInputSchema>;
 
-export const ReplaceDiskInputSchema = HostPoolSchema.extend({
-  disk: DiskSelectionSchema.describe('The new disk. All data on it is erased.'),
-  old: DiskSelectionSchema.shape.id.optional().describe('The disk to replace. Required if both disks still work.'),
-});
+export const ReplaceDiskInputSchema = HostPoolSchema.pick({ name: true }).extend(ReplaceRequestSchema.shape);
 export type ReplaceDiskInput = z.infer<typeof ReplaceDiskInputSchema>;
+export const ReplaceDiskOutputSchema = z.object({ name: z.string(), pool: z.string().nullable(), disk: z.string() });
 
 export const DeleteDiskPoolInputSchema = HostPoolSchema.extend({
   uuid: z.uuid().describe('The UUID of the file system, which the list of disks shows as `source`.'),

@@ -87,6 +87,7 @@ export const EVENT_TYPES = [
   'host.reboot-started',
   'host.operation-failed',
   'host.operation-ended',
+  'host.disk-replaced',
   'pool.created',
   'pool.changed',
   'pool.deleted',

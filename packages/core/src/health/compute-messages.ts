@@ -55,7 +55,13 @@ export type HostFacts = {
     readonly reasons: readonly string[];
   }[];
   HOST_DEVICE_MISSING: readonly { readonly host: string; readonly device: string; readonly reason: string }[];
-  HOST_MIRROR_DEGRADED: readonly { readonly host: string; readonly pool: string; readonly state: string }[];
+  HOST_MIRROR_DEGRADED: readonly {
+    readonly host: string;
+    /** Null for the system mirror. */
+    readonly pool: string | null;
+    readonly state: string;
+    readonly isReplaceable: boolean;
+  }[];
   HOST_NFS_NOT_MOUNTED: readonly { readonly host: string; readonly pool: string; readonly source: string }[];
   HOST_CLUSTER_SHUTDOWN: readonly { readonly requestedBy: string; readonly isEmergency: boolean }[];
   HOST_NETWORK_DEGRADED: readonly { readonly host: string; readonly reason: string }[];

@@ -166,7 +166,7 @@ export const exampleFacts: { readonly [Code in HealthCheckCode]: HealthCheckFact
   STORAGE_RELEASE_UNSUPPORTED: [{ version: '18.2.7', notice: 'The Ceph project no longer supports Ceph 18.' }],
   STORAGE_CEPH_WARNING: [{ code: 'MON_CLOCK_SKEW', isError: false, message: 'clock skew detected on mon.host-4' }],
   HOST_DEVICE_MISSING: [{ host: 'host-4', device: 'gpu', reason: 'there is no PCI device at 0000:01:00 (10de:2204)' }],
-  HOST_MIRROR_DEGRADED: [{ host: 'host-4', pool: 'fast', state: 'degraded' }],
+  HOST_MIRROR_DEGRADED: [{ host: 'host-4', pool: 'fast', state: 'degraded', isReplaceable: true }],
   HOST_NFS_NOT_MOUNTED: [{ host: 'host-4', pool: 'nas', source: 'nas:/srv/vms' }],
   HOST_CLUSTER_SHUTDOWN: [{ requestedBy: 'ada', isEmergency: false }],
   HOST_NETWORK_DEGRADED: [{ host: 'host-4', reason: 'eno2, a port of bond0, has no link' }],

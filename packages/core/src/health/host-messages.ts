@@ -7,6 +7,16 @@ const nameHosts = (items: readonly { readonly host: string }[]): string => {
   return size === 1 ? `host ${items[0]?.host}` : `${size} hosts`;
 };
 
+const describeMirrorRemedy = (mirrors: HostFacts['HOST_MIRROR_DEGRADED']): string => {
+  const mirror = mirrors.find(({ state }) => state !== 'rebuilding');
+  if (mirror === undefined)
+    return `Wait until the copy is complete. "quorate host disk list ${mirrors[0]?.host}" shows its progress.`;
+  const { host, pool, isReplaceable } = mirror;
+  if (!isReplaceable)
+    return `Run "quorate host disk list ${host}" to see the disks. Replace the failed or missing disk with mdadm, and install the boot loader on the new disk.`;
+  return `Connect a new disk, or the one that was missing, and run "quorate host disk replace ${host} ${pool ?? '--system'} --disk ID".`;
+};
+
 export const hostMessages = {
   HOST_OPERATION_FAILED: (hosts) => ({
     severity: 'warning',
@@ -35,10 +45,16 @@ export const hostMessages = {
   }),
   HOST_MIRROR_DEGRADED: (mirrors) => ({
     severity: mirrors.every(({ state }) => state === 'rebuilding') ? 'warning' : 'critical',
-    title: `A mirror has no redundancy on ${nameHosts(mirrors)}.`,
-    impact: 'The VM disks in the storage pool are lost if its last disk fails.',
-    evidence: describeFirst(mirrors, ({ host, pool, state }) => `${host}: the mirror of pool ${pool} is ${state}`),
-    remedy: `Unless the mirror is rebuilding, connect a new disk and run "quorate host disk replace ${mirrors[0]?.host} ${mirrors[0]?.pool} --disk ID".`,
+    title: `A mirror is degraded on ${nameHosts(mirrors)}.`,
+    impact: mirrors.some(({ pool }) => pool === null)
+      ? 'If the last system disk fails, the host stops, and its operating system and the data on that disk are lost.'
+      : 'The VM disks in the storage pool are lost if its last disk fails.',
+    evidence: describeFirst(
+      mirrors,
+      ({ host, pool, state }) =>
+        `${host}: the ${pool === null ? 'system mirror' : `mirror of pool ${pool}`} is ${state}`,
+    ),
+    remedy: describeMirrorRemedy(mirrors),
     subject: null,
   }),
   HOST_NFS_NOT_MOUNTED: (mounts) => ({

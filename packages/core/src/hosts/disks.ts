@@ -66,6 +66,16 @@ export const WipeRequestSchema = z.strictObject({
     .describe('Confirms the loss of these kinds of storage. It must include the `oldStorage.kinds` of each disk.'),
 });
 
+export const ReplaceRequestSchema = z.strictObject({
+  pool: ComputeNameSchema.nullable().describe('The name of the storage pool, or null for the system mirror.'),
+  disk: DiskSelectionSchema.describe('The new disk, or one that has dropped out. All data on it is erased.'),
+  old: DiskIdSchema.optional().describe('The disk to replace. Required if both disks still work.'),
+  discardChanges: z
+    .boolean()
+    .optional()
+    .describe('Confirms the loss of the newer data on a system disk whose `systemCopy` is `diverged`.'),
+});
+
 /** The pattern also keeps the value from changing the meaning of a unit file or a command line. */
 export const NfsSourceSchema = z
   .string()
@@ -110,7 +120,12 @@ export const DiskSchema = z.object({
   oldStorage: z
     .object({ kinds: z.array(OldStorageKindSchema).max(8), otherDisks: z.array(DiskIdSchema).max(MAX_DISKS) })
     .optional(),
-  /** A digest of the disk's identity and content. Null unless the disk is available or has old storage. */
+  /**
+   * Set if the disk can rejoin the system mirror, from which it has dropped out. A `diverged` disk has run alone, so it
+   * may have data that the mirror lacks.
+   */
+  systemCopy: z.enum(['outdated', 'diverged']).optional(),
+  /** A digest of the disk's identity and content. Null unless the disk is available, has old storage or can rejoin. */
   fingerprint: z.string().max(32).nullable(),
   smart: SmartSchema,
 });
@@ -119,13 +134,21 @@ export type Disk = z.infer<typeof DiskSchema>;
 const MirrorSchema = z.object({
   /**
    * `syncing` is the first copy of a new mirror, a repair after a power failure, or the replacement of a working disk.
-   * A `degraded` or `rebuilding` mirror has only one complete copy. An `inactive` mirror is not running.
+   * A `degraded` or `rebuilding` mirror lacks a complete copy. An `inactive` mirror is not running.
    */
   state: z.enum(['healthy', 'syncing', 'rebuilding', 'degraded', 'inactive']),
-  members: z.array(z.object({ id: DiskIdSchema, state: z.enum(['active', 'rebuilding', 'failed']) })).max(16),
+  /** A `stale` disk is connected, but is missing from some or all arrays of the system mirror. */
+  members: z.array(z.object({ id: DiskIdSchema, state: z.enum(['active', 'rebuilding', 'failed', 'stale']) })).max(16),
   syncPercent: z.number().nullable(),
 });
 export type Mirror = z.infer<typeof MirrorSchema>;
+
+/** The RAID 1 arrays that hold the root file system or share its disks, with the state of the worst one. */
+const SystemMirrorSchema = MirrorSchema.extend({
+  /** True if the mirror has the installer's layout, so that Quorate can replace its disks. */
+  isReplaceable: z.boolean(),
+});
+export type SystemMirror = z.infer<typeof SystemMirrorSchema>;
 
 /** A file system that the host service has created or mounted for a storage pool. */
 export const HostMountSchema = z.object({
@@ -144,6 +167,8 @@ export type HostMount = z.infer<typeof HostMountSchema>;
 export const HostDisksSchema = z.object({
   disks: z.array(DiskSchema).max(MAX_DISKS),
   mounts: z.array(HostMountSchema).max(MAX_HOST_POOLS),
+  /** Absent if the root file system is not on a RAID 1 array. */
+  systemMirror: SystemMirrorSchema.optional(),
   /** The Debian packages that are missing for SMART, local pools, mirrors or NFS. */
   missingPackages: z.array(z.string().max(32)).max(8),
 });
@@ -163,14 +188,30 @@ export const DisksReportSchema = z.object({
   mounts: z
     .array(HostMountSchema.extend({ mirror: MirrorSchema.omit({ syncPercent: true }).nullable() }))
     .max(MAX_HOST_POOLS),
+  systemMirror: SystemMirrorSchema.omit({ syncPercent: true }).optional(),
 });
 export type DisksReport = z.infer<typeof DisksReportSchema>;
+
+/** Lists the mirrors in a host's report. `pool` is null for the system mirror. */
+export const listMirrors = ({ systemMirror, mounts }: DisksReport) => [
+  ...(systemMirror ? [{ ...systemMirror, pool: null }] : []),
+  ...mounts.flatMap(({ pool, state, mirror }) =>
+    mirror === null || state === 'incomplete' ? [] : [{ ...mirror, pool, isReplaceable: true }],
+  ),
+];
+
+/** Returns the state of a mirror for people, such as "rebuilding (40%)". */
+export const describeMirror = ({ state, syncPercent }: Mirror): string =>
+  syncPercent === null ? state : `${state} (${syncPercent}%)`;
+
+/** Lists the disks of a mirror for people, such as "S1 (active), S2 (failed)". */
+export const describeMembers = ({ members }: Mirror): string =>
+  members.map(({ id, state }) => `${id} (${state})`).join(', ');
 
 /** Returns the state of a mount for people, such as "mounted, mirror rebuilding (40%)". */
 export const describeMount = ({ state, mirror }: HostMount): string => {
   const mountState = { mounted: 'mounted', unmounted: 'not mounted', incomplete: 'creation was interrupted' }[state];
-  if (mirror === null) return mountState;
-  return `${mountState}, mirror ${mirror.state}${mirror.syncPercent === null ? '' : ` (${mirror.syncPercent}%)`}`;
+  return mirror === null ? mountState : `${mountState}, mirror ${describeMirror(mirror)}`;
 };
 
 const PoolInputSchema = z.strictObject({ pool: ComputeNameSchema });
@@ -186,12 +227,8 @@ export const diskCalls = {
     DoneSchema,
     TIMEOUT_MS,
   ),
-  /** Erases a disk and adds it to a mirror. `old` is required if both of the mirror's disks still work. */
-  replaceMirrorDisk: hostCall(
-    PoolInputSchema.extend({ disk: DiskSelectionSchema, old: DiskIdSchema.optional(), ...RESERVED_FIELD }),
-    DoneSchema,
-    TIMEOUT_MS,
-  ),
+  /** Erases a disk and adds it to a mirror. A system disk also gets a boot loader, which takes more time. */
+  replaceMirrorDisk: hostCall(ReplaceRequestSchema.extend(RESERVED_FIELD), DoneSchema, 2 * TIMEOUT_MS),
   /** Stops the idle volume groups and arrays on the disks, and removes all signatures. Blank disks are skipped. */
   wipeDisks: hostCall(WipeRequestSchema.extend(RESERVED_FIELD), DoneSchema, TIMEOUT_MS),
   /** Unmounts the file system with this UUID, and erases its disks. With `dryRun`, only the checks run. */

@@ -6,6 +6,7 @@ import type { NodeInfo } from '../compute/node';
 import type { HealthCheck } from '../health/health-check';
 import { findRestartingOperations, type Safety } from '../health/safety';
 import { pluralize } from '../text/format';
+import type { DisksReport } from './disks';
 
 export type HostSafetyView = {
   readonly name: string;
@@ -37,6 +38,14 @@ export const evaluateHostSafety = (view: HostSafetyView): HostSafety => {
       ]
     : (view.quorum?.reasons ?? []);
   return { blockers: [...quorumBlockers, ...findStorageBlockers(view), ...findVmBlockers(view)], losesQuorum };
+};
+
+/** A degraded system mirror is no blocker, because the host may have to go down for the replacement of its disk. */
+export const findHostWarnings = ({ systemMirror }: Pick<DisksReport, 'systemMirror'>): string[] => {
+  if (systemMirror === undefined || systemMirror.state === 'healthy' || systemMirror.state === 'syncing') return [];
+  return systemMirror.state === 'rebuilding'
+    ? ['The system mirror is rebuilding. The host may not boot from the new disk until the copy is complete.']
+    : [`The system mirror is ${systemMirror.state}. The host may not boot again if its remaining disk has a fault.`];
 };
 
 const listNames = (items: readonly { readonly name: string }[]): string => {

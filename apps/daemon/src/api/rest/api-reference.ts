@@ -180,7 +180,7 @@ const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
   'cluster.simulate': '{"down":["quorate-1"],"links":["quorate-0-quorate-2"]}',
   'hostDisks.createPool': `{"pool":"fast","disks":[${DISK_SELECTION}]}`,
   'hostDisks.wipe': `{"disks":[${DISK_SELECTION}],"destroy":["lvm"]}`,
-  'hostDisks.replace': `{"disk":${DISK_SELECTION}}`,
+  'hostDisks.replace': `{"pool":"fast","disk":${DISK_SELECTION}}`,
   'hostDisks.mountNfs': '{"pool":"nas","source":"nas:/srv/vms"}',
   'storage.plan': '{"disks":[{"host":"n1","id":"S4EWNX0R1"}]}',
   'storage.enable': `{"disks":[${['n1', 'n2', 'n3'].map((host) => STORAGE_DISK.replace('n1', host))}]}`,

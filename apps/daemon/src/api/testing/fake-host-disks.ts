@@ -1,9 +1,22 @@
-/** A fake service for a host with a system disk, a degraded mirror, an NFS mount, two available disks and an old ZFS pool. */
-import { type Disk, getMountPoint } from '@quorate/core/hosts/disks';
+/**
+ * A fake service for a host with a system mirror whose second disk has run alone, a degraded pool, an NFS mount, two
+ * available disks and an old ZFS pool.
+ */
+import { type Disk, getMountPoint, type SystemMirror } from '@quorate/core/hosts/disks';
 import type { ApiServices } from '../../platform/rpc/services';
 
 const UUID = '0f8fad5b-d9cb-469f-a165-70867728950e';
 const SMART = { reasons: [], reallocatedSectors: 0, wearPercent: 3, temperatureCelsius: 34, powerOnHours: 900 };
+
+export const FAKE_SYSTEM_MIRROR: SystemMirror = {
+  state: 'degraded',
+  members: [
+    { id: 'SERIAL-A', state: 'active' },
+    { id: 'SERIAL-G', state: 'stale' },
+  ],
+  syncPercent: null,
+  isReplaceable: true,
+};
 
 const createDisk = (letter: string, fields: Partial<Disk>): Disk => ({
   id: `SERIAL-${letter.toUpperCase()}`,
@@ -41,6 +54,12 @@ export const fakeHostDisks = (): ApiServices['hostDisks'] => ({
       createDisk('d', {}),
       createZfsDisk('e', 'SERIAL-F'),
       createZfsDisk('f', 'SERIAL-E'),
+      createDisk('g', {
+        contents: ['gpt partition table', 'linux_raid_member'],
+        use: { kind: 'system', message: 'has run without the other system disk, and may have newer data' },
+        systemCopy: 'diverged',
+        fingerprint: '7'.repeat(32),
+      }),
     ],
     mounts: [
       {
@@ -49,11 +68,12 @@ export const fakeHostDisks = (): ApiServices['hostDisks'] => ({
       },
       { pool: 'nas', kind: 'nfs', state: 'mounted', source: 'nas:/vms', disks: [], mirror: null, isRegistered: true },
     ],
+    systemMirror: FAKE_SYSTEM_MIRROR,
     missingPackages: [],
   }),
   wipe: async ({ name, disks }) => ({ name, disks: disks.map(({ id }) => id) }),
   createPool: toOutput,
-  replace: toOutput,
+  replace: async ({ name, pool, disk }) => ({ name, pool, disk: disk.id }),
   deletePool: toOutput,
   mountNfs: async ({ pool }) => ({
     pool,

@@ -4,11 +4,12 @@ import type { Host } from '@quorate/core/api/hosts';
 import { downtimeError, listUnconfirmed } from '@quorate/core/compute/downtime';
 import { AppError } from '@quorate/core/errors/app-error';
 import { exampleHostReport } from '@quorate/core/hosts/example-report';
+import { findHostWarnings } from '@quorate/core/hosts/safety';
 import type { PackageUpdate } from '@quorate/core/hosts/updates';
 import type { ApiServices } from '../../platform/rpc/services';
 import { fakeClusterShutdown } from './fake-cluster-shutdown';
 import { fakeDeviceServices } from './fake-devices';
-import { fakeHostDisks } from './fake-host-disks';
+import { FAKE_SYSTEM_MIRROR, fakeHostDisks } from './fake-host-disks';
 import { fakeHostNetworks } from './fake-host-networks';
 import { fakeHostReplacements } from './fake-host-replacements';
 import { fakeReplicatedStorage } from './fake-replicated-storage';
@@ -40,6 +41,7 @@ const fakeHostOperations = (): ApiServices['hostOperations'] => {
     kind,
     hosts: (name === undefined ? ['quorate-1', 'quorate-2', 'quorate-0'] : [name]).map((host) => ({
       ...{ name: host, skipReason: null, blockers: [], losesQuorum: false },
+      warnings: findHostWarnings(host === 'quorate-2' ? { systemMirror: FAKE_SYSTEM_MIRROR } : {}),
       vms:
         host === 'quorate-1'
           ? [{ name: 'db', from: host, to: null, method: 'stop', reason: 'no node has enough memory' }]

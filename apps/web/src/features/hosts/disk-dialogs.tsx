@@ -13,7 +13,13 @@ import {
   type WipeDisksInput,
   WipeDisksInputSchema,
 } from '@quorate/core/api/host-disks';
-import { collectOldStorage, type Disk, describeOldStorage, type HostMount } from '@quorate/core/hosts/disks';
+import {
+  collectOldStorage,
+  type Disk,
+  describeOldStorage,
+  type HostMount,
+  type Mirror,
+} from '@quorate/core/hosts/disks';
 import { formatBytes } from '@quorate/core/text/format';
 import { useQueryClient } from '@tanstack/react-query';
 import { Eraser, HardDrive, Network, Replace, Trash2, Unplug } from 'lucide-react';
@@ -31,13 +37,16 @@ import { Notice } from '../../ui/notice';
 
 type HostDisks = { readonly name: string; readonly available: readonly Disk[] };
 type MountRequest = HostDisks & { readonly mount: HostMount };
+/** `pool` is null for the system mirror. `available` then includes the disks that can rejoin it. */
+type ReplaceRequest = HostDisks & { readonly pool: string | null; readonly mirror: Mirror | null };
 /** `disks` has the disks that share their old storage, which can only be wiped together. */
 type WipeRequest = { readonly name: string; readonly disks: readonly Disk[] };
 export type DiskDialogRequest =
   | (WipeRequest & { readonly action: 'wipe' })
   | { readonly action: 'mount' }
   | (HostDisks & { readonly action: 'create' })
-  | (MountRequest & { readonly action: 'replace' | 'delete' | 'unmount' });
+  | (ReplaceRequest & { readonly action: 'replace' })
+  | (MountRequest & { readonly action: 'delete' | 'unmount' });
 export type NfsResult = NfsOutput & { readonly action: 'mount' | 'unmount' };
 type Closable = { readonly onClose: () => void };
 type NfsProps = Closable & { readonly onNfsResult: (result: NfsResult) => void };
@@ -46,7 +55,8 @@ export const DiskDialog = ({ request, ...props }: NfsProps & { readonly request:
   if (request.action === 'mount') return <MountNfsDialog {...props} />;
   if (request.action === 'create') return <CreatePoolDialog {...request} {...props} />;
   if (request.action === 'wipe') return <WipeDisksDialog {...request} {...props} />;
-  const Dialog = { replace: ReplaceDiskDialog, delete: DeletePoolDialog, unmount: UnmountNfsDialog }[request.action];
+  if (request.action === 'replace') return <ReplaceDiskDialog {...request} {...props} />;
+  const Dialog = { delete: DeletePoolDialog, unmount: UnmountNfsDialog }[request.action];
   return <Dialog {...request} {...props} />;
 };
 
@@ -171,16 +181,18 @@ const CreatePoolDialog = ({ name, available, onClose }: HostDisks & Closable) =>
   );
 };
 
-const ReplaceDiskDialog = ({ name, available, mount: { pool, mirror }, onClose }: MountRequest & Closable) => {
+const ReplaceDiskDialog = ({ name, available, pool, mirror, onClose }: ReplaceRequest & Closable) => {
   const api = useApi();
   const active = mirror?.members.filter(({ state }) => state === 'active') ?? [];
   const needsOld = active.length > 1;
+  const isDiverged = (id: string) => available.some((disk) => disk.id === id && disk.systemCopy === 'diverged');
   const { form, control, values } = useApiForm({
     schema: ReplaceDiskInputSchema,
-    defaultValues: { disk: available[0]?.id ?? '', old: active[0]?.id ?? '', typed: '' },
-    toInput: ({ disk, old }): ReplaceDiskInput => ({
+    defaultValues: { disk: available[0]?.id ?? '', old: active[0]?.id ?? '', discardChanges: false, typed: '' },
+    toInput: ({ disk, old, discardChanges }): ReplaceDiskInput => ({
       ...{ name, pool, disk: toSelection(available.find(({ id }) => id === disk)) },
       ...(needsOld && { old }),
+      ...(isDiverged(disk) && { discardChanges }),
     }),
   });
   const selected = available.filter(({ id }) => id === values.disk);
@@ -189,13 +201,17 @@ const ReplaceDiskDialog = ({ name, available, mount: { pool, mirror }, onClose }
   return (
     <FormDialog
       form={form}
-      title={`Replace a disk of storage pool ${pool}`}
+      title={pool === null ? `Replace a system disk of ${name}` : `Replace a disk of storage pool ${pool}`}
       description="The mirror is copied to the new disk while VMs keep running. A disk that still works stays in the mirror until the copy is complete."
       verb="Erase and replace"
       icon={Replace}
       rule="admin"
       isDanger
-      disabledReason={findConfirmationProblem(selected, values.typed)}
+      disabledReason={
+        isDiverged(values.disk) && !values.discardChanges
+          ? 'Confirm that the newer data is not needed.'
+          : findConfirmationProblem(selected, values.typed)
+      }
       mutation={replace}
       errorTitle="Failed to replace the disk"
       onSubmit={(input) => replace.mutate(input)}
@@ -204,6 +220,11 @@ const ReplaceDiskDialog = ({ name, available, mount: { pool, mirror }, onClose }
       {needsOld && <FormSelect control={control} name="old" label="Disk to replace" options={oldOptions} />}
       <FormSelect control={control} name="disk" label="New disk" options={available.map(toOption)} />
       <EraseWarning disks={selected} />
+      {isDiverged(values.disk) && (
+        <FormCheckbox control={control} name="discardChanges">
+          This disk has run without the other system disk, and may have newer data. Discard that data.
+        </FormCheckbox>
+      )}
       <FormText control={control} {...CONFIRMATION_FIELD} label="Type the ID of the new disk to confirm" />
     </FormDialog>
   );

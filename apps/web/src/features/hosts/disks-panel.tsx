@@ -1,7 +1,15 @@
 'use client';
 
 import type { ListHostDisksOutput } from '@quorate/core/api/host-disks';
-import { type Disk, describeMount, getMountPoint, type Smart } from '@quorate/core/hosts/disks';
+import {
+  type Disk,
+  describeMembers,
+  describeMirror,
+  describeMount,
+  getMountPoint,
+  type Mirror,
+  type Smart,
+} from '@quorate/core/hosts/disks';
 import { formatBytes } from '@quorate/core/text/format';
 import { useQuery } from '@tanstack/react-query';
 import { Eraser, Network, Plus, Replace, Trash2, Unplug } from 'lucide-react';
@@ -32,6 +40,14 @@ const SMART_LABELS: Record<Smart['status'], readonly [Tone, string]> = {
   unknown: ['neutral', 'Not reported'],
 };
 const MOUNT_KINDS: Record<Mount['kind'], string> = { disk: 'One disk', mirror: 'Mirror', nfs: 'NFS' };
+
+const MIRROR_TONES: Record<Mirror['state'], Tone> = {
+  healthy: 'ok',
+  syncing: 'info',
+  rebuilding: 'warning',
+  degraded: 'critical',
+  inactive: 'critical',
+};
 
 const Detail = ({ children }: { readonly children: string }) => (
   <span className="block text-xs font-normal wrap-anywhere text-soft">{children}</span>
@@ -82,14 +98,12 @@ const DISK_COLUMNS: Column<Disk>[] = [
   },
 ];
 
-const getMountTone = ({ state, mirror }: Mount): Tone => {
-  if (state !== 'mounted' || mirror?.state === 'degraded') return 'critical';
-  return { rebuilding: 'warning' as const, syncing: 'info' as const }[mirror?.state as string] ?? 'ok';
-};
+const getMountTone = ({ state, mirror }: Mount): Tone =>
+  state === 'mounted' ? MIRROR_TONES[mirror?.state ?? 'healthy'] : 'critical';
 
 const describeStorage = ({ kind, source, disks, mirror }: Mount): string => {
   if (kind === 'nfs') return source;
-  return (mirror?.members.map(({ id, state }) => `${id} (${state})`) ?? disks).join(', ') || 'No disk is present';
+  return (mirror ? describeMembers(mirror) : disks.join(', ')) || 'No disk is present';
 };
 
 const MOUNT_COLUMNS: Column<Mount>[] = [
@@ -141,8 +155,13 @@ const CurrentDisks = ({ name }: { readonly name: string }) => {
   const available = data.disks.filter(({ use }) => use === null);
   const eraseReason = disabledReason ?? (available.length === 0 ? 'The host has no available disk.' : null);
   const listActions = (mount: Mount) => {
-    const open = (action: 'replace' | 'delete' | 'unmount') => () => setRequest({ action, name, available, mount });
-    const replace = { label: 'Replace a disk…', icon: Replace, disabledReason: eraseReason, onSelect: open('replace') };
+    const open = (action: 'delete' | 'unmount') => () => setRequest({ action, name, available, mount });
+    const replace = {
+      label: 'Replace a disk…',
+      icon: Replace,
+      disabledReason: eraseReason,
+      onSelect: () => setRequest({ action: 'replace', name, available, pool: mount.pool, mirror: mount.mirror }),
+    };
     const erase = {
       label: 'Delete and erase…',
       icon: Trash2,
@@ -199,6 +218,7 @@ const CurrentDisks = ({ name }: { readonly name: string }) => {
         </Notice>
       )}
       {result && <SkippedNodes {...result} />}
+      <SystemMirrorPanel {...data} onReplace={setRequest} />
       <Panel title="Physical disks" flush>
         {data.disks.length === 0 ? (
           <p className="p-4 text-soft">The host reports no disks.</p>
@@ -228,6 +248,46 @@ const CurrentDisks = ({ name }: { readonly name: string }) => {
       </Panel>
       {request && <DiskDialog request={request} onNfsResult={setResult} onClose={() => setRequest(null)} />}
     </>
+  );
+};
+
+const SystemMirrorPanel = ({
+  name,
+  disks,
+  systemMirror: mirror,
+  onReplace,
+}: ListHostDisksOutput & { readonly onReplace: (request: DiskDialogRequest) => void }) => {
+  const { disabledReasonFor } = usePageContext();
+  if (mirror === undefined) return null;
+  // The dialog proposes the first disk. A disk that was only missing is the best choice, and a failed one the worst.
+  const getRank = ({ id, use }: Disk) => {
+    if (mirror.members.some((member) => member.id === id && member.state === 'stale')) return 0;
+    return use === null ? 1 : 2;
+  };
+  const available = disks
+    .filter(({ use, systemCopy }) => use === null || systemCopy !== undefined)
+    .sort((a, b) => getRank(a) - getRank(b));
+  const getDisabledReason = (): string | null => {
+    if (!mirror.isReplaceable) return "Quorate's installer has not created this mirror. Replace its disks with mdadm.";
+    return disabledReasonFor('admin') ?? (available.length === 0 ? 'The host has no available disk.' : null);
+  };
+  const button = (
+    <Button
+      size="small"
+      icon={Replace}
+      disabledReason={getDisabledReason()}
+      onClick={() => onReplace({ action: 'replace', name, available, pool: null, mirror })}
+    >
+      Replace a system disk
+    </Button>
+  );
+  return (
+    <Panel title="System mirror" actions={button}>
+      <div className="flex flex-wrap items-center gap-x-4 gap-y-1">
+        <StatusLabel tone={MIRROR_TONES[mirror.state]}>{capitalize(describeMirror(mirror))}</StatusLabel>
+        <span className="wrap-anywhere">{describeMembers(mirror)}</span>
+      </div>
+    </Panel>
   );
 };
 

@@ -78,9 +78,9 @@ const usePlan = (target: OperationTarget) => {
 };
 
 const HostPlan = ({ host, showsUpdates }: { readonly host: PlannedHost; readonly showsUpdates: boolean }) => {
-  const { name, skipReason, blockers, losesQuorum, vms, updates } = host;
+  const { name, skipReason, blockers, warnings, losesQuorum, vms, updates } = host;
   const lines = [
-    ...(skipReason === null ? blockers : [capitalizeSentence(skipReason)]),
+    ...(skipReason === null ? [...blockers, ...warnings] : [capitalizeSentence(skipReason)]),
     ...(losesQuorum ? ['The cluster has no quorum while this host is down.'] : []),
     ...(showsUpdates && updates && skipReason === null
       ? [`Updates at the last check: ${describeUpdates(updates)}.`]

@@ -289,6 +289,7 @@ describe('reserved disks', () => {
 describe('the disks of a controller', () => {
   const buildDisk = (kname: string, fields: Partial<BlockDisk>) => ({
     ...{ kname, type: 'disk', size: 2 ** 40, ro: false, rota: false, model: null, serial: kname, wwn: null },
+    ...{ 'log-sec': 512, partlabel: null },
     ...{ tran: null, pttype: null, fstype: null, label: null, uuid: null, mountpoints: [], ...fields },
   });
   const inspect = (fields: Partial<BlockDisk>, changes: Partial<StorageFacts> = {}) => {

@@ -22,12 +22,16 @@ const DeviceSchema = z.object({
   size: z.number().nullable(),
   ro: z.boolean(),
   rota: z.boolean(),
+  /** The logical sector size in bytes. */
+  'log-sec': z.number().nullable(),
   model: OptionalText,
   serial: OptionalText,
   wwn: OptionalText,
   /** The transport, such as `sata` or `iscsi`. */
   tran: OptionalText,
   pttype: OptionalText,
+  /** The name of a GPT partition. */
+  partlabel: OptionalText,
   fstype: OptionalText,
   label: OptionalText,
   uuid: OptionalText,
@@ -41,7 +45,8 @@ export type Device = z.infer<typeof DeviceSchema>;
 /** `isAmbiguous` means that another device has the same identity, as the paths to a multipath disk do. */
 export type BlockDisk = Device & { readonly id: string; readonly isAmbiguous: boolean };
 
-const COLUMNS = 'NAME,KNAME,TYPE,SIZE,RO,ROTA,MODEL,SERIAL,WWN,TRAN,PTTYPE,FSTYPE,LABEL,UUID,MOUNTPOINTS';
+const COLUMNS =
+  'NAME,KNAME,TYPE,SIZE,RO,ROTA,LOG-SEC,MODEL,SERIAL,WWN,TRAN,PTTYPE,PARTLABEL,FSTYPE,LABEL,UUID,MOUNTPOINTS';
 /** `lsblk` gives the type `disk` to these devices, which are memory or belong to other storage. */
 const VIRTUAL_DISK = /^\/dev\/(zram|ram|zd|rbd|nbd|drbd|fd|bcache|mmcblk\d+boot)\d/;
 const SYSTEM_MOUNT = /^\/(boot(\/.*)?|efi|usr|var)?$/;

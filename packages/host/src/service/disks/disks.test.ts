@@ -14,6 +14,7 @@ import { createUsedStorage } from './used-storage';
 const device = (fields: Partial<Device> = {}): Device => ({
   ...{ kname: '/dev/sda', type: 'disk', size: 2 ** 40, ro: false, rota: false, mountpoints: [null] },
   ...{ model: null, serial: null, wwn: null, tran: null, pttype: null, fstype: null, label: null, uuid: null },
+  ...{ 'log-sec': 512, partlabel: null },
   ...fields,
 });
 

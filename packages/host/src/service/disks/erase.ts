@@ -8,11 +8,13 @@ import { type ClaimedDisk, claimDisk, findOtherUses, type OwnedStorage } from '.
 import { run } from './programs';
 import type { ReservedDisks } from './reserved-disks';
 
-type EraseRequest<T> = {
-  readonly selections: readonly DiskSelection[];
+export type EraseHost = {
   readonly listDisks: () => Promise<readonly BlockDisk[]>;
   readonly owned: OwnedStorage;
   readonly reserved: ReservedDisks;
+};
+type EraseRequest<T> = EraseHost & {
+  readonly selections: readonly DiskSelection[];
   /** The kinds of storage that the user has agreed to destroy. Only `wipe.ts` sets this, after its own checks. */
   readonly destroy?: readonly OldStorageKind[];
   /** Runs after all checks have passed. If it throws, no disk is erased. */

@@ -34,7 +34,7 @@ export type ClaimedDisk = {
 };
 
 const SAMPLE_BYTES = 2 ** 20;
-const READ_TIMEOUT_MS = 15_000;
+export const READ_TIMEOUT_MS = 15_000;
 /** These programs open every disk for a moment. */
 const PROBING_PROGRAM = /^(\(udev-worker\)|systemd-udevd|smartd|smartctl|lsblk|blkid)$/;
 
@@ -97,16 +97,16 @@ const findSignatureUse = async (
       signatures.map(({ type }) => type),
       destroy,
     );
-  if (owner.isMirrorRunning && (await isOutdatedCopy(disk.kname))) return null;
+  const examine = () => run('mdadm', ['--examine', disk.kname], { timeoutMs: READ_TIMEOUT_MS });
+  if (owner.isMirrorRunning && hasSeenCompleteMirror(await examine())) return null;
   return { kind: 'pool', message: `belongs to storage pool ${owner.pool}` } as const;
 };
 
 /**
- * Returns true if a disk that has left a running mirror last saw that mirror complete. Otherwise the disk has run alone,
- * and may have data that the mirror lacks.
+ * Returns true if the output of `mdadm --examine` shows that a former member last saw its mirror complete. Otherwise the
+ * disk has run alone, and may have data that the mirror lacks.
  */
-const isOutdatedCopy = async (path: string): Promise<boolean> =>
-  /^\s*Array State : [AR]{2} /m.test(await run('mdadm', ['--examine', path], { timeoutMs: READ_TIMEOUT_MS }));
+export const hasSeenCompleteMirror = (superblock: string): boolean => /^\s*Array State : [AR]{2} /m.test(superblock);
 
 /** Returns a clause such as "is opened by qemu (process 7)" for each file in /dev that another process has open. */
 export const findOpenFiles = async (): Promise<ReadonlyMap<string, string>> => {

@@ -9,7 +9,7 @@ import { requireNoBackupsIn } from './backups';
 import { type BlockDisk, listBlockDisks } from './block-devices';
 import { withErasedDisks } from './erase';
 import { type OwnedStorage, readSignatures } from './inspect';
-import { createMirror, listArrays, type MdArray } from './mirrors';
+import { createMirror, listArrays, type MdArray, requireReplaceable } from './mirrors';
 import {
   isMounted,
   type MountRecord,
@@ -70,10 +70,14 @@ export const createLocalPool = async (
   await startMount(record);
 };
 
-/** Implements `replaceMirrorDisk`. Throws `NOT_FOUND`, `CONFLICT`, `INVALID_INPUT`, and the errors of `withErasedDisks`. */
+/**
+ * Implements `replaceMirrorDisk` for a pool.
+ *
+ * @throws AppError `NOT_FOUND`, `CONFLICT`, `INVALID_INPUT`, and the errors of `withErasedDisks`.
+ */
 export const replaceMirrorDisk = async (
   store: MountStore,
-  input: DiskCallInput<'replaceMirrorDisk'>,
+  input: DiskCallInput<'replaceMirrorDisk'> & { readonly pool: string },
   stateDir: string,
 ): Promise<void> => {
   const { pool, disk: selection } = input;
@@ -95,7 +99,7 @@ export const replaceMirrorDisk = async (
     added !== undefined && added.state !== 'failed' && record.fingerprints.includes(selection.fingerprint);
   const isRedundant = array.members.filter(({ state }) => state === 'active').length > 1;
   if (!isRepeated) {
-    requireReplaceable(array, { isRedundant, oldState: old?.state, oldId: input.old });
+    requireReplaceable(array, input.old === undefined ? undefined : { id: input.old, state: old?.state });
     await withErasedDisks({
       selections: [selection],
       listDisks: listBlockDisks,
@@ -117,28 +121,6 @@ export const replaceMirrorDisk = async (
   // The old disk stays in the mirror until the copy is complete, so the pool keeps its redundancy.
   if (isRedundant && old?.state === 'active' && !old.isBeingReplaced && added?.state !== 'active')
     await run('mdadm', [array.path, '--replace', old.path]);
-};
-
-const requireReplaceable = (
-  array: MdArray,
-  { isRedundant, oldState, oldId }: { isRedundant: boolean; oldState: string | undefined; oldId: string | undefined },
-): void => {
-  // An interrupted replacement leaves an idle spare in a healthy mirror, which must not block another attempt.
-  if (array.state !== 'healthy' && array.members.some(({ state }) => state === 'rebuilding'))
-    throw new AppError('CONFLICT', {
-      message: 'the mirror is already being copied to another disk',
-      hint: 'Wait until the copy is complete.',
-    });
-  if (isRedundant && oldState !== 'active')
-    throw new AppError('INVALID_INPUT', {
-      message: 'both disks of the mirror work, so the request must name the one to replace',
-      hint: 'Pass the ID of an active disk of the mirror with --old.',
-    });
-  if (!isRedundant && oldState === 'active')
-    throw new AppError('INVALID_INPUT', {
-      message: `disk ${oldId} has the only complete copy of the mirror`,
-      hint: 'Replace the failed or missing disk first, without --old.',
-    });
 };
 
 /** Implements `deleteDiskPool`. Throws `DISK_CHANGED`, `DISK_HAS_BACKUPS`, `IN_USE` or `HOST_COMMAND_FAILED`. */

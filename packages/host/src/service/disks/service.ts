@@ -18,8 +18,8 @@ import {
 import { createMutex, shareNextRun } from '@quorate/kit/mutex';
 import type { HostContext, HostHandlers } from '../context';
 import { type BlockDisk, describeContents, listBlockDisks } from './block-devices';
-import { withErasedDisks } from './erase';
-import { claimDisk, findOtherUses, type OwnedStorage, toUnreadableUse } from './inspect';
+import { type EraseHost, withErasedDisks } from './erase';
+import { claimDisk, findOtherUses, type OwnedStorage, readSignatures, toUnreadableUse } from './inspect';
 import { createLocalPool, deleteLocalPool, listOwnedStorage, replaceMirrorDisk } from './local-pools';
 import { listArrays } from './mirrors';
 import {
@@ -34,9 +34,17 @@ import {
 } from './mounts';
 import { deactivateDisks, findNeededDisks } from './needed-disks';
 import { inspectOldStorage, readStorageFacts, type StorageFacts } from './old-storage';
-import { listMissingPackages, requirePackages } from './programs';
+import { exists, listMissingPackages, requirePackages, run } from './programs';
 import { findReservedDisks } from './reserved-disks';
 import { createSmartReader } from './smart';
+import {
+  describeStaleDisk,
+  type EraseSteps,
+  INSTALL_BOOTLOADER,
+  replaceSystemDisk,
+  type SystemDiskHost,
+} from './system-disks';
+import { describeSystemMirror, type HostStorage } from './system-mirror';
 import { createUsedStorage } from './used-storage';
 import { wipeDisks } from './wipe';
 
@@ -66,7 +74,8 @@ export const createDisks = ({ stateDir, signal }: Pick<HostContext, 'stateDir' |
 
   const list = async (reservations: readonly DeviceReservation[]): Promise<HostDisks> => {
     const blockDisks = await readDisks();
-    const mounts = await describeMounts(store, blockDisks);
+    const storage = await readStorage(blockDisks);
+    const mounts = await describeMounts(store, storage);
     const owned = await listOwnedStorage(store);
     await Promise.all(blockDisks.map((disk) => readSmart(disk, LIST_SMART_AGE_MS)));
     const reserved = await findReservedDisks(reservations, stateDir);
@@ -81,10 +90,11 @@ export const createDisks = ({ stateDir, signal }: Pick<HostContext, 'stateDir' |
         sizeBytes: disk.size ?? 0,
         isRotational: disk.rota,
         contents: describeContents(disk),
-        ...(await describeUse(disk, { mounts, owned, otherUses, readFacts })),
+        ...((await describeStaleDisk({ run, readSignatures, otherUses }, disk, storage)) ??
+          (await describeUse(disk, { mounts, owned, otherUses, readFacts }))),
         smart: await readSmart(disk),
       });
-    return { disks, mounts, missingPackages: await listMissingPackages() };
+    return { disks, mounts, systemMirror: describeSystemMirror(storage), missingPackages: await listMissingPackages() };
   };
 
   const observe = async (): Promise<DisksReport> => {
@@ -92,8 +102,11 @@ export const createDisks = ({ stateDir, signal }: Pick<HostContext, 'stateDir' |
     const disks = await Promise.all(
       blockDisks.map(async (disk) => ({ ...toIdentity(disk), smart: await readSmart(disk) })),
     );
+    const storage = await readStorage(blockDisks);
+    const mounts = await describeMounts(store, storage);
+    const systemMirror = describeSystemMirror(storage);
     // The schema removes the values that change often.
-    return DisksReportSchema.parse({ problem: null, disks, mounts: await describeMounts(store, blockDisks) });
+    return DisksReportSchema.parse({ problem: null, disks, mounts, ...(systemMirror && { systemMirror }) });
   };
   const readHost = async (reservations: readonly DeviceReservation[]) => ({
     listDisks: listBlockDisks,
@@ -102,6 +115,10 @@ export const createDisks = ({ stateDir, signal }: Pick<HostContext, 'stateDir' |
   });
   const wipe = async (input: DiskCallInput<'wipeDisks'>) =>
     wipeDisks({ ...(await readHost(input.reserved)), usedStorage }, input);
+  const replace = async ({ pool, ...input }: DiskCallInput<'replaceMirrorDisk'>) =>
+    pool === null
+      ? replaceSystemDisk(await toSystemDiskHost(await readHost(input.reserved)), input)
+      : replaceMirrorDisk(store, { ...input, pool }, stateDir);
   // Concurrent requests share one list, which uses the reservations of the latest request.
   let latestReservations: readonly DeviceReservation[] = [];
   const listShared = shareNextRun(() => exclusively(() => list(latestReservations), signal));
@@ -111,7 +128,7 @@ export const createDisks = ({ stateDir, signal }: Pick<HostContext, 'stateDir' |
       return listShared();
     },
     createDiskPool: (input) => exclusively(() => createLocalPool(store, input, stateDir), signal).then(() => ({})),
-    replaceMirrorDisk: (input) => exclusively(() => replaceMirrorDisk(store, input, stateDir), signal).then(() => ({})),
+    replaceMirrorDisk: (input) => exclusively(() => replace(input), signal).then(() => ({})),
     wipeDisks: (input) => exclusively(() => wipe(input), signal).then(() => ({})),
     deleteDiskPool: (input) => exclusively(() => deleteLocalPool(store, input), signal),
     mountNfs: (input) => exclusively(() => mountNfs(store, input), signal),
@@ -120,18 +137,8 @@ export const createDisks = ({ stateDir, signal }: Pick<HostContext, 'stateDir' |
   return {
     handlers,
     /** Erases one disk for another topic. See `withErasedDisks`. */
-    eraseDisk: (
-      selection: DiskSelection,
-      steps: Record<'beforeErase' | 'use', (disk: BlockDisk) => Promise<void>>,
-      reservations: readonly DeviceReservation[],
-    ) => {
-      const forEach = (step: (disk: BlockDisk) => Promise<void>) => async (disks: readonly BlockDisk[]) => {
-        for (const disk of disks) await step(disk);
-      };
-      const request = { selections: [selection], beforeErase: forEach(steps.beforeErase), use: forEach(steps.use) };
-      const erase = async () => withErasedDisks({ ...request, ...(await readHost(reservations)) });
-      return exclusively(erase, signal);
-    },
+    eraseDisk: (selection: DiskSelection, steps: EraseSteps, reservations: readonly DeviceReservation[]) =>
+      exclusively(async () => eraseDisk(await readHost(reservations), selection, steps), signal),
     /** See `findNeededDisks`. The lock keeps a pool that is being created from looking unused. */
     findNeededDisks: (paths: readonly string[]) =>
       exclusively(async () => findNeededDisks(paths, await listOwnedStorage(store)), signal),
@@ -145,6 +152,28 @@ export const createDisks = ({ stateDir, signal }: Pick<HostContext, 'stateDir' |
 };
 
 export type Disks = ReturnType<typeof createDisks>;
+
+const readStorage = async (disks: readonly BlockDisk[]): Promise<HostStorage> => ({
+  disks,
+  arrays: await listArrays(),
+  hasBootloaderProgram: await exists(INSTALL_BOOTLOADER),
+});
+
+const eraseDisk = (host: EraseHost, selection: DiskSelection, steps: EraseSteps): Promise<void> => {
+  const forEach = (step: (disk: BlockDisk) => Promise<void>) => async (disks: readonly BlockDisk[]) => {
+    for (const disk of disks) await step(disk);
+  };
+  const request = { selections: [selection], beforeErase: forEach(steps.beforeErase), use: forEach(steps.use) };
+  return withErasedDisks({ ...host, ...request });
+};
+
+const toSystemDiskHost = async (host: EraseHost): Promise<SystemDiskHost> => ({
+  run,
+  readSignatures,
+  readStorage: async () => readStorage(await host.listDisks()),
+  otherUses: await findOtherUses(host.reserved),
+  erase: (selection, steps) => eraseDisk(host, selection, steps),
+});
 
 const toIdentity = ({ id, kname, model }: BlockDisk) => ({ id, path: kname, model });
 
@@ -169,8 +198,8 @@ const describeUse = async (
   return { use, fingerprint, oldStorage: { kinds, otherDisks } };
 };
 
-const describeMounts = async (store: MountStore, disks: readonly BlockDisk[]): Promise<HostMount[]> => {
-  const [records, arrays, mountPoints] = await Promise.all([store.list(), listArrays(), listMountPoints()]);
+const describeMounts = async (store: MountStore, { disks, arrays }: HostStorage): Promise<HostMount[]> => {
+  const [records, mountPoints] = await Promise.all([store.list(), listMountPoints()]);
   const toId = (path: string) => disks.find(({ kname }) => kname === path)?.id ?? path.replace('/dev/', '');
   return records.map(({ pool, kind, source, isComplete }) => {
     const array = arrays.find(({ uuid }) => uuid === source);

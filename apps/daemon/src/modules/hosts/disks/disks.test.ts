@@ -1,4 +1,5 @@
 import { AppError } from '@quorate/core/errors/app-error';
+import { hostMessages } from '@quorate/core/health/host-messages';
 import type { DisksReport } from '@quorate/core/hosts/disks';
 import { exampleHostReport } from '@quorate/core/hosts/example-report';
 import { describe, expect, it } from 'vitest';
@@ -97,13 +98,33 @@ describe('the report of a host', () => {
   const record = toRecord('n1', {
     disks: [{ id: 'A', path: '/dev/sda', model: null, smart: { ...smart, status: 'warning' } }],
     mounts: [toMount('degraded'), toMount('syncing')],
+    systemMirror: {
+      state: 'degraded',
+      members: [
+        { id: 'S', state: 'active' },
+        { id: 'T', state: 'stale' },
+      ],
+      isReplaceable: true,
+    },
   });
 
   it('raises health checks', () => {
     expect(findHostProblems([record, toRecord('n2')])).toMatchObject({
       HOST_DISK_FAILING: [{ host: 'n1', disk: 'A', isFailing: false }],
-      HOST_MIRROR_DEGRADED: [{ host: 'n1', pool: 'degraded' }],
+      HOST_MIRROR_DEGRADED: [
+        { host: 'n1', pool: null },
+        { host: 'n1', pool: 'degraded' },
+      ],
     });
+  });
+
+  it('names the system mirror, and the command that repairs it', () => {
+    const mirrors = findHostProblems([record]).HOST_MIRROR_DEGRADED ?? [];
+    const check = hostMessages.HOST_MIRROR_DEGRADED(mirrors);
+    expect(JSON.stringify(check.evidence)).toContain('n1: the system mirror is degraded');
+    expect(check.remedy).toContain('"quorate host disk replace n1 --system --disk ID"');
+    const foreign = mirrors.map((mirror) => ({ ...mirror, isReplaceable: false }));
+    expect(hostMessages.HOST_MIRROR_DEGRADED(foreign).remedy).toContain('mdadm');
   });
 
   it('has metrics', async () => {
@@ -112,6 +133,7 @@ describe('the report of a host', () => {
         'quorate_host_disk_healthy{host="n1",disk="A"} 0',
         'quorate_host_disk_wear_ratio{host="n1",disk="A"} 1.2',
         'quorate_host_mirror_active_disks{host="n1",pool="degraded"} 1',
+        'quorate_host_mirror_active_disks{host="n1",pool=""} 1',
       ]),
     );
   });

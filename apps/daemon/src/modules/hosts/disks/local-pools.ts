@@ -70,12 +70,12 @@ export const replaceDisk = async (deps: Deps, input: ReplaceDiskInput, { audit, 
   findHost(await deps.listHosts(signal), name);
   await deps.calls(name).call('replaceMirrorDisk', request, signal);
   deps.events.record({
-    type: 'pool.disk-replaced',
-    subject: pool,
-    detail: `The mirror on ${name} is being copied to disk ${disk.id}`,
+    type: pool === null ? 'host.disk-replaced' : 'pool.disk-replaced',
+    subject: pool ?? name,
+    detail: `The ${pool === null ? 'system mirror' : 'mirror'} on ${name} is being copied to disk ${disk.id}`,
   });
   await refreshHosts(deps, [name], signal);
-  return { name, pool, path: getMountPoint(pool) };
+  return { name, pool, disk: disk.id };
 };
 
 /** Wipes disks that have old storage, so that a pool can use them. Throws `NOT_FOUND`, `STORAGE_AT_RISK` and the host's errors. */

@@ -1,4 +1,5 @@
 /** Exports the health of disks and mirrors in the Prometheus text format. */
+import { listMirrors } from '@quorate/core/hosts/disks';
 import { Gauge, Registry } from 'prom-client';
 import type { HostRecord } from '../definitions/reports';
 
@@ -18,11 +19,11 @@ export const renderDiskMetrics = (records: readonly HostRecord[]): Promise<strin
       if (smart.reallocatedSectors !== null) sectors.labels(host, id).set(smart.reallocatedSectors);
       if (smart.wearPercent !== null) wear.labels(host, id).set(smart.wearPercent / 100);
     }
-    for (const { pool, state, mirror } of report?.disks.mounts ?? []) {
+    for (const { pool, state } of report?.disks.mounts ?? [])
       mounted.labels(host, pool).set(Number(state === 'mounted'));
-      if (mirror === null) continue;
-      const active = mirror.members.filter((member) => member.state === 'active');
-      copies.labels(host, pool).set(mirror.state === 'inactive' ? 0 : active.length);
+    for (const { pool, state, members } of report ? listMirrors(report.disks) : []) {
+      const active = members.filter((member) => member.state === 'active');
+      copies.labels(host, pool ?? '').set(state === 'inactive' ? 0 : active.length);
     }
   }
   return registry.metrics();

@@ -8,6 +8,7 @@ import {
   MountNfsInputSchema,
   NfsOutputSchema,
   ReplaceDiskInputSchema,
+  ReplaceDiskOutputSchema,
   UnmountNfsInputSchema,
   WipeDisksInputSchema,
   WipeDisksOutputSchema,
@@ -54,9 +55,11 @@ export const hostDisksRouter = t.router({
     .mutation(({ ctx, input, signal }) => ctx.services.hostDisks.createPool(input, toMutationContext(ctx, signal))),
 
   replace: adminProcedure
-    .meta({ rest: { ...rest, path: `${POOLS}/{pool}/replace`, summary: 'Erase a disk, and add it to a mirror' } })
+    .meta({
+      rest: { ...rest, path: '/v1/hosts/{name}/disks/replace', summary: 'Erase a disk, and add it to a mirror' },
+    })
     .input(ReplaceDiskInputSchema)
-    .output(DiskPoolOutputSchema)
+    .output(ReplaceDiskOutputSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.hostDisks.replace(input, toMutationContext(ctx, signal))),
 
   deletePool: adminProcedure

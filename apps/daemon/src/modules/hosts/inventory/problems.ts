@@ -1,4 +1,5 @@
 import type { HostFacts } from '@quorate/core/health/compute-messages';
+import { listMirrors } from '@quorate/core/hosts/disks';
 import { findNetworkProblems } from '@quorate/core/hosts/network/drift';
 import type { HostRecord } from '../definitions/reports';
 
@@ -17,10 +18,8 @@ export const findHostProblems = (records: readonly HostRecord[]): Partial<HostFa
     ),
   ),
   HOST_MIRROR_DEGRADED: records.flatMap(({ name, report }) =>
-    (report?.disks.mounts ?? []).flatMap(({ pool, state, mirror }) =>
-      mirror === null || state === 'incomplete' || mirror.state === 'healthy' || mirror.state === 'syncing'
-        ? []
-        : [{ host: name, pool, state: mirror.state }],
+    (report ? listMirrors(report.disks) : []).flatMap(({ pool, state, isReplaceable }) =>
+      state === 'healthy' || state === 'syncing' ? [] : [{ host: name, pool, state, isReplaceable }],
     ),
   ),
 });

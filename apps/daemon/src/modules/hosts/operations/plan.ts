@@ -3,7 +3,7 @@ import type { HostOperationPlan, PlanHostOperationInput, PlannedHost } from '@qu
 import type { DrainedVm } from '@quorate/core/api/nodes';
 import { getAllDisks } from '@quorate/core/compute/vm-disks';
 import { AppError } from '@quorate/core/errors/app-error';
-import { evaluateHostSafety, type HostSafety, listHostAddresses } from '@quorate/core/hosts/safety';
+import { evaluateHostSafety, findHostWarnings, type HostSafety, listHostAddresses } from '@quorate/core/hosts/safety';
 import { poolResource } from '../../compute/definitions/pool';
 import { createVmsStore } from '../../compute/definitions/vm';
 import { planPoolEndpoints } from '../../compute/networks/protected-endpoints';
@@ -87,7 +87,8 @@ export const planOperation = async (
     const observed = needsReport ? await deps.inventory.refresh(host.name, signal) : stored;
     const updates = observed?.report?.updates ?? null;
     const problem = kind === 'maintenance' ? null : findProblem(host, observed, kind === 'update');
-    const common = { name: host.name, skipReason: null, blockers: [], losesQuorum: false, vms: [], updates };
+    const warnings = observed?.report ? findHostWarnings(observed.report.disks) : [];
+    const common = { name: host.name, skipReason: null, blockers: [], warnings, losesQuorum: false, vms: [], updates };
     if (problem === null) {
       const { drain, ...safety } = await checkHost(deps, host, signal);
       const isStranded = host.node?.state === 'maintenance' && drain.some(({ method }) => method === 'stop');

@@ -77,6 +77,21 @@ it('plans an update of all hosts with managed Ceph, but not with an external one
   expect(await listBlockers(createDeps(catchingUp))).toHaveLength(3);
 });
 
+it('warns about a degraded system mirror, which does not block a reboot', async () => {
+  const deps = createDeps(healthy);
+  const report = exampleHostReport('n1');
+  report.disks.systemMirror = { state: 'degraded', members: [], isReplaceable: true };
+  const readRecords = async () => new Map([['n1', { v: 1 as const, name: 'n1', problem: null, report }]]);
+  const plan = await planOperation(
+    { ...deps, inventory: { ...deps.inventory, readRecords } },
+    { kind: 'reboot', name: 'n1' },
+    signal,
+  );
+  expect(plan.hosts).toMatchObject([
+    { blockers: [], warnings: [expect.stringContaining('system mirror is degraded')] },
+  ]);
+});
+
 it("checks Ceph before a host goes down, and remembers the host's daemons", async () => {
   expect(await run('check', catchingUp, { isFirst: true })).toMatchObject({ kind: 'wait' });
   expect(await run('check', healthy, { isFirst: true })).toMatchObject({
