@@ -1,5 +1,5 @@
 // `npm run package [-- --out DIR]`: builds the release files, which are the Debian packages, archives, CLI, client
-// library, SBOM and checksums. The build is reproducible: the same commit produces identical files.
+// library, SBOM, licenses and checksums. The build is reproducible: the same commit produces identical files.
 import {
   chmodSync,
   copyFileSync,
@@ -13,7 +13,7 @@ import {
 import { basename, join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { gzipSync } from 'node:zlib';
-import { capture, which } from './lib/exec.mjs';
+import { runOrThrow as run, which } from './lib/exec.mjs';
 import { buildIso, prepareIso } from './lib/iso.mjs';
 import { withSetupLock } from './lib/lock.mjs';
 import { switchToPinnedNode } from './lib/node.mjs';
@@ -23,6 +23,9 @@ import { publishRelease, removePreviousRelease } from './lib/publish-release.mjs
 import { chooseEtcdToPack, nodeVersionWarning, requireSelfContainedNode } from './lib/runtime.mjs';
 import { printProblem, setup } from './lib/setup.mjs';
 import { stageAppliance, stageBundledNode, stageInstallation, stageProgram, stageRuntime } from './lib/stage.mjs';
+import { renderLicenses } from './lib/third-party/licenses.mjs';
+import { renderSbom } from './lib/third-party/sbom.mjs';
+import { listProgramSoftware, listRuntimeSoftware } from './lib/third-party/shipped-software.mjs';
 
 /** EX_USAGE from sysexits(3): the command line is invalid. */
 const exitUsage = 64;
@@ -95,26 +98,27 @@ async function makePackages(etcd, iso) {
   mkdirSync(releaseDir, { recursive: true });
 
   const program = join(workDir, 'quorate');
-  stageProgram(program, {
-    version,
-    commit: isDirty ? `${commit}, changed` : commit,
-    node: nodeVersion,
-    etcd: etcd.version,
-  });
+  const build = { version, commit: isDirty ? `${commit}, changed` : commit, node: nodeVersion, etcd: etcd.version };
+  const software = await listProgramSoftware();
+  stageProgram(program, build, software);
   await makeArchive(program, `quorate-${version}.tar.gz`);
   const deb = join(workDir, 'deb');
   stageInstallation(deb, program);
   mkdirSync(join(deb, 'etc/quorate'), { recursive: true });
   await makeDeb(deb, { name: 'quorate', version, architecture: 'all', etcdVersion: etcd.version });
   const runtime = join(workDir, 'runtime');
-  stageRuntime(runtime, { node: process.execPath, etcdBin: etcd.bin });
+  const { components, warning } = await listRuntimeSoftware(etcd);
+  if (warning !== undefined) process.stderr.write(`\nwarning: ${warning}\n`);
+  stageRuntime(runtime, { node: process.execPath, etcdBin: etcd.bin, components });
   const architecture = (await run('dpkg', ['--print-architecture'])).trim();
   await makeDeb(runtime, { name: 'quorate-runtime', version, architecture, etcdVersion: etcd.version });
   stageBundledNode(program, process.execPath);
   await makeArchive(program, `quorate_${version}_linux_${architecture}.tar.gz`);
   copyFileSync(join(program, 'quorate.mjs'), join(releaseDir, 'quorate'));
   copyFileSync(join(program, 'quorate-client.tgz'), join(releaseDir, `quorate-client-${version}.tgz`));
-  writeFileSync(join(releaseDir, `quorate-${version}.cdx.json`), await billOfMaterials());
+  const parts = { ...software, runtime: components };
+  writeFileSync(join(releaseDir, `quorate-${version}.cdx.json`), renderSbom({ name: 'quorate', version }, parts));
+  writeFileSync(join(releaseDir, `quorate-${version}.licenses.txt`), renderLicenses(Object.values(parts).flat()));
 
   if (iso !== undefined) await makeIso({ ...iso, version, etcdVersion: etcd.version });
   if (outDir === defaultOutDir) removePreviousRelease(outDir);
@@ -176,22 +180,4 @@ async function makeDeb(dir, { name, version, architecture, etcdVersion }) {
     dir,
     join(releaseDir, `${name}_${version}_${architecture}.deb`),
   ]);
-}
-
-/** Returns a CycloneDX SBOM of the production dependencies, without the fields that differ between runs. */
-async function billOfMaterials() {
-  const npm = join(process.execPath, '../../lib/node_modules/npm/bin/npm-cli.js');
-  const [file, args] = existsSync(npm) ? [process.execPath, [npm]] : ['npm', []];
-  const { serialNumber, metadata, ...bill } = JSON.parse(
-    await run(file, [...args, 'sbom', '--sbom-format=cyclonedx', '--omit=dev', '--package-lock-only']),
-  );
-  const { timestamp, component, ...stableMetadata } = metadata;
-  // npm names the component after the checkout directory, so the name is overridden.
-  return `${JSON.stringify({ ...bill, metadata: { ...stableMetadata, component: { ...component, name: 'quorate' } } }, null, 1)}\n`;
-}
-
-async function run(file, args) {
-  const { status, stdout, stderr } = await capture(file, args);
-  if (status !== 0) throw new SetupProblem(`${basename(file)} ${args[0]} failed`, { detail: stderr.trim() });
-  return stdout;
 }

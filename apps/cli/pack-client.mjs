@@ -8,14 +8,11 @@ import { build } from 'esbuild';
 import { create } from 'tar';
 import { bundleClient } from '../../scripts/lib/client-bundle.mjs';
 import { root } from '../../scripts/lib/paths.mjs';
+import { licensesName, renderLicenses } from '../../scripts/lib/third-party/licenses.mjs';
+import { listBundledPackages } from '../../scripts/lib/third-party/npm-packages.mjs';
 
-/** The files that are copied into the package. The MIT licenses of the bundled libraries must be distributed too. */
-const COPIED_FILES = {
-  'README.md': 'deploy/client/README.md',
-  LICENSE: 'LICENSE',
-  'LICENSE-trpc': 'node_modules/@trpc/client/LICENSE',
-  'LICENSE-eventsource-parser': 'node_modules/eventsource-parser/LICENSE',
-};
+/** The files that are copied into the package. */
+const COPIED_FILES = { 'README.md': 'deploy/client/README.md', LICENSE: 'LICENSE' };
 
 /**
  * Writes the package with the client library and its types. It has no dependencies, and is reproducible byte for byte.
@@ -27,11 +24,12 @@ export async function packClient(outfile) {
   const dir = join(workDir, 'package');
   try {
     mkdirSync(dir);
-    await bundleClient(join(dir, 'index.js'));
+    const metafile = await bundleClient(join(dir, 'index.js'));
+    writeFileSync(join(dir, licensesName), renderLicenses(listBundledPackages(metafile)));
     writeFileSync(join(dir, 'index.d.ts'), await renderTypes(workDir));
     writeFileSync(join(dir, 'package.json'), `${JSON.stringify(describePackage(), null, 2)}\n`);
     for (const [name, source] of Object.entries(COPIED_FILES)) copyFileSync(join(root, source), join(dir, name));
-    const files = ['package.json', 'index.js', 'index.d.ts', ...Object.keys(COPIED_FILES)];
+    const files = ['package.json', 'index.js', 'index.d.ts', licensesName, ...Object.keys(COPIED_FILES)];
     // The mode would otherwise depend on the umask.
     const filter = (_path, stat) => {
       stat.mode = (stat.mode & ~0o777) | 0o644;

@@ -6,11 +6,13 @@ import { root } from './paths.mjs';
  * use this bundle.
  *
  * @param {string} outfile
+ * @returns {Promise<import('esbuild').Metafile>} The bundled files, relative to the repository.
  */
 export async function bundleClient(outfile) {
   // The import is dynamic because a fresh clone has esbuild only after setup.
   const { build } = await import('esbuild');
-  await build({
+  const { metafile } = await build({
+    absWorkingDir: root,
     entryPoints: [join(root, 'packages/client/src/package-entry.ts')],
     outfile,
     bundle: true,
@@ -19,5 +21,7 @@ export async function bundleClient(outfile) {
     format: 'esm',
     legalComments: 'none',
     logLevel: 'error',
+    metafile: true,
   });
+  return metafile;
 }

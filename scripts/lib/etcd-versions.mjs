@@ -41,14 +41,23 @@ export async function ensureEtcdVersions({ log }) {
 }
 
 /**
+ * Returns the Go command that setup provided, or else the installed one.
+ *
+ * @throws {SetupProblem} if Go is not installed
+ */
+export function findGo() {
+  const go = which('go', [etcdBin, process.env.PATH ?? '', '/usr/local/go/bin'].join(delimiter));
+  if (go !== undefined) return go;
+  throw new SetupProblem('Go was not found', { detail: 'Install Go 1.24 or newer and add "go" to the PATH.' });
+}
+
+/**
  * Builds the three etcd programs of a version into the directory `bin`. An interrupted build leaves `bin` unchanged.
  *
  * @throws {SetupProblem} if Go is not installed or the build fails
  */
 export async function buildEtcd(version, bin) {
-  const go = which('go', [etcdBin, process.env.PATH ?? '', '/usr/local/go/bin'].join(delimiter));
-  if (go === undefined)
-    throw new SetupProblem('Go was not found', { detail: 'Install Go 1.24 or newer and add "go" to the PATH.' });
+  const go = findGo();
   mkdirSync(etcdVersionsDir, { recursive: true });
   const dir = mkdtempSync(join(etcdVersionsDir, 'build-'));
   try {

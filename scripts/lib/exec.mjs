@@ -2,8 +2,9 @@
 import { spawn } from 'node:child_process';
 import { accessSync, constants, statSync } from 'node:fs';
 import { constants as os } from 'node:os';
-import { delimiter, join } from 'node:path';
+import { basename, delimiter, join } from 'node:path';
 import { root } from './paths.mjs';
+import { SetupProblem } from './problem.mjs';
 
 /**
  * Runs a program and collects what it prints. Never rejects: a program that cannot be started has status 127.
@@ -29,6 +30,20 @@ export function capture(file, args, { cwd = root, env = process.env, timeoutMs }
       resolve({ status: code ?? 1, stdout, stderr: signal ? `${stderr}killed by ${signal}\n` : stderr }),
     );
   });
+}
+
+/**
+ * Runs a program as `capture` does, and returns its standard output.
+ *
+ * @param {string} file
+ * @param {string[]} args
+ * @param {{ cwd?: string, env?: NodeJS.ProcessEnv, action?: string }} [options] `action` names the command in an error.
+ * @throws {SetupProblem} with the program's error output
+ */
+export async function runOrThrow(file, args, { action = `${basename(file)} ${args[0]}`, ...options } = {}) {
+  const { status, stdout, stderr } = await capture(file, args, options);
+  if (status !== 0) throw new SetupProblem(`${action} failed`, { detail: stderr.trim() });
+  return stdout;
 }
 
 /**

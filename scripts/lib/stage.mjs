@@ -13,6 +13,7 @@ import {
 import { join } from 'node:path';
 import { etcdPrograms } from './etcd-programs.mjs';
 import { root } from './paths.mjs';
+import { licensesName, renderLicenses } from './third-party/licenses.mjs';
 
 const units = [
   'quorated',
@@ -28,8 +29,9 @@ const units = [
  *
  * @param {string} dir
  * @param {{ version: string, commit: string, node: string, etcd: string }} build Written to build.json.
+ * @param {Record<string, object[]>} software The result of `listProgramSoftware`.
  */
-export function stageProgram(dir, build) {
+export function stageProgram(dir, build, software) {
   mkdirSync(dir, { recursive: true });
   const built = join(root, 'apps/daemon/dist');
   for (const file of readdirSync(built).filter((entry) => !entry.endsWith('.map')))
@@ -39,6 +41,7 @@ export function stageProgram(dir, build) {
   cpSync(join(root, 'apps/web/out'), join(dir, 'web'), { recursive: true });
   for (const file of [...units, 'launch.sh', 'install.sh']) copyFileSync(join(root, 'deploy', file), join(dir, file));
   copyFileSync(join(root, 'LICENSE'), join(dir, 'LICENSE'));
+  writeFileSync(join(dir, licensesName), renderLicenses(Object.values(software).flat()));
   writeFileSync(join(dir, 'build.json'), `${JSON.stringify(build)}\n`);
 }
 
@@ -58,6 +61,7 @@ export function stageInstallation(dir, program) {
   const doc = join(dir, 'usr/share/doc/quorate');
   mkdirSync(doc, { recursive: true });
   copyFileSync(join(installDir, 'LICENSE'), join(doc, 'copyright'));
+  copyFileSync(join(installDir, licensesName), join(doc, licensesName));
 }
 
 /** Creates `dir`/usr with the files of the package quorate-appliance. */
@@ -78,36 +82,35 @@ export function stageAppliance(dir) {
  * Creates `dir`/usr with the files of the package quorate-runtime.
  *
  * @param {string} dir
- * @param {{ node?: string, etcdBin: string }} programs The Node.js executable (left out if undefined) and etcd's
- *   directory.
+ * @param {{ node?: string, etcdBin: string, components: object[] }} programs The Node.js executable (left out if
+ *   undefined), etcd's directory, and the components from `listRuntimeSoftware`.
  */
-export function stageRuntime(dir, { node, etcdBin }) {
+export function stageRuntime(dir, { node, etcdBin, components }) {
   const bin = join(dir, 'usr/lib/quorate-runtime/bin');
   const doc = join(dir, 'usr/share/doc/quorate-runtime');
   for (const entry of [bin, doc]) mkdirSync(entry, { recursive: true });
   for (const name of etcdPrograms) copyExecutable(join(etcdBin, name), join(bin, name));
   copyFileSync(join(root, 'deploy/debian/quorate-runtime.copyright'), join(doc, 'copyright'));
-  if (node === undefined) return;
-  copyNode(node, { binDir: bin, licenseDir: doc });
+  writeFileSync(join(doc, licensesName), renderLicenses(components));
+  if (node !== undefined) copyExecutable(node, join(bin, 'node'));
 }
 
 /** Adds the Node.js executable `node` to a directory filled by `stageProgram`. deploy/launch.sh prefers this copy. */
 export function stageBundledNode(program, node) {
   const dir = join(program, 'runtime');
   mkdirSync(dir);
-  copyNode(node, { binDir: dir, licenseDir: dir });
+  copyExecutable(node, join(dir, 'node'));
+  const license = findNodeLicense(node);
+  if (license !== undefined) copyFileSync(license, join(dir, 'LICENSE.node'));
 }
 
-function copyNode(node, { binDir, licenseDir }) {
-  copyExecutable(node, join(binDir, 'node'));
+/** Returns the path of the file with the licenses of the executable `node` and of its libraries, if it has one. */
+export function findNodeLicense(node) {
   // The first path is that of the official archives, and the others are those of NodeSource's packages.
   const licenses = ['LICENSE', 'share/doc/nodejs/LICENSE', 'share/doc/nodejs/copyright'].map((path) =>
     join(realpathSync(node), '../..', path),
   );
-  const license = licenses.find(
-    (file) => existsSync(file) && readFileSync(file, 'utf8').startsWith('Node.js is licensed'),
-  );
-  if (license !== undefined) copyFileSync(license, join(licenseDir, 'LICENSE.node'));
+  return licenses.find((file) => existsSync(file) && readFileSync(file, 'utf8').startsWith('Node.js is licensed'));
 }
 
 function copyExecutable(from, to) {
