@@ -114,7 +114,7 @@ function readOsRelease() {
  * Writes a source list and an apt configuration that keep every read and write inside `dir`. Returns the
  * configuration's path.
  */
-function writePrivateState({ dir, mirror, suite, keyring }) {
+export function writePrivateState({ dir, mirror, suite, keyring }) {
   for (const name of ['state/lists/partial', 'cache/archives/partial', 'log'])
     mkdirSync(join(dir, name), { recursive: true });
   writeFileSync(join(dir, 'state/status'), '');

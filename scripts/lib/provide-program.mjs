@@ -32,6 +32,11 @@ export function ensureSeaweedFs({ log }) {
   return ensureCondaProgram({ program: 'weed', title: 'SeaweedFS', spec: 'seaweedfs=4.18', log });
 }
 
+/** Provides actionlint, which checks the GitHub workflows. Throws as `ensureCondaProgram` does. */
+export function ensureActionlint({ log }) {
+  return ensureCondaProgram({ program: 'actionlint', title: 'actionlint', spec: 'actionlint=1.7', log });
+}
+
 async function download({ program, title, spec, log }) {
   const conda = ['micromamba', 'mamba', 'conda'].find((name) => which(name) !== undefined);
   if (conda === undefined)

@@ -1,5 +1,5 @@
 // Copies release files to the output directory of `npm run package`, which may also contain files of the user.
-import { createHash } from 'node:crypto';
+import { execFileSync } from 'node:child_process';
 import {
   copyFileSync,
   existsSync,
@@ -30,8 +30,15 @@ export function publishRelease(releaseDir, outDir) {
     });
   mkdirSync(outDir, { recursive: true });
   for (const name of names) copyFileSync(join(releaseDir, name), join(outDir, name));
-  writeFileSync(join(outDir, checksumsName), names.map((name) => `${toChecksumLine(outDir, name)}\n`).join(''));
+  writeChecksums(outDir, names);
   return names.map((name) => join(outDir, name));
+}
+
+/** Writes the checksums of the files `names` in `dir`, for `sha256sum --check`. Returns the path of the list. */
+export function writeChecksums(dir, names, listName = checksumsName) {
+  const file = join(dir, listName);
+  writeFileSync(file, names.map((name) => `${toChecksumLine(dir, name)}\n`).join(''));
+  return file;
 }
 
 /** Deletes the unchanged files of the previous build, so that `*.deb` does not match the packages of two versions. */
@@ -50,7 +57,7 @@ function isReplaceable(dir, name) {
     : lines.includes(toChecksumLine(dir, name));
 }
 
+/** sha256sum does not load the file into memory, which matters for the ISO. */
 function toChecksumLine(dir, name) {
-  const content = readFileSync(join(dir, name));
-  return `${createHash('sha256').update(content).digest('hex')}  ${name}`;
+  return execFileSync('sha256sum', ['--', name], { cwd: dir, encoding: 'utf8' }).trimEnd();
 }

@@ -17,7 +17,7 @@ import { ensureNodeModules } from './node-modules.mjs';
 import { ensureGo, ensureOpenTofu } from './opentofu.mjs';
 import { canInstallPackages, provideTool } from './optional-tools.mjs';
 import { SetupProblem } from './problem.mjs';
-import { ensureSeaweedFs } from './provide-program.mjs';
+import { ensureActionlint, ensureSeaweedFs } from './provide-program.mjs';
 import { ensureQemu10 } from './qemu-10.mjs';
 import { ensureRealHostImage } from './real-host.mjs';
 import { ensureRestic, ensureResticVersions } from './restic.mjs';
@@ -30,6 +30,7 @@ import {
   networkPrograms,
   podmanPrograms,
   qemuPrograms,
+  releasePrograms,
   shellPrograms,
   vmTestPrograms,
 } from './test-programs.mjs';
@@ -66,6 +67,9 @@ const tools = [
   { need: 'guestParsers', ensure: ensureGuestParsers, skips: 'Comparisons with cloud-init and Ignition' },
   { need: 'openTofu', ensure: ensureOpenTofu, skips: 'Provider tests' },
   { need: 'seaweedFs', ensure: ensureSeaweedFs, skips: 'Tests of S3 Object Lock' },
+  { need: 'actionlint', ensure: ensureActionlint, skips: 'Checks of the workflows' },
+  { need: 'release', ensure: programs(releasePrograms), skips: 'Release tests', isBasic: true },
+  { need: 'release', ensure: ensureGo, skips: 'Release tests' },
   { need: 'etcdVersions', ensure: ensureEtcdVersions, skips: 'Tests of other etcd versions' },
   { need: 'qemu10', ensure: ensureQemu10, skips: 'Tests with QEMU 10' },
   { need: 'resticVersions', ensure: ensureResticVersions, skips: 'Tests of other restic versions' },

@@ -64,5 +64,14 @@ export const acmePrograms = {
 /** The programs that run Debian hosts with systemd as containers. */
 export const podmanPrograms = { debootstrap: 'debootstrap', ip: 'iproute2', podman: 'podman', runc: 'runc' };
 
+/** The programs that build, sign and verify the apt repository and the other files of a release. */
+export const releasePrograms = {
+  'apt-ftparchive': 'apt-utils',
+  gpg: 'gpg',
+  'gpg-agent': 'gpg-agent',
+  gpgv: 'gpgv',
+  zip: 'zip',
+};
+
 /** The programs that run the Compose file. */
 export const dockerPrograms = { dockerd: 'docker.io', 'docker-compose': 'docker-compose', slirp4netns: 'slirp4netns' };

@@ -26,6 +26,8 @@ const runtimeDependencies = [
   },
   { users: /(lab|client-library)\.e2e/, inputs: /^e2e\/src\/bin\/(lab|job-client)\.ts|^scripts\/start\.mjs/ },
   { users: /opentofu\.e2e/, inputs: /^integrations\// },
+  { users: /drills\/release\.e2e/, inputs: /^(deploy\/|integrations\/|scripts\/(package|release)\.mjs)/ },
+  { users: /workflows\.e2e/, inputs: /^\.github\/workflows\// },
 ];
 
 /** Reads the text of every JavaScript and TypeScript file into a Map, by its path relative to the repository. */

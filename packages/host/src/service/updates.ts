@@ -25,7 +25,7 @@ const UNIT = 'quorate-host-update.service';
 const APT_GET = '/usr/bin/apt-get';
 const NO_APT = 'the host has no apt, so its updates must be installed with its own package manager';
 /** `quorate upgrade` upgrades these packages, because it checks versions and creates a backup first. */
-const PREFERENCES = 'Package: quorate quorate-runtime\nPin: version *\nPin-Priority: -1\n\n';
+export const APT_PREFERENCES = 'Package: quorate quorate-runtime\nPin: version *\nPin-Priority: -1\n\n';
 /** The result of a simulation changes only if one of these paths does. */
 const APT_STATE = ['/var/lib/dpkg/status', '/var/lib/apt/lists', '/etc/apt/preferences', '/etc/apt/preferences.d'];
 const CEPH_CLIENT_PACKAGES = ['ceph-common', 'qemu-block-extra'];
@@ -154,7 +154,7 @@ const requireApt = (): void => {
 /** apt reads only one main preferences file, so the administrator's own file is appended to Quorate's. */
 const writePreferences = async (dir: string): Promise<string> => {
   const file = join(dir, 'preferences');
-  await writeFileAtomic(file, PREFERENCES + ((await readFileIfExists('/etc/apt/preferences')) ?? ''));
+  await writeFileAtomic(file, APT_PREFERENCES + ((await readFileIfExists('/etc/apt/preferences')) ?? ''));
   return file;
 };
 
