@@ -5,9 +5,27 @@
  * record under a symbol, at every depth. Object spread copies the symbol, but JSON, schemas and API responses ignore
  * it. When the record is written, the fields are merged back in.
  */
+import type { z } from 'zod';
+
 const UNKNOWN = Symbol('fields of another version');
 
 type Fields = { readonly [name: string]: unknown; readonly [UNKNOWN]?: object };
+
+/**
+ * Like `schema.safeParse`, but also drops the unknown fields of strict objects. Some records reuse the strict schema of
+ * a request, which would make them unreadable as soon as a newer replica has added a field.
+ */
+export const parseKnownFields = <S extends z.ZodType>(schema: S, raw: unknown): z.ZodSafeParseResult<z.output<S>> => {
+  const parsed = schema.safeParse(raw);
+  const issues = parsed.error?.issues.filter((issue) => issue.code === 'unrecognized_keys') ?? [];
+  if (issues.length === 0) return parsed;
+  const known: unknown = JSON.parse(JSON.stringify(raw));
+  for (const { path, keys } of issues) {
+    const parent = path.reduce<unknown>((value, name) => Reflect.get(Object(value), name), known);
+    for (const key of keys) Reflect.deleteProperty(Object(parent), key);
+  }
+  return schema.safeParse(known);
+};
 
 /** Attaches to the parsed `record` the fields of the stored value `raw` that the schema dropped. Mutates `record`. */
 export const attachUnknownFields = (raw: unknown, record: unknown): void => {

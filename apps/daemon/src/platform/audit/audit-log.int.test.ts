@@ -1,6 +1,6 @@
 // Tests the audit log against a real etcd. Several clients simulate replicas that write concurrently.
 
-import { createChainVerifier } from '@quorate/core/audit/chain';
+import { createChainVerifier, withEntryHash } from '@quorate/core/audit/chain';
 import type { AuditEntry } from '@quorate/core/audit/entry';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
@@ -10,7 +10,7 @@ import { keys, keysForAudit } from '../store/keys';
 import { createLossyEtcd, type TxnFault } from '../store/testing/lossy-etcd';
 import { type AuditRecord, createAuditLog } from './audit-log';
 import { mapAuditClasses } from './classes';
-import { sha256Hex } from './records';
+import { headCodec, sha256Hex } from './records';
 import { createAuditStore } from './store';
 import { trimAudit } from './trim';
 
@@ -244,6 +244,19 @@ describe('verifying the audit log', () => {
       ok: false,
       problem: { seq: 4, message: 'audit log entry 4 is missing' },
     });
+  });
+
+  it('verifies and reads an entry to which a newer version has added a field', async () => {
+    const { log, store } = await fill(1);
+    const [first] = (await store.range(1, 1)).entries;
+    const entry = withEntryHash({ ...(first as AuditEntry), added: 'later' } as AuditEntry, sha256Hex);
+    await tamper(1, () => JSON.stringify(entry));
+    await server.client.txn({
+      compares: [],
+      then: [{ kind: 'put', key: keysForAudit('security').head, value: headCodec.encode(entry) }],
+    });
+    expect(await log.verify(NEVER)).toMatchObject({ ok: true, entries: 1 });
+    expect(await store.range(1, 1)).toMatchObject({ entries: [{ seq: 1 }], unreadable: null });
   });
 
   it('ends although trimming overtakes every read', async () => {

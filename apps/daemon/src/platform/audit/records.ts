@@ -8,14 +8,16 @@ import { confirmedRead } from '../store/confirmed-read';
 import { createCodec, type ReadOptions, type RecordsEtcd } from '../store/records';
 
 const HashSchema = z.string().regex(/^[0-9a-f]{64}$/);
-const HeadSchema = z.object({
+// @stored etcd/audit-head etcd/data-audit-head etcd/denied-audit-head
+export const HeadSchema = z.object({
   v: z.literal(1),
   seq: z.number().int().positive(),
   hash: HashSchema,
   totalBytes: z.number().int(),
 });
 /** The first retained entry, and the hash and `totalBytes` of the last deleted entry. Verification starts here. */
-const AnchorSchema = z.object({
+// @stored etcd/audit-anchor etcd/data-audit-anchor etcd/denied-audit-anchor
+export const AnchorSchema = z.object({
   v: z.literal(1),
   firstSeq: z.number().int().positive(),
   prevHash: HashSchema,
@@ -43,10 +45,12 @@ export type Appended = { readonly ok: true } | { readonly ok: false; readonly re
 
 export const sha256Hex = (text: string): string => hashOf('sha256', text);
 
-export const entryCodec = createCodec(AuditEntrySchema.strict());
+/** Keeps the top-level fields that a newer version has added, because the entry's hash covers them. */
+export const entryCodec = createCodec(AuditEntrySchema.loose());
 /** The codec of a pending entry, which has no position in a chain yet. Its key determines its class. */
+// @stored etcd/audit-pending etcd/data-audit-pending etcd/denied-audit-pending
 export const pendingCodec = createCodec(
-  AuditEntrySchema.omit({ class: true, seq: true, totalBytes: true, prevHash: true, hash: true }).strict(),
+  AuditEntrySchema.omit({ class: true, seq: true, totalBytes: true, prevHash: true, hash: true }).loose(),
 );
 export const headCodec = createCodec(HeadSchema);
 export const anchorCodec = createCodec(AnchorSchema);

@@ -100,3 +100,15 @@ describe('createCodec', () => {
     expect(JSON.stringify(failure, Object.getOwnPropertyNames(failure as object))).not.toContain('hunter2');
   });
 });
+
+it('reads and preserves the fields that a newer version has added to a strict object', () => {
+  const codec = createCodec(z.object({ v: z.literal(1), rules: z.array(z.strictObject({ port: z.number() })) }));
+  const decode = (record: object) => {
+    const value = Buffer.from(JSON.stringify(record));
+    return codec.decode({ key: 'k', value, createRevision: 1n, modRevision: 1n, lease: 0n }).value;
+  };
+  const stored = { v: 1, rules: [{ port: 22, log: true }] };
+  expect(JSON.stringify(decode(stored))).toBe('{"v":1,"rules":[{"port":22}]}');
+  expect(JSON.parse(Buffer.from(codec.encode(decode(stored))).toString())).toEqual(stored);
+  expect(() => decode({ v: 1, rules: [{ port: 'ssh', log: true }] })).toThrow('invalid format');
+});

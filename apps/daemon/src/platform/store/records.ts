@@ -3,7 +3,7 @@
 
 import { createTooDeepError, isTooDeep } from '@quorate/core/api/depth';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
-import { attachUnknownFields, withUnknownFields } from '@quorate/core/versions/unknown-fields';
+import { attachUnknownFields, parseKnownFields, withUnknownFields } from '@quorate/core/versions/unknown-fields';
 import type { EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
 import { isEtcdFailure } from '@quorate/etcd/errors';
 import { systemClock } from '@quorate/kit/clock';
@@ -125,6 +125,7 @@ export type Stored<T> = {
 };
 
 export type Codec<T> = {
+  readonly schema: z.ZodType;
   readonly encode: (value: T) => Uint8Array;
   /** @throws AppError `RECORD_UNREADABLE` if the value is not JSON or does not match the schema. */
   readonly decode: (kv: KeyValue) => Stored<T>;
@@ -139,11 +140,12 @@ export type Codec<T> = {
  */
 export const createCodec = <S extends z.ZodType>(schema: S): Codec<z.output<S>> => {
   return {
+    schema,
     encode: (value) => Buffer.from(JSON.stringify(withUnknownFields(value, schema.parse(value)))),
     decode: (kv) => {
       const raw = readJson(kv);
       if (isTooDeep(raw)) throw unreadableError(kv.key, createTooDeepError());
-      const parsed = schema.safeParse(raw);
+      const parsed = parseKnownFields(schema, raw);
       if (!parsed.success) throw unreadableError(kv.key, parsed.error);
       attachUnknownFields(raw, parsed.data);
       return { value: parsed.data, modRevision: kv.modRevision, createRevision: kv.createRevision, lease: kv.lease };
