@@ -6,7 +6,8 @@ import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atom
 import type { Logger } from '@quorate/kit/logger';
 import { z } from 'zod';
 
-const AgentStatusSchema = z.object({
+// @stored node/status.json
+export const AgentStatusSchema = z.object({
   qemuVersion: z.string().nullable(),
   /** Why the last heartbeat failed, or null if a replica accepted it. */
   heartbeatError: z.string().nullable(),

@@ -31,6 +31,8 @@ type Deps = { readonly claims: ClaimService; readonly isDeviceArmed: () => Promi
 
 const SuspensionSchema = z.object({ id: z.string().regex(/^[\w-]{1,64}$/), roster: RosterSchema.nullable() });
 type Suspension = z.infer<typeof SuspensionSchema>;
+// @stored node/ha-suspension
+export const SuspensionFileSchema = z.object({ v: z.literal(1), suspension: SuspensionSchema });
 
 const REQUEST_TIMEOUT_MS = 10_000;
 const UNSETTLED_DELAY_MS = 500;
@@ -117,7 +119,7 @@ const createSync = async (context: Context, { claims, isDeviceArmed }: Deps) => 
   let token: FencingReport['token'] = null;
   let acquisitions = 0;
   let isSuspended = false;
-  let suspension = SuspensionSchema.safeParse(tryParseJson((await readFileIfExists(path)) ?? '')).data ?? null;
+  let suspension = SuspensionFileSchema.safeParse(tryParseJson(await readFileIfExists(path))).data?.suspension ?? null;
   if (claims.hasDisarmedProcess()) suspension ??= UNKNOWN_SUSPENSION;
 
   const storeSuspension = async (next: Suspension | null): Promise<void> => {
@@ -125,7 +127,8 @@ const createSync = async (context: Context, { claims, isDeviceArmed }: Deps) => 
     if (next?.id !== suspension?.id)
       logger.info({ suspensionId: next?.id }, next ? 'HA is suspended; disarming this node' : 'self-fencing is armed');
     suspension = next;
-    await (next === null ? removeFile(path) : writeFileAtomic(path, JSON.stringify(next))).catch((err: unknown) =>
+    const text = JSON.stringify({ v: 1, suspension: next });
+    await (next === null ? removeFile(path) : writeFileAtomic(path, text)).catch((err: unknown) =>
       logger.warn({ err }, 'failed to store the HA suspension'),
     );
   };

@@ -38,7 +38,8 @@ type HostWatchdog = {
   readonly isArmed: () => Promise<boolean>;
 };
 
-const FeederSchema = z.object({ pid: z.number().int().positive(), startTime: z.string(), device: z.string() });
+// @stored node/feeder.json
+export const FeederSchema = z.object({ pid: z.number().int().positive(), startTime: z.string(), device: z.string() });
 /** A shorter timeout could reset a host that is only busy. */
 const MIN_TIMEOUT_SECONDS = 5;
 const RETRY_DELAY_MS = 60_000;

@@ -32,7 +32,8 @@ import type { AgentContext } from './context';
 import type { Membership } from './dialer';
 import { getHostFacts } from './run-agent';
 
-const NodeIdentitySchema = z.object({
+// @stored node/node.json
+export const NodeIdentitySchema = z.object({
   v: z.literal(1),
   name: z.string(),
   clusterId: z.string(),

@@ -13,7 +13,8 @@ import { systemClock } from '@quorate/kit/clock';
 import { isProcessAlive, processStartTime } from '@quorate/kit/process-info';
 import { z } from 'zod';
 
-const PidSchema = z.object({ pid: z.number().int().positive(), startTime: z.string().nullable() });
+// @stored data/etcd.pid
+export const PidSchema = z.object({ pid: z.number().int().positive(), startTime: z.string().nullable() });
 type PidRecord = z.infer<typeof PidSchema>;
 
 const DEFAULT_GRACE_MS = 5_000;

@@ -17,7 +17,8 @@ import { tryParseJson } from '@quorate/core/text/json';
 import { z } from 'zod';
 import { isProcessAlive, processStartTime } from './process-info';
 
-const HolderSchema = z.object({ pid: z.number().int().positive(), startTime: z.string().nullable() });
+// @stored data/lock-holder
+export const HolderSchema = z.object({ pid: z.number().int().positive(), startTime: z.string().nullable() });
 /**
  * The process that holds a lock. `startTime` distinguishes it from a later process with the same PID, and is null if
  * the system does not report start times.

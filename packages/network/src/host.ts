@@ -26,7 +26,8 @@ type Program = {
 type HostOptions = { readonly runDir: string; readonly searchPath: string; readonly logger: Logger };
 export type Host = Awaited<ReturnType<typeof openHost>>;
 
-const RecordSchema = z.object({ pid: z.number().int().min(2), startTime: z.string(), namespace: z.string() });
+// @stored network/process
+export const RecordSchema = z.object({ pid: z.number().int().min(2), startTime: z.string(), namespace: z.string() });
 const HOLDER: Command = ['sh', '-c', 'echo ready; exec sleep infinity'];
 /** Node.js passes input through a socket, which programs such as conntrack cannot open as /dev/stdin. */
 const THROUGH_PIPE: Command = ['sh', '-c', 'cat | "$@"', 'sh'];

@@ -13,13 +13,15 @@ const SETTINGS_FILE = 'settings.json';
 const NETWORKS_DIR = 'networks';
 const KEY_BYTES = 32;
 const KeySchema = z.base64().length(44);
-const IdentitySchema = z.object({
+// @stored network/identity.json
+export const IdentitySchema = z.object({
   v: z.literal(1),
   privateKey: KeySchema,
   publicKey: KeySchema,
   host: HostFingerprintSchema.nullable(),
 });
-const StoredSettingsSchema = z.object({ v: z.literal(1), settings: NodeSettingsSchema });
+// @stored network/settings.json
+export const StoredSettingsSchema = z.object({ v: z.literal(1), settings: NodeSettingsSchema });
 
 /** Deletes the settings and the states of all networks, but not the key. */
 export const removeStoredState = async (dir: string): Promise<void> => {

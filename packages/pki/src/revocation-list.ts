@@ -129,7 +129,8 @@ const decodeCrl = (asn1: Asn1, der: Uint8Array) => {
   }
 };
 
-const SavedRevocationListSchema = z.object({
+// @stored data/pki/revoked.json
+export const SavedRevocationListSchema = z.object({
   v: z.literal(1),
   revoked: z.array(z.object({ serial: z.string().regex(/^[0-9a-f]+$/), atMs: z.number().int() })),
   /** The fingerprint of the signing CA, or null if this replica signed the CRL with its peer key. */

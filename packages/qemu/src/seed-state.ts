@@ -19,6 +19,7 @@ import { buildNetworkConfig, getMacsBySlot, replaceMacs } from './seed-network';
 /** Bounds the size of a seed. A guest removes a key at its first boot after the reset, so old entries are rarely used. */
 const MAX_REPLACED_KEYS = 200;
 
+// @stored pool/seed-state
 export const SeedStateSchema = SeedSettingsSchema.extend({
   v: z.literal(1),
   instanceId: z.string(),

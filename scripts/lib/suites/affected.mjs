@@ -25,6 +25,8 @@ const runtimeDependencies = [
     inputs: /^(deploy\/|scripts\/(package\.mjs|real-host)|Dockerfile|docker-compose)/,
   },
   { users: /(lab|client-library)\.e2e/, inputs: /^e2e\/src\/bin\/(lab|job-client)\.ts|^scripts\/start\.mjs/ },
+  { users: /\/format[\w.-]*\.test\.ts$/, inputs: /^fixtures\// },
+  { users: /\/format-schemas\.test\.ts$/, inputs: /^(apps\/(?!web)|packages\/)(?!.*\.test\.ts$).*\.ts$/ },
   { users: /opentofu\.e2e/, inputs: /^integrations\// },
   { users: /drills\/release\.e2e/, inputs: /^(deploy\/|integrations\/|scripts\/(package|release)\.mjs)/ },
   { users: /workflows\.e2e/, inputs: /^\.github\/workflows\// },

@@ -25,7 +25,9 @@ import { z } from 'zod';
 import type { FirmwareDeps, VmLocation } from './deps';
 
 /** Describes the working copy in a VM's directory. */
-const WorkingCopySchema = z.object({
+// @stored node/tpm-working-copy
+export const WorkingCopySchema = z.object({
+  v: z.literal(1),
   id: z.string().optional(),
   epoch: z.number(),
   /** False until the guest has run with this copy. Until then, the VM may still be running on another node. */
@@ -33,7 +35,7 @@ const WorkingCopySchema = z.object({
   /** The SHA-256 of the state that was last written to the volume, or null if this run has not written it yet. */
   savedSha256: z.string().nullable(),
 });
-type WorkingCopy = z.infer<typeof WorkingCopySchema>;
+type WorkingCopy = Omit<z.infer<typeof WorkingCopySchema>, 'v'>;
 
 const descriptionPath = (dir: string): string => join(dir, TPM_DIR, 'working-copy.json');
 const readWorkingCopy = async (dir: string): Promise<WorkingCopy | null> => {
@@ -41,7 +43,7 @@ const readWorkingCopy = async (dir: string): Promise<WorkingCopy | null> => {
   return text === null ? null : WorkingCopySchema.parse(JSON.parse(text));
 };
 const writeWorkingCopy = (dir: string, copy: WorkingCopy) =>
-  writeFileAtomic(descriptionPath(dir), JSON.stringify(copy));
+  writeFileAtomic(descriptionPath(dir), JSON.stringify({ v: 1, ...copy }));
 
 const markInUse = async (dir: string): Promise<void> => {
   const copy = await readWorkingCopy(dir);

@@ -11,6 +11,8 @@ import { z } from 'zod';
 
 const ResultSchema = z.object({ note: z.string().nullable(), secureBoot: z.boolean().optional() });
 export type FirmwareResult = z.infer<typeof ResultSchema>;
+// @stored node/imported-firmware
+export const ResultFileSchema = z.object({ v: z.literal(1), result: ResultSchema });
 
 /** A job does not discard its import on a node that it considers lost. No import takes this long. */
 const ABANDONED_AFTER_MS = 30 * 24 * 3_600_000;
@@ -24,9 +26,9 @@ export const openFirmwareResults = async (dir: string) => {
   return {
     /** Returns undefined if no attempt of the job has converted this state. */
     read: async (jobId: string, kind: FirmwareVolumeKind): Promise<FirmwareResult | undefined> =>
-      ResultSchema.safeParse(tryParseJson((await readFileIfExists(getPath(jobId, kind))) ?? '')).data,
+      ResultFileSchema.safeParse(tryParseJson(await readFileIfExists(getPath(jobId, kind)))).data?.result,
     write: (jobId: string, kind: FirmwareVolumeKind, { note, secureBoot }: FirmwareResult): Promise<void> =>
-      writeFileAtomic(getPath(jobId, kind), JSON.stringify({ note, secureBoot })),
+      writeFileAtomic(getPath(jobId, kind), JSON.stringify({ v: 1, result: { note, secureBoot } })),
     remove: async (jobId: string): Promise<void> => {
       for (const kind of FirmwareVolumeKindSchema.options) await rm(getPath(jobId, kind), { force: true });
     },

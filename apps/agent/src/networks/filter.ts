@@ -14,14 +14,16 @@ import { isOlder } from '@quorate/network/state/copy';
 import { z } from 'zod';
 import type { AgentContext } from '../context';
 
-const ReportsSchema = z.object({
+// @stored node/networks/reports.json
+export const ReportsSchema = z.object({
+  v: z.literal(1),
   replicas: z.array(ProtectionSchema.extend({ replica: z.string() })),
   /** The version of the latest list of members that any replica has sent. */
   version: FilterUpdateSchema.shape.version,
   /** The endpoints from before a restore that awaits acceptance. The restored data can lack storage servers. */
   held: z.object({ id: z.string(), endpoints: ProtectionSchema.shape.endpoints }).optional(),
 });
-type Reports = z.infer<typeof ReportsSchema>;
+type Reports = Omit<z.infer<typeof ReportsSchema>, 'v'>;
 
 const EVERYWHERE = '0.0.0.0/0';
 /** Until the first report arrives, the default management ports are blocked on every address. */
@@ -79,7 +81,7 @@ export const openFilter = async ({ clock, logger }: Pick<AgentContext, 'clock' |
     update: (update: FilterUpdate, signal: AbortSignal): Promise<void> =>
       withLock(async () => {
         reports = mergeReport(reports, update);
-        await writeFileAtomic(reportsFile, JSON.stringify(reports));
+        await writeFileAtomic(reportsFile, JSON.stringify({ v: 1, ...reports }));
       }, signal),
   };
 };

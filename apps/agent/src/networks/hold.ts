@@ -26,7 +26,8 @@ import { mergeKeptFilters } from './kept-filters';
 import { createUnadoptedNics, type UnadoptedNics } from './unadopted-nics';
 import { keepUnmanagedNics, openUnconfirmedVms, type UnmanagedDeps } from './unmanaged-nics';
 
-const KeptSchema = z.object({
+// @stored node/networks/kept-filters.json
+export const KeptSchema = z.object({
   v: z.literal(1),
   /** The ID of the restore. */
   id: z.string(),

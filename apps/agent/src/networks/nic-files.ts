@@ -9,14 +9,16 @@ import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { z } from 'zod';
 import { TapSchema } from './taps';
 
-const VmNicsSchema = z.object({
+// @stored node/networks/nics
+export const VmNicsSchema = z.object({
+  v: z.literal(1),
   taps: z.array(TapSchema),
   /** The NICs that the network service connects or filters. */
   ports: z.array(LocalPortSchema),
   /** Why the backend in each slot was created without vhost-net, or null if it has vhost-net. */
   vhostProblems: z.record(z.string(), VhostProblemSchema.nullable()).optional(),
 });
-type VmNics = z.infer<typeof VmNicsSchema>;
+type VmNics = Omit<z.infer<typeof VmNicsSchema>, 'v'>;
 export type NicFiles = Awaited<ReturnType<typeof openNicFiles>>;
 
 /** Opens the files. They are not flushed, because neither processes nor TAP devices survive a power failure. */
@@ -43,7 +45,7 @@ export const openNicFiles = async (dir: string) => {
     /** Atomically replaces some of the lists in a VM's file. */
     update: (id: string, changes: Partial<VmNics>): void => {
       const nics = { ...get(id), ...changes };
-      writeFileSync(`${filePath(id)}.new`, JSON.stringify(nics));
+      writeFileSync(`${filePath(id)}.new`, JSON.stringify({ v: 1, ...nics }));
       renameSync(`${filePath(id)}.new`, filePath(id));
       nicsByVm.set(id, nics);
     },

@@ -40,7 +40,8 @@ type KeepInput = {
 };
 type MemberEntry = Extract<StateEntry, { type: 'member' }>;
 
-const UnconfirmedSchema = z.object({
+// @stored node/networks/unconfirmed-vms.json
+export const UnconfirmedSchema = z.object({
   v: z.literal(1),
   clusterId: z.string(),
   /** The generation of the latest update. */

@@ -7,9 +7,9 @@
  */
 
 import {
-  MoveMarkSchema,
   poolCalls,
   poolStreams,
+  StoredMoveMarkSchema,
   VOLUMES_PER_PAGE,
   volumeCalls,
 } from '@quorate/core/compute/pool-calls';
@@ -147,7 +147,7 @@ const checkUse = async ({ getDriver }: PoolDeps, { pool, name }: Volume, signal:
 const registerMoveMarkCalls = ({ handle }: PoolContext, { getDriver }: PoolDeps): void => {
   handle(volumeCalls.writeMoveMark, async ({ volume: { pool, name }, mark }) => {
     const driver = getDriver(pool);
-    if ((await driver.fileSize(name)) !== null) await driver.writeMoveMark(name, JSON.stringify(mark));
+    if ((await driver.fileSize(name)) !== null) await driver.writeMoveMark(name, JSON.stringify({ v: 1, mark }));
     return {};
   });
   handle(volumeCalls.readMoveMark, async ({ volume: { pool, name } }) => {
@@ -155,7 +155,7 @@ const registerMoveMarkCalls = ({ handle }: PoolContext, { getDriver }: PoolDeps)
     const text = await driver.readMoveMark(name);
     // An interrupted deletion can leave a mark, which must not lock the restored record of the deleted VM.
     if (text === null || (await driver.fileSize(name)) === null) return { mark: null };
-    return { mark: MoveMarkSchema.parse(JSON.parse(text)) };
+    return { mark: StoredMoveMarkSchema.parse(JSON.parse(text)).mark };
   });
 };
 

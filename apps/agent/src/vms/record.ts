@@ -20,7 +20,8 @@ const RECORD_FILE = 'record.json';
 const FenceSchema = FencedSchema.shape.fence;
 const MAX_DELETED_FENCES = 500;
 
-const RecordSchema = z.object({
+// @stored node/vms/record.json
+export const RecordSchema = z.object({
   v: z.literal(1),
   spec: VmSpecSchema,
   /** The cluster's signed copy of the VM's record. The agent only stores and returns it. */
@@ -85,6 +86,10 @@ const RecordSchema = z.object({
 });
 export type LocalVmRecord = z.infer<typeof RecordSchema>;
 
+/** The IDs and fencing tokens of the most recently deleted VMs. */
+// @stored node/vms/deleted-fences.json
+export const DeletedFencesSchema = z.object({ v: z.literal(1), fences: z.array(z.tuple([z.string(), FenceSchema])) });
+
 export type RecordStore = Awaited<ReturnType<typeof openRecordStore>>;
 
 /**
@@ -106,7 +111,7 @@ export const openRecordStore = async (root: string, logger: Logger) => {
   const ids = (await readdir(root)).filter((name) => VmIdSchema.safeParse(name).success);
   const found = await Promise.all(ids.map((id) => read(join(vmDir(id), RECORD_FILE), RecordSchema)));
   const deletedFencesFile = join(root, 'deleted-fences.json');
-  let deletedFences = (await read(deletedFencesFile, z.array(z.tuple([z.string(), FenceSchema])))) ?? [];
+  let deletedFences = (await read(deletedFencesFile, DeletedFencesSchema))?.fences ?? [];
   const withLock = createMutex();
 
   return {
@@ -126,7 +131,7 @@ export const openRecordStore = async (root: string, logger: Logger) => {
       ].slice(-MAX_DELETED_FENCES);
       // A failed write must not block the deletion, because deleting VMs is how space is freed on a full disk.
       await withLock(
-        () => writeFileAtomic(deletedFencesFile, JSON.stringify(deletedFences)),
+        () => writeFileAtomic(deletedFencesFile, JSON.stringify({ v: 1, fences: deletedFences })),
         new AbortController().signal,
       ).catch((err: unknown) =>
         logger.warn({ id, err }, 'failed to save the fencing token of a deleted VM; keeping it in memory'),

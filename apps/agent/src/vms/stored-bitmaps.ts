@@ -37,7 +37,8 @@ type Store = {
 /** A stop and a start wait at most this long for each step. */
 const TIMEOUT_MS = 10_000;
 const ALL_SLOTS = Array.from({ length: MAX_DISKS }, (_, slot) => slot);
-const IndexSchema = z.object({ v: z.literal(1), stamp: z.string(), names: z.array(z.string()) });
+// @stored node/vms/bitmaps
+export const IndexSchema = z.object({ v: z.literal(1), stamp: z.string(), names: z.array(z.string()) });
 type Index = z.infer<typeof IndexSchema>;
 const ShutdownSchema = z.object({ status: z.literal('shutdown') });
 

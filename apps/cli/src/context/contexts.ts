@@ -45,7 +45,8 @@ const ContextSchema = z.object({
 /** The saved connection settings for one cluster. */
 export type Context = z.infer<typeof ContextSchema>;
 
-const ContextsSchema = z.object({
+// @stored cli/contexts
+export const ContextsSchema = z.object({
   v: z.literal(1),
   current: z.string().nullable(),
   contexts: z.record(z.string(), ContextSchema),

@@ -7,7 +7,8 @@ import { tryParseJson } from '@quorate/core/text/json';
 import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { z } from 'zod';
 
-const LastErrorSchema = z.object({ code: z.string(), message: z.string(), hint: z.string(), pid: z.number() });
+// @stored data/last-error.json
+export const LastErrorSchema = z.object({ code: z.string(), message: z.string(), hint: z.string(), pid: z.number() });
 export type LastError = z.infer<typeof LastErrorSchema>;
 
 const lastErrorPath = (dataDir: string): string => join(dataDir, 'last-error.json');

@@ -11,7 +11,8 @@ import { isOnSeparateFileSystem } from '@quorate/host/disk';
 import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { z } from 'zod';
 
-const VolumeMarkerSchema = z.object({ v: z.literal(1), dataDir: z.string() });
+// @stored data/volume-marker
+export const VolumeMarkerSchema = z.object({ v: z.literal(1), dataDir: z.string() });
 
 /** If `configFile` is null, there is no place for the marker file, and the check is skipped. */
 type VolumeOptions = { readonly configFile: string | null; readonly paths: { readonly dataDir: string } };

@@ -10,7 +10,8 @@ import { z } from 'zod';
 import type { ReplicaPaths } from '../config/paths';
 
 /** The content of `etcd-closed.json`. `mark` is the result of `readEtcdDataStamp`. */
-const CleanShutdownSchema = z.object({ v: z.literal(1), mark: z.string(), atMs: z.number() });
+// @stored data/etcd-closed.json
+export const CleanShutdownSchema = z.object({ v: z.literal(1), mark: z.string(), atMs: z.number() });
 type Paths = Pick<ReplicaPaths, 'dataDir' | 'etcdDataDir'>;
 
 /** How long a clean shutdown is trusted. Data at rest can decay, so older data is checked again. */

@@ -123,13 +123,13 @@ const startParsing = ({ clock, resources, signal }: ReplicaContext): Parsing => 
 };
 
 type StartDeps = Pick<OpenDeps, 'host' | 'isStopping'> &
-  Pick<RunOptions, 'startRepositoryThread'> & { readonly handlers: Pick<ListenerHandlers, 'nodes'> };
+  Pick<RunOptions, 'onJobKinds' | 'startRepositoryThread'> & { readonly handlers: Pick<ListenerHandlers, 'nodes'> };
 
 /** Starts the background work of all modules and returns the services of the API. */
 export const startModules = (
   context: ReplicaContext,
   modules: Modules,
-  { host, isStopping, handlers, startRepositoryThread }: StartDeps,
+  { host, isStopping, handlers, onJobKinds, startRepositoryThread }: StartDeps,
 ): ApiServices => {
   const jobs = startJobsModule(context);
   const { queue } = jobs;
@@ -171,7 +171,9 @@ export const startModules = (
     secrets: secretFieldsByProcedure(),
   });
   const data = startDataModule({ ...context, historyId: platform.historyId }, modules.data);
-  queue.start([...jobs.jobKinds, ...cluster.jobKinds, ...backup.jobKinds, ...compute.jobKinds, ...hosts.jobKinds]);
+  const jobKinds = [jobs, cluster, backup, compute, hosts].flatMap((started) => started.jobKinds);
+  queue.start(jobKinds);
+  onJobKinds?.(jobKinds);
   handlers.nodes = compute.nodeApi;
   return {
     ...platform.services,

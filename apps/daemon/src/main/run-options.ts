@@ -14,6 +14,7 @@ import type { ReplicaPaths } from '../config/paths';
 import type { PasswordHasher } from '../modules/access/users/password-hash';
 import type { RunLog, Stage } from '../modules/cluster/supervisor/run-log';
 import type { StartRepositoryThread } from '../modules/compute/trusted-hosts/links';
+import type { DeclaredJobKind } from '../modules/jobs/job-kind';
 import type { ServiceContext } from '../platform/context';
 import type { RunAgent } from './local-agent';
 
@@ -65,6 +66,8 @@ export type RunOptions = {
    * only to a terminal, and never log it.
    */
   readonly onSetupSecret?: (notice: SetupNotice) => void;
+  /** Receives all job kinds when the queue starts. The format tests read their payload schemas. */
+  readonly onJobKinds?: ((kinds: readonly DeclaredJobKind[]) => void) | undefined;
   /** The lifetime of an access token. The default is ten minutes, and tests use less. */
   readonly accessTokenMs?: number;
   /** The password hasher. The default takes about 250 ms of CPU time per password, and tests use a cheaper one. */

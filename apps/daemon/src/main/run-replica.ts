@@ -330,6 +330,7 @@ const joinAndServe = async (options: RunOptions, run: RunContext, runState: RunS
     ...{ signal, host, prepared, context, supervisor, handlers, servers, resumesJoin },
     joinFailureHandler: runState.joinFailureHandler,
     startRepositoryThread: options.startRepositoryThread,
+    onJobKinds: options.onJobKinds,
     ...createEtcdControls(run, runState, supervisor),
   });
   await Promise.race([serving, untilFenced()]);

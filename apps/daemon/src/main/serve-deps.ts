@@ -17,6 +17,7 @@ export type ServeDeps = {
   readonly signal: AbortSignal;
   readonly host: Host;
   readonly startRepositoryThread: RunOptions['startRepositoryThread'];
+  readonly onJobKinds: RunOptions['onJobKinds'];
   readonly prepared: PreparedMember;
   readonly context: ReplicaContext;
   readonly supervisor: EtcdSupervisor;

@@ -7,6 +7,7 @@ const MINUTE_MS = 60_000;
 const RETRY_MS = { first: 5 * MINUTE_MS, max: 6 * 60 * MINUTE_MS };
 const CLOCK_TOLERANCE_MS = 60 * MINUTE_MS;
 
+// @stored etcd/acme/settings
 export const AcmeSettingsRecordSchema = z.object({
   v: z.literal(1),
   /** Changes with every edit, so that an order for earlier settings can be discarded. */
@@ -19,6 +20,7 @@ export const AcmeSettingsRecordSchema = z.object({
 });
 export type AcmeSettingsRecord = z.infer<typeof AcmeSettingsRecordSchema>;
 
+// @stored etcd/acme/state
 export const AcmeStateRecordSchema = z.object({
   v: z.literal(1),
   /** `thumbprint` identifies the account key (RFC 7638) and is public. `ciphertext` holds certbot's account files. */

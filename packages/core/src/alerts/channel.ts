@@ -7,6 +7,7 @@ import { type Channel, ChannelSchema, type QuietHours } from '../api/alert-chann
 import { type AlertState, type Incident, isSeverityAtLeast } from './incident';
 
 /** The stored record of a channel. `ciphertext` is its `ChannelTarget` as encrypted JSON. */
+// @stored etcd/alerts/channels
 export const ChannelRecordSchema = ChannelSchema.extend({
   v: z.literal(1),
   ciphertext: z.string(),
@@ -15,10 +16,12 @@ export const ChannelRecordSchema = ChannelSchema.extend({
 });
 export type ChannelRecord = z.infer<typeof ChannelRecordSchema>;
 
+// @stored encrypted/alert-target
 export const ChannelTargetSchema = z.object({ url: z.string(), secret: z.string().nullable() });
 export type ChannelTarget = z.infer<typeof ChannelTargetSchema>;
 
 /** The stored record of a mute, which suppresses alerts for a health check. A null `subject` matches all subjects. */
+// @stored etcd/alerts/mutes
 export const MuteRecordSchema = z.object({
   v: z.literal(1),
   code: z.string(),

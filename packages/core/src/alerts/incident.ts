@@ -17,6 +17,7 @@ export const AlertStateSchema = z.enum(['raised', 'resolved']);
 export type AlertState = z.infer<typeof AlertStateSchema>;
 
 /** The stored record of the latest period in which a health check failed for one subject. */
+// @stored etcd/alerts/incidents
 export const IncidentSchema = HealthCheckSchema.extend({
   v: z.literal(1),
   /** Any string is accepted, because newer versions have additional codes. */

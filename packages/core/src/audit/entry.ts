@@ -10,6 +10,7 @@ export const AUDIT_CLASSES = ['security', 'data', 'data-denied'] as const;
 export const AuditClassSchema = z.enum(AUDIT_CLASSES);
 export type AuditClass = z.infer<typeof AuditClassSchema>;
 
+// @stored etcd/audit etcd/data-audit etcd/denied-audit
 export const AuditEntrySchema = z.object({
   v: z.literal(1),
   class: AuditClassSchema,

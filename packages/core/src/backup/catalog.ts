@@ -11,6 +11,7 @@ import { ObjectLockStateSchema } from './object-lock-status';
 import { BackupRulesTextSchema } from './rules-text';
 import { VerificationSchema } from './verification';
 
+// @stored etcd/backups/snapshots
 export const CatalogRecordSchema = z.object({
   v: z.literal(1),
   manifest: ManifestSchema,
@@ -39,6 +40,7 @@ const RetentionSchema = z.object({
 });
 
 /** A replica's backup settings and latest results, used by health checks, metrics and the dashboard. */
+// @stored etcd/backups/states
 export const BackupStateSchema = z.object({
   v: z.literal(1),
   replica: z.string(),
@@ -85,6 +87,7 @@ export const BackupStateSchema = z.object({
 export type BackupState = z.output<typeof BackupStateSchema>;
 
 /** The stored cluster-wide backup policy. */
+// @stored etcd/backups/policy
 export const BackupPolicyRecordSchema = z.object({
   v: z.literal(1),
   place: BackupDestinationSchema.optional(),

@@ -9,6 +9,7 @@ import type { DeletionReason } from './deleted';
 const RevisionSchema = z.string().regex(/^\d{1,19}$/);
 
 /** The progress record. The replica that holds the continuous backup lock updates it every few seconds. */
+// @stored etcd/backups/continuous
 export const ContinuousRecordSchema = z.object({
   v: z.literal(1),
   replica: z.string(),

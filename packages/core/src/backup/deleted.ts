@@ -9,8 +9,11 @@ export type DeletionReason = z.output<typeof DeletionReasonSchema>;
 /** Why a copy was deleted, and when it is removed permanently (Unix milliseconds). It is stored with the copy. */
 export const DeletionMarkerSchema = z.object({ reason: DeletionReasonSchema, untilMs: z.number() });
 export type DeletionMarker = z.output<typeof DeletionMarkerSchema>;
+// @stored backup/deletion
+export const DeletionMarkerFileSchema = z.object({ v: z.literal(1), marker: DeletionMarkerSchema });
 
 /** The record that lists a deleted copy in etcd. No copy is removed because of a record. */
+// @stored etcd/backups/deleted
 export const DeletedCopySchema = DeletionMarkerSchema.extend({
   v: z.literal(1),
   name: z.string(),

@@ -11,6 +11,7 @@ const Uint64Schema = z.string().regex(/^[0-9]{1,20}$/);
 export const SNAPSHOT_ORIGINS = ['scheduled', 'on-demand', 'safety', 'imported'] as const;
 export const SnapshotOriginSchema = z.enum(SNAPSHOT_ORIGINS);
 
+// @stored backup/manifest
 export const ManifestSchema = z.object({
   v: z.literal(1),
   name: z.string(),

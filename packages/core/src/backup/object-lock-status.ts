@@ -6,6 +6,8 @@ import { getExtensionTimeMs, type LockSettings, type ObjectLock, ObjectLockSchem
 /** The lock that a replica has applied to the bucket `place`. `untilMs` is the end of the requested locks. */
 export const AppliedLockSchema = ObjectLockSchema.extend({ place: z.string(), untilMs: z.number() });
 export type AppliedLock = z.output<typeof AppliedLockSchema>;
+// @stored data/object-lock.json
+export const AppliedLockFileSchema = AppliedLockSchema.extend({ v: z.literal(1), clusterId: z.string() });
 
 const MissingLockReasonSchema = z.enum(['no-object-store', 'not-enabled', 'no-period']);
 export type MissingLockReason = z.output<typeof MissingLockReasonSchema>;

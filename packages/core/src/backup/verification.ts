@@ -30,6 +30,7 @@ export const VERIFICATION_CHECKS = [
 ] as const;
 export const VerificationCheckSchema = z.enum(VERIFICATION_CHECKS);
 
+// @stored backup/verification
 export const VerificationSchema = z.object({
   v: z.literal(1),
   atMs: z.number(),

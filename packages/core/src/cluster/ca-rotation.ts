@@ -20,6 +20,7 @@ const FingerprintSchema = z.string().regex(/^sha256:[0-9a-f]{64}$/);
 const CaSchema = z.object({ certPem: z.string(), fingerprint: FingerprintSchema });
 
 /** The stored record of a CA rotation. `from` is the old CA and `to` is the new CA. */
+// @stored etcd/ca-rotation
 export const CaRotationSchema = z.object({
   v: z.literal(1),
   id: z.string().regex(/^[0-9a-f]{16}$/),
@@ -41,6 +42,7 @@ export const CaRotationSchema = z.object({
 export type CaRotation = z.infer<typeof CaRotationSchema>;
 
 /** A replica's progress in a rotation. Only that replica writes the record. */
+// @stored etcd/ca-rotation-reports
 export const CaRotationReportSchema = z.object({
   v: z.literal(1),
   rotationId: z.string(),

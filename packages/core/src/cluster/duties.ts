@@ -22,6 +22,7 @@ const StandbySchema = z.object({
 });
 export type Standby = z.infer<typeof StandbySchema>;
 
+// @stored etcd/duties
 export const DutiesSchema = z.object({
   v: z.literal(1),
   preferred: z.string().nullable(),

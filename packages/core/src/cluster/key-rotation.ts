@@ -14,6 +14,7 @@ export type KeyRotationPhase = z.infer<typeof KeyRotationPhaseSchema>;
 
 const KeyIdSchema = z.string().regex(/^[0-9a-f]{16}$/);
 
+// @stored etcd/cluster-key-rotation
 export const KeyRotationSchema = z.object({
   v: z.literal(1),
   id: KeyIdSchema,
@@ -27,6 +28,7 @@ export const KeyRotationSchema = z.object({
 export type KeyRotation = z.infer<typeof KeyRotationSchema>;
 
 /** A voter's progress in a rotation. Only that voter writes the record. */
+// @stored etcd/cluster-key-rotation-reports
 export const KeyRotationReportSchema = z.object({
   v: z.literal(1),
   rotationId: KeyIdSchema,

@@ -87,6 +87,7 @@ export type Programs = z.infer<typeof ProgramsSchema>;
 export const PACKAGE_MAX_BYTES = 128 * 1024 * 1024;
 
 /** The record of an uploaded Quorate package. Every replica keeps the archive until it runs that release. */
+// @stored etcd/upgrade-package
 export const UploadedPackageSchema = z.object({
   v: z.literal(1),
   version: VersionSchema,

@@ -20,6 +20,7 @@ export const UpgradeRoundSchema = z.object({
 });
 export type UpgradeRound = z.infer<typeof UpgradeRoundSchema>;
 
+// @stored etcd/upgrade
 export const UpgradeSchema = z.object({
   v: z.literal(1),
   id: z.string().regex(/^[0-9a-f]{16}$/),

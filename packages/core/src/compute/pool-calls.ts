@@ -49,6 +49,8 @@ export const MoveMarkSchema = z.object({
   project: ProjectNameSchema,
 });
 export type MoveMark = z.infer<typeof MoveMarkSchema>;
+// @stored pool/move-mark
+export const StoredMoveMarkSchema = z.object({ v: z.literal(1), mark: MoveMarkSchema });
 
 export const poolCalls = {
   /**

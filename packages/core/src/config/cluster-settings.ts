@@ -85,6 +85,7 @@ export type SettingValue = z.output<typeof SettingValueSchema>;
 export type SettingValues = Readonly<Record<string, SettingValue>>;
 
 /** The record `settings/cluster`. It is never deleted. Keys of a newer version are kept and ignored. */
+// @stored etcd/settings/cluster
 export const SettingsRecordSchema = z.object({
   v: z.literal(1),
   values: z.record(z.string(), SettingValueSchema),

@@ -126,6 +126,7 @@ export const EventTypeSchema = z.enum(EVENT_TYPES);
 export type EventType = z.infer<typeof EventTypeSchema>;
 
 /** An entry in the cluster's event log. */
+// @stored etcd/events
 export const EventSchema = z.object({
   v: z.literal(1),
   /** A hex ID that sorts by time: a 48-bit timestamp in milliseconds, followed by random bits. */

@@ -33,6 +33,7 @@ export type AttemptRecord = z.infer<typeof AttemptRecordSchema>;
 /** The parsed form of `RetryPolicySchema`. `first` and `cap` are in milliseconds. */
 const StoredRetrySchema = z.object({ attempts: z.number(), first: z.number(), factor: z.number(), cap: z.number() });
 
+// @stored etcd/jobs/standalone etcd/jobs/quarantined
 export const JobRecordSchema = z.object({
   v: z.literal(1),
   kind: z.string(),
@@ -102,6 +103,7 @@ export const changeJob = (
   });
 type AllFields<T> = { [K in keyof Required<T>]: T[K] };
 
+// @stored etcd/jobs/finished
 export const FinishedJobRecordSchema = JobRecordSchema.extend({
   phase: z.enum(['succeeded', 'failed', 'cancelled']),
   startedAtMs: z.number().nullable(),
@@ -149,6 +151,7 @@ export const toFinishedJobRecord = (
  * The jobs that a worker claimed in one transaction. Their fencing token is the revision of that transaction plus
  * `fenceOffset`.
  */
+// @stored etcd/jobs/claimed
 export const ClaimRecordSchema = z.object({
   v: z.literal(1),
   replica: z.string(),
@@ -175,6 +178,7 @@ export const ClaimRecordSchema = z.object({
  * Whether an unfinished job with a commit point finishes or is undone. `fence` makes each commit's value unique.
  * `rejected` means that the job had committed, and that its effect was then rejected without a change.
  */
+// @stored etcd/jobs/decisions
 export const DecisionRecordSchema = z.discriminatedUnion('action', [
   z.object({ v: z.literal(1), action: z.literal('finish'), fence: z.string() }),
   z.object({
@@ -189,6 +193,7 @@ export type DecisionRecord = z.infer<typeof DecisionRecordSchema>;
 export type UndoDecision = Extract<DecisionRecord, { action: 'undo' }>;
 
 /** The fields that all jobs in a page share. */
+// @stored etcd/jobs/pages
 export const PageHeadSchema = JobRecordSchema.pick({
   v: true,
   kind: true,
@@ -205,6 +210,7 @@ export type PageHead = z.infer<typeof PageHeadSchema>;
  * An entry for work that can be claimed: either slots of a page, or one job with its own record. It contains everything
  * that a claim needs.
  */
+// @stored etcd/jobs/open
 export const ClaimableRecordSchema = z.object({
   v: z.literal(1),
   kind: z.string(),
@@ -217,6 +223,7 @@ export const ClaimableRecordSchema = z.object({
 export type ClaimableRecord = z.infer<typeof ClaimableRecordSchema>;
 
 /** The jobs of a page that still wait for their run time. `kind` and `timeoutMs` are copied to the claimable entry. */
+// @stored etcd/jobs/waiting
 export const WaitingPageRecordSchema = z.object({
   v: z.literal(1),
   kind: z.string(),
@@ -229,6 +236,7 @@ export const WaitingPageRecordSchema = z.object({
 export type WaitingPageRecord = z.infer<typeof WaitingPageRecordSchema>;
 
 /** The results of jobs from one page that succeeded under the same claim and were written together. */
+// @stored etcd/jobs/completions
 export const PageResultsRecordSchema = z.object({
   v: z.literal(1),
   replica: z.string(),
@@ -242,6 +250,7 @@ export const PageResultsRecordSchema = z.object({
 });
 export type PageResultsRecord = z.infer<typeof PageResultsRecordSchema>;
 
+// @stored etcd/jobs/workers
 export const WorkerRecordSchema = z.object({
   v: z.literal(1),
   /** The replica that runs a built-in worker, or the name of an external worker. */
@@ -267,6 +276,7 @@ export const WorkerRecordSchema = z.object({
 export type WorkerRecord = z.infer<typeof WorkerRecordSchema>;
 
 /** An entry of the history index, for the record of a finished job or for a `PageResultsRecord`. */
+// @stored etcd/jobs/history
 export const HistoryEntrySchema = z.object({
   v: z.literal(1),
   phase: FinishedJobRecordSchema.shape.phase,
@@ -278,6 +288,7 @@ export type HistoryEntryRecord = z.infer<typeof HistoryEntrySchema>;
 
 const RetentionRuleSchema = z.object({ ageMs: z.number().positive(), count: z.number().int().min(0).nullable() });
 
+// @stored etcd/jobs/queues
 export const QueueRecordSchema = z.object({
   v: z.literal(1),
   name: z.string(),

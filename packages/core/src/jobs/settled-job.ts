@@ -8,6 +8,7 @@ import { builtInRule } from './built-in-kinds';
 import { getJobProject } from './job-access';
 import type { JobRecord } from './job-record';
 
+// @stored etcd/jobs/unreported etcd/jobs/failures
 export const SettledJobSchema = z.object({
   v: z.literal(1),
   id: z.string(),

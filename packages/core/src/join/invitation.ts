@@ -22,7 +22,8 @@ const ReplicaUrlSchema = z
   .string()
   .max(256)
   .refine(isReplicaUrl, 'an address must be https://host:port without a path');
-const InvitationSchema = z.object({
+// @stored invitation
+export const InvitationSchema = z.object({
   v: z.literal(1),
   token: z.string().refine((text) => parseJoinToken(text).ok, 'it does not contain a valid join token'),
   /** The URLs of the cluster's replica listeners. */

@@ -7,6 +7,7 @@ import { JoinerSchema } from './wire';
  * The record of a join in etcd. It is attached to a lease until the join is admitted (`admittedAtMs`), and is permanent
  * afterward.
  */
+// @stored etcd/joins
 export const JoinRecordSchema = z.object({
   v: z.literal(1),
   id: JoinIdSchema,

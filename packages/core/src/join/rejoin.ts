@@ -48,6 +48,7 @@ export const RejoinResponseSchema = z.discriminatedUnion('verdict', [
 export type RejoinResponse = z.infer<typeof RejoinResponseSchema>;
 
 /** The stored record of a rejoin request, and of an administrator's decision about it. */
+// @stored etcd/rejoins
 export const RejoinRecordSchema = z.object({
   v: z.literal(1),
   name: MemberNameSchema,

@@ -60,6 +60,7 @@ export const DialBackSchema = z.object({
 });
 
 /** The body of `POST /v1/cluster/join/prepare`. */
+// @stored message/join-prepare
 export const PrepareRequestSchema = z.object({
   v: z.literal(1),
   token: TokenSchema,
@@ -90,6 +91,7 @@ export const PrepareResponseSchema = z.object({
 export type PrepareResponse = z.infer<typeof PrepareResponseSchema>;
 
 /** The body of `POST /v1/cluster/join`. */
+// @stored message/join-commit
 export const CommitRequestSchema = z.object({
   v: z.literal(1),
   token: TokenSchema,

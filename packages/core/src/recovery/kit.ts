@@ -39,6 +39,7 @@ const KitStorageSchema = z.object({
 export type KitStorage = z.infer<typeof KitStorageSchema>;
 
 /** The decrypted content of a kit. Certificates and keys have the same format as in a voter's `ca/` directory. */
+// @stored recovery-kit
 export const RecoveryKitContentSchema = KitSummarySchema.extend({
   v: z.literal(1),
   clusterToken: z.string(),

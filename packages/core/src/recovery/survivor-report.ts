@@ -7,6 +7,7 @@ import { MemberIdSchema, MemberNameSchema, MemberRoleSchema } from '../cluster/m
 
 const IndexSchema = z.string().regex(/^[0-9]{1,20}$/);
 
+// @stored message/survivor-report
 export const SurvivorReportSchema = z.object({
   v: z.literal(1),
   clusterId: z.string().regex(/^[0-9a-f]{16}$/),

@@ -98,6 +98,7 @@ export type RestorePhase = z.output<typeof RestorePhaseSchema>;
 export const MAX_EARLIER_OPERATIONS = 50;
 
 /** A replica's state file, which describes the latest operation that the replica took part in. */
+// @stored data/restore.json
 export const RestoreRecordSchema = z.object({
   v: z.literal(1),
   operation: RestoreOperationSchema,

@@ -16,6 +16,7 @@ export const SUSPENSION_REASONS = ['restored', 'cloned'] as const;
 const LineageSchema = z.string().regex(/^[a-z0-9-]{0,40}$/);
 
 /** The stored suspension and lineage of a cluster. */
+// @stored etcd/suspension/state
 export const SuspensionRecordSchema = z.object({
   v: z.literal(1),
   /** The name of the lineage, which is also the folder for the cluster's uploaded backups. Empty for the original. */

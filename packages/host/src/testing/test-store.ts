@@ -33,12 +33,14 @@ const SECRET = 'S3RVER';
 type Options = {
   readonly address: string;
   readonly bucket: string;
+  /** Default: a free port. */
+  readonly port?: number;
   /** Serves HTTPS with this certificate. */
   readonly tls?: { readonly certPem: string; readonly keyPem: string };
 };
 
-/** Starts a store with one empty bucket on a free port. `stop` deletes its data. */
-export const startTestStore = async ({ address, bucket, tls }: Options): Promise<TestStore> => {
+/** Starts a store with one empty bucket. `stop` deletes its data. */
+export const startTestStore = async ({ address, bucket, port = 0, tls }: Options): Promise<TestStore> => {
   const directory = await mkdtemp(join(tmpdir(), 'quorate-s3-'));
   const store = new S3rver({
     silent: true,
@@ -72,7 +74,7 @@ export const startTestStore = async ({ address, bucket, tls }: Options): Promise
     tls === undefined
       ? createServer(handleRequest)
       : createTlsServer({ cert: tls.certPem, key: tls.keyPem }, handleRequest);
-  server.listen(0, address);
+  server.listen(port, address);
   await once(server, 'listening');
   return {
     endpoint: `${tls === undefined ? 'http' : 'https'}://${address}:${(server.address() as AddressInfo).port}`,

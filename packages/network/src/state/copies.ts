@@ -22,7 +22,10 @@ export type StateCopies = Awaited<ReturnType<typeof openStateCopies>>;
 
 const SUFFIX = '.jsonl';
 const MIN_REWRITE_BYTES = 64 * 1_024;
-const LineSchema = StateUpdateSchema.pick({ version: true, put: true, remove: true }).extend({ v: z.literal(1) });
+// @stored network/state
+export const LineSchema = StateUpdateSchema.pick({ version: true, put: true, remove: true }).extend({
+  v: z.literal(1),
+});
 
 /** Loads the copies. An unreadable file affects only its network, which has no state until it is sent again. */
 export const openStateCopies = async (dir: string, logger: Pick<Logger, 'warn'>) => {

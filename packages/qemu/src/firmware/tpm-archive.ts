@@ -7,7 +7,8 @@ import { readSmallVolume, type SmallVolumeTools, writeSmallVolume } from './smal
 
 /** The state file of swtpm in base64, or null for a TPM that has never been started. */
 const StateSchema = z.base64().nullable();
-const TpmArchiveSchema = z.object({
+// @stored pool/tpm-state
+export const TpmArchiveSchema = z.object({
   v: z.literal(1),
   /** Each run of the VM writes a higher epoch than it has read, so an earlier run can tell that it was replaced. */
   epoch: z.number().int(),

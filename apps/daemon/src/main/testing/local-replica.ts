@@ -60,7 +60,7 @@ export type Run = {
 };
 
 type StartOptions = Partial<
-  Pick<RunOptions, 'failpoint' | 'accessTokenMs' | 'proxySettings' | 'quorumLostMs' | 'runAgent'>
+  Pick<RunOptions, 'failpoint' | 'accessTokenMs' | 'proxySettings' | 'quorumLostMs' | 'runAgent' | 'onJobKinds'>
 >;
 
 /** A replica that a test can start, stop and call. */

@@ -117,6 +117,8 @@ export type AnyJobKind<K extends string = string> = {
   readonly concurrency: number | null;
   readonly isInternal: boolean;
   readonly onSettled?: JobKind['onSettled'];
+  /** Describes the stored payload. The format tests compare it with the payloads of earlier releases. */
+  readonly schema: z.ZodType;
   /** Validates a payload. Returns an error message, or null if the payload is valid. */
   readonly problem: (payload: unknown) => string | null;
   /** A kind with a commit point requires a `CommittingRun`. */
@@ -147,6 +149,7 @@ export const defineJobKind = <S extends z.ZodType, K extends string>({
   undo,
 }: JobKind<S, K> & UndoOf<K>): AnyJobKind<K> => ({
   kind,
+  schema,
   undo: undo ?? null,
   retry: retry ?? null,
   timeoutMs: timeoutMs ?? null,

@@ -13,7 +13,8 @@ import { createCodec, tryDecode } from '../store/records';
 
 const CHARGES = keysForKind('budget-charges');
 
-const ChargeSchema = z.object({
+// @stored etcd/budget-charges
+export const ChargeSchema = z.object({
   v: z.literal(1),
   /** The account of a project or of a user. See `write-budgets.ts`. */
   account: z.string(),

@@ -235,7 +235,8 @@ export const classifyOutcome = (outcome: Outcome): Finality => {
 export const isStoreUnavailable = (error: AppError): boolean =>
   ['NO_QUORUM', 'NO_LEADER', 'ETCD_UNAVAILABLE', 'NO_SPACE', 'ETCD_CORRUPT'].includes(error.code);
 
-const StoredOutcomeSchema = z.union([
+// @stored encrypted/response
+export const StoredOutcomeSchema = z.union([
   z.object({ kind: z.literal('response'), data: z.unknown().optional() }).strict(),
   z
     .object({

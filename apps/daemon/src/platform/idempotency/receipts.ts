@@ -6,7 +6,8 @@ import { keys } from '../store/keys';
 import type { RecordsEtcd } from '../store/records';
 import type { Receipts } from '../store/txn';
 
-const ReceiptSchema = z.object({ v: z.literal(1), result: z.unknown() });
+// @stored etcd/receipts
+export const ReceiptSchema = z.object({ v: z.literal(1), result: z.unknown() });
 
 /** Creates the receipts of one attempt. `lease` is the lease of the mutation's record. */
 export const createReceipts = (

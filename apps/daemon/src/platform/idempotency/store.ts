@@ -32,7 +32,8 @@ export type PlannedEntry = z.infer<typeof PlannedEntrySchema>;
  * while doing so. In the phase `retry`, the last attempt was audited as failed or unknown, and a retry may run
  * immediately. `digest` is null for a mutation without a key, which cannot be retried.
  */
-const MutationRecordSchema = z.object({
+// @stored etcd/running-mutations
+export const MutationRecordSchema = z.object({
   v: z.literal(1),
   phase: z.enum(['running', 'retry']),
   digest: z.string().nullable(),
@@ -50,7 +51,8 @@ export type MutationRecord = z.infer<typeof MutationRecordSchema>;
  * The stored response for a key. `outcome` is `response` for a success and `rejection` for an error. `ciphertext` is
  * the encrypted outcome, because responses can contain secrets that are shown only once.
  */
-const StoredResponseSchema = z.object({
+// @stored etcd/responses
+export const StoredResponseSchema = z.object({
   v: z.literal(1),
   digest: z.string(),
   replica: z.string(),

@@ -37,6 +37,15 @@ type StatusDeps<T> = {
   readonly onChange: (name: string) => void;
 };
 
+/** Each kind adds the field `report`. */
+// @stored etcd/compute/status
+export const StoredStatusSchema = z.object({
+  v: z.literal(1),
+  reportedAtMs: z.number().nullable(),
+  observedGeneration: z.number().int(),
+  conditions: z.array(ConditionSchema).max(16),
+});
+
 /** Each status needs two comparisons, and etcd allows 128. */
 const STATUSES_PER_TRANSACTION = 60;
 
@@ -45,15 +54,7 @@ export const createStatusStore = <T extends Revisions, Report>(
   { etcd, clock, getResource, sync, onChange }: StatusDeps<T>,
 ) => {
   const { prefix, getKey } = keysForStatus(plural);
-  const codec = createCodec(
-    z.object({
-      v: z.literal(1),
-      report: reportSchema.nullable(),
-      reportedAtMs: z.number().nullable(),
-      observedGeneration: z.number().int(),
-      conditions: z.array(ConditionSchema).max(16),
-    }),
-  );
+  const codec = createCodec(StoredStatusSchema.extend({ report: reportSchema.nullable() }));
   const copy = createIndexedCopy({
     prefix,
     // An unreadable status counts as empty, so the next report replaces it.

@@ -9,7 +9,8 @@ import { MONITOR_MEMORY_BYTES } from '@quorate/core/storage/memory';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { z } from 'zod';
 
-const MemberSchema = z.object({
+// @stored host/ceph/member.json
+export const MemberSchema = z.object({
   v: z.literal(1),
   fsid: z.uuid(),
   name: z.string(),

@@ -8,7 +8,8 @@ import { z } from 'zod';
 import type { Kernel } from './kernel';
 import { listNames, listUsbInterfaces, readLinkName } from './sysfs';
 
-const ClaimSchema = z.object({
+// @stored host/devices/claim
+export const ClaimSchema = z.object({
   v: z.literal(1),
   vm: z.object({ id: z.string(), name: z.string(), uid: z.number().nullable() }),
   slot: z.number(),

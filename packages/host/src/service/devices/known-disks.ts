@@ -25,7 +25,8 @@ const EntrySchema = z.object({
   isUnique: z.boolean().optional(),
 });
 type Entry = z.infer<typeof EntrySchema>;
-const FileSchema = z.object({ v: z.literal(1), mappings: z.array(EntrySchema) });
+// @stored host/devices/known-disks.json
+export const FileSchema = z.object({ v: z.literal(1), mappings: z.array(EntrySchema) });
 
 type Disk = { readonly path: string; readonly identity: string; readonly isUsb: boolean };
 type Identity = Pick<Entry, 'location' | 'serial'>;

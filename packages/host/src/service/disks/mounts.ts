@@ -11,7 +11,8 @@ const UNIT_DIR = '/etc/systemd/system';
 /** Quorate's units start after the NFS mounts, so this is the longest delay that a server can cause during a boot. */
 const NFS_TIMEOUT_SECONDS = 20;
 
-const MountRecordSchema = HostMountSchema.pick({ pool: true, kind: true, source: true }).extend({
+// @stored host/mount
+export const MountRecordSchema = HostMountSchema.pick({ pool: true, kind: true, source: true }).extend({
   v: z.literal(1),
   /** False until the file system exists. Nothing has been stored on an incomplete file system. */
   isComplete: z.boolean(),

@@ -19,9 +19,11 @@ import { z } from 'zod';
 const CONFIG_FILE = `${NETWORK_FILE_PREFIX}.json`;
 /** Other names with the prefix belong to the administrator, such as the drop-in directory `NAME.network.d`. */
 const OWN_FILE = new RegExp(`^${NETWORK_FILE_PREFIX}(\\.json|-.+\\.(network|netdev))$`);
-const StoredConfigSchema = z.object({ v: z.literal(1), config: HostNetworkConfigSchema });
+// @stored host/network/config
+export const StoredConfigSchema = z.object({ v: z.literal(1), config: HostNetworkConfigSchema });
 
-const PendingTrialSchema = z.object({
+// @stored host/network/pending.json
+export const PendingTrialSchema = z.object({
   v: z.literal(1),
   trial: NetworkTrialSchema,
   config: HostNetworkConfigSchema,
@@ -31,7 +33,8 @@ const PendingTrialSchema = z.object({
   storageProbes: z.array(NetworkProbeSchema),
 });
 export type PendingTrial = z.infer<typeof PendingTrialSchema>;
-const FinishedTrialSchema = PendingTrialSchema.pick({ v: true, trial: true });
+// @stored host/network/finished.json
+export const FinishedTrialSchema = PendingTrialSchema.pick({ v: true, trial: true });
 
 /** The text of each file by its name. */
 export type Files = Readonly<Record<string, string>>;

@@ -20,7 +20,8 @@ import { SessionRecordSchema } from '../definitions/session';
 import { UserRecordSchema } from '../definitions/user';
 import type { AccessSnapshot, AccessView } from './access-view';
 
-const CacheSchema = z.object({
+// @stored data/access-cache.json
+export const CacheSchema = z.object({
   v: z.literal(1),
   /** Prevents a host that joins another cluster from accepting the users of its previous cluster. */
   clusterId: z.string(),

@@ -9,6 +9,7 @@ import { createCodec, type RecordsEtcd, type Stored } from '../../../platform/st
 import { type CommitOptions, type CommitResult, commit, grantLease } from '../../../platform/store/txn';
 
 /** A stored API token. It contains the token's digest, never the plaintext. Times are in Unix milliseconds. */
+// @stored etcd/access/api-tokens
 export const ApiTokenRecordSchema = z.object({
   v: z.literal(1),
   id: z.string(),

@@ -12,6 +12,7 @@ import { type CommitOptions, type CommitResult, commit } from '../../../platform
 import { keyToPath } from '../../../platform/store/walk-records';
 
 /** An OIDC group that has at least one project role. `name` is a value of the role claim. */
+// @stored etcd/access/groups
 export const GroupRecordSchema = z.object({
   v: z.literal(1),
   id: z.string(),

@@ -8,6 +8,7 @@ import { createCodec, type RecordsEtcd, type Stored } from '../../../platform/st
 import { type CommitOptions, type CommitResult, commit, grantLease } from '../../../platform/store/txn';
 
 /** A stored session. It contains the cookie's digest, never the cookie. Times are in Unix milliseconds. */
+// @stored etcd/access/sessions
 export const SessionRecordSchema = z.object({
   v: z.literal(1),
   id: z.string(),
@@ -28,7 +29,8 @@ export const SessionRecordSchema = z.object({
 export type SessionRecord = z.infer<typeof SessionRecordSchema>;
 export const sessionCodec = createCodec(SessionRecordSchema);
 
-const UsedMarkerSchema = z.object({ v: z.literal(1), by: z.string() });
+// @stored etcd/access/used-nonces
+export const UsedMarkerSchema = z.object({ v: z.literal(1), by: z.string() });
 const usedMarkerCodec = createCodec(UsedMarkerSchema);
 
 /** Creates the store for sessions. New sessions are written by the users store, together with the credentials. */

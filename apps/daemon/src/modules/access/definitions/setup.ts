@@ -4,6 +4,7 @@ import { createRecords, type ReadOptions, type RecordsEtcd } from '../../../plat
 import type { CommitOptions } from '../../../platform/store/txn';
 
 /** The stored digest of the setup secret. `createdBy` is the replica that has the secret file. */
+// @stored etcd/access/setup
 export const SetupRecordSchema = z.object({
   v: z.literal(1),
   sha256: z.string().regex(/^[0-9a-f]{64}$/),

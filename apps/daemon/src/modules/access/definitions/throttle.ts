@@ -8,6 +8,7 @@ import { createCodec, type RecordsEtcd, type Stored } from '../../../platform/st
 import { type CommitOptions, commit, grantLease } from '../../../platform/store/txn';
 
 /** The consecutive failed attempts and the lockout of one account. Times are in Unix milliseconds. */
+// @stored etcd/access/account-lockouts
 export const AccountLockoutRecordSchema = z.object({
   v: z.literal(1),
   failures: z.number().int(),
@@ -18,7 +19,8 @@ export const AccountLockoutRecordSchema = z.object({
 });
 export type AccountLockoutRecord = z.infer<typeof AccountLockoutRecordSchema>;
 /** The number of failed attempts from one IP address since `sinceMs`. */
-const AddressCountRecordSchema = z.object({
+// @stored etcd/access/address-counts
+export const AddressCountRecordSchema = z.object({
   v: z.literal(1),
   count: z.number().int(),
   sinceMs: z.number().int(),

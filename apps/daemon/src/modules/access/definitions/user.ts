@@ -17,6 +17,7 @@ import { type SessionRecord, sessionCodec } from './session';
  * A stored user. Credentials are a separate record, so that a sign-in does not conflict with an edit of the user. Times
  * are in Unix milliseconds.
  */
+// @stored etcd/access/users
 export const UserRecordSchema = z.object({
   v: z.literal(1),
   id: z.string(),
@@ -69,6 +70,7 @@ const PasskeyRecordSchema = z.object({
 export type PasskeyRecord = z.infer<typeof PasskeyRecordSchema>;
 
 /** The stored credentials of a user: the password hash, the 2FA state and the passkeys. */
+// @stored etcd/access/credentials
 export const CredentialsRecordSchema = z.object({
   v: z.literal(1),
   id: z.string(),
@@ -91,9 +93,11 @@ export const CredentialsRecordSchema = z.object({
 export type CredentialsRecord = z.infer<typeof CredentialsRecordSchema>;
 
 /** The IDs of all enabled administrators. The list is never empty. */
+// @stored etcd/access/admins
 export const AdminsRecordSchema = z.object({ v: z.literal(1), ids: z.array(z.string()).min(1) });
 export type AdminsRecord = z.infer<typeof AdminsRecordSchema>;
-const IndexRecordSchema = z.object({ v: z.literal(1), id: z.string() });
+// @stored etcd/access/user-names etcd/access/oidc-subjects
+export const IndexRecordSchema = z.object({ v: z.literal(1), id: z.string() });
 
 export const userCodec = createCodec(UserRecordSchema);
 export const credentialsCodec = createCodec(CredentialsRecordSchema);

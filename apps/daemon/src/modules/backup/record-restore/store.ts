@@ -13,7 +13,8 @@ import { type CommitOptions, type CommitResult, commit, grantLease } from '../..
 import { adminsCodec } from '../../access/definitions/user';
 import type { AdminChange, KeyWrite } from './evaluation';
 
-const RestoreProgressRecordSchema = z.object({
+// @stored etcd/backups/record-restores
+export const RestoreProgressRecordSchema = z.object({
   v: z.literal(1),
   id: z.string(),
   snapshot: z.string(),
@@ -31,7 +32,8 @@ const RestoreProgressRecordSchema = z.object({
 export type RestoreProgressRecord = z.infer<typeof RestoreProgressRecordSchema>;
 export type StoredRestore = Stored<RestoreProgressRecord>;
 
-const PartSchema = z.object({
+// @stored etcd/backups/record-undos
+export const PartSchema = z.object({
   v: z.literal(1),
   records: z.array(
     z.object({

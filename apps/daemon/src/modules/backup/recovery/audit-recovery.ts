@@ -53,16 +53,18 @@ export const auditRecovery = async ({
 
 const DismissalSchema = z.object({ generation: z.number(), holder: z.string(), atMs: z.number() });
 type Dismissal = z.output<typeof DismissalSchema>;
+// @stored data/recovery/dismissals.json
+export const DismissalsSchema = z.object({ v: z.literal(1), dismissals: z.array(DismissalSchema) });
 
 const dismissalsFile = (dataDir: string): string => join(recoveryDirPath(dataDir), 'dismissals.json');
 const readDismissals = async (dataDir: string): Promise<Dismissal[]> =>
-  z.array(DismissalSchema).safeParse(tryParseJson(await readFileIfExists(dismissalsFile(dataDir)))).data ?? [];
+  DismissalsSchema.safeParse(tryParseJson(await readFileIfExists(dismissalsFile(dataDir)))).data?.dismissals ?? [];
 
 /** Saves a dismissal for `auditDismissals`, because `quorated recover dismiss` runs while the replica is stopped. */
 export const recordDismissal = async (dataDir: string, dismissal: Dismissal): Promise<void> => {
   await mkdir(recoveryDirPath(dataDir), { recursive: true, mode: 0o700 });
   const dismissals = [...(await readDismissals(dataDir)), dismissal];
-  await writeFileAtomic(dismissalsFile(dataDir), `${JSON.stringify(dismissals)}\n`);
+  await writeFileAtomic(dismissalsFile(dataDir), `${JSON.stringify({ v: 1, dismissals })}\n`);
 };
 
 /** Audits the saved dismissals. A crash can cause a duplicate entry, but never a missing one. */

@@ -30,7 +30,8 @@ import type { QuorumHistory } from './quorum-history';
 const REQUEST_TIMEOUT_MS = 1_500;
 
 /** The fence file. It names the newer generation, the replica that reported it, and when that happened (`metAtMs`). */
-const FenceSchema = z.object({
+// @stored data/newer-generation.json
+export const FenceSchema = z.object({
   v: z.literal(1),
   generation: z.number().int().positive(),
   url: z.string(),

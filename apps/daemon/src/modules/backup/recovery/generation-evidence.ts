@@ -29,7 +29,8 @@ import { recordDismissal } from './audit-recovery';
 import { type QuorumHistory, readLatestOutlivedGeneration } from './quorum-history';
 import { readRecoveryState } from './recovery-state';
 
-const StoredSchema = GenerationEvidenceSchema.extend({
+// @stored data/generation-evidence.json
+export const StoredSchema = GenerationEvidenceSchema.extend({
   v: z.literal(1),
   clusterId: z.string(),
   generation: z.number().int().positive(),

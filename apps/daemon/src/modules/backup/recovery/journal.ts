@@ -36,7 +36,8 @@ export const OFFLINE_REQUESTER: RecoveryRequester = {
   requestId: '',
 };
 
-const RecoveryRequestSchema = z.object({
+// @stored data/recovery/requests.json
+export const RecoveryRequestSchema = z.object({
   v: z.literal(1),
   kind: z.enum(['recover', 'undo']),
   by: RecoveryRequesterSchema,

@@ -10,7 +10,8 @@ import type { Clock } from '@quorate/kit/clock';
 import { z } from 'zod';
 
 const SpanSchema = z.object({ fromMs: z.number().int(), toMs: z.number().int() });
-const HistorySchema = z.object({
+// @stored data/quorum-history.json
+export const HistorySchema = z.object({
   v: z.literal(1),
   clusterId: z.string(),
   generation: z.number().int().positive(),

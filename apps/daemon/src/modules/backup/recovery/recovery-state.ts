@@ -22,7 +22,8 @@ const UnreviewedUndoSchema = z.object({
 });
 export type UnreviewedUndo = z.output<typeof UnreviewedUndoSchema>;
 
-const RecoveryStateSchema = z.object({
+// @stored data/recovery/state.json
+export const RecoveryStateSchema = z.object({
   v: z.literal(1),
   phase: z.enum(RECOVERY_PHASES),
   startedAtMs: z.number(),

@@ -30,7 +30,8 @@ type GateContext = Pick<
   readonly report: (step: string) => void;
 };
 
-const AwaitedSchema = z.object({
+// @stored data/awaited-undos.json
+export const AwaitedSchema = z.object({
   v: z.literal(1),
   clusterId: z.string(),
   generation: z.number(),

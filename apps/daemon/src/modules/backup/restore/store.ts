@@ -22,6 +22,7 @@ import { type HistorySource, type PreservedCounts, preserveHistory } from './pre
  * The record in etcd that holds the state of the latest restore or undo. `requester` identifies the requester for the
  * audit log.
  */
+// @stored etcd/restored
 export const OutcomeRecordSchema = z.object({
   v: z.literal(1),
   /** The operation's ID. */

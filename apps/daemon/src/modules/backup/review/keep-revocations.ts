@@ -37,7 +37,8 @@ export type MergeResult = { readonly writes: readonly RecordWrite[]; readonly ch
 
 const REVOKED_TOKEN_SECONDS = 7 * 86_400;
 const USED_NONCE_SECONDS = 20 * 60;
-const withheldCodec = createCodec(z.object({ v: z.literal(1), grants: z.array(z.string()) }));
+// @stored etcd/restore-review/withheld
+export const withheldCodec = createCodec(z.object({ v: z.literal(1), grants: z.array(z.string()) }));
 
 export const isInGap = (gaps: readonly RevisionGap[], revision: bigint): boolean =>
   gaps.some(({ from, to }) => revision > from && revision < to);

@@ -45,7 +45,8 @@ export type ReviewPlan = {
 };
 
 const RevisionSchema = z.string().regex(/^\d+$/);
-const gapCodec = createCodec(z.object({ v: z.literal(1), from: RevisionSchema, to: RevisionSchema }));
+// @stored etcd/restore-review/gap
+export const gapCodec = createCodec(z.object({ v: z.literal(1), from: RevisionSchema, to: RevisionSchema }));
 const IdSchema = z.object({ id: z.string() });
 const FILTER_KINDS = ['compute/security-groups', 'compute/networks', 'compute/load-balancers'] as const;
 const NEWER_STATES = ['known', 'partial', 'lost'] as const;

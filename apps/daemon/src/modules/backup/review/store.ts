@@ -14,7 +14,8 @@ import { createCodec, type RecordsEtcd, type Stored, tryDecode } from '../../../
 import { commit } from '../../../platform/store/txn';
 import type { ListedChange } from './change-list';
 
-const ReviewRecordSchema = RestoreReviewSchema.extend({
+// @stored etcd/restore-review/state
+export const ReviewRecordSchema = RestoreReviewSchema.extend({
   v: z.literal(1),
   /** The last revision of the replaced data that was merged, in decimal, or null if that data was not available. */
   mergedRevision: z.string().regex(/^\d+$/).nullable(),
@@ -23,6 +24,7 @@ const ReviewRecordSchema = RestoreReviewSchema.extend({
 });
 export type ReviewRecord = z.output<typeof ReviewRecordSchema>;
 export const reviewCodec = createCodec(ReviewRecordSchema);
+// @stored etcd/restore-review/changes
 export const changeCodec = createCodec(RestoreChangeSchema.extend({ v: z.literal(1) }));
 
 const PAGE_SIZE = 250;

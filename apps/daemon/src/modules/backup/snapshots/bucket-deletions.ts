@@ -2,7 +2,7 @@
  * Keeps the deleted snapshots of a bucket until their recovery period ends. The objects stay in place, and the object
  * `NAME.deleted.json` holds the deadline. See "Deleted backups" in DESIGN.md.
  */
-import { type DeletionMarker, DeletionMarkerSchema } from '@quorate/core/backup/deleted';
+import { type DeletionMarker, DeletionMarkerFileSchema } from '@quorate/core/backup/deleted';
 import { manifestFileName, verificationFileName } from '@quorate/core/backup/snapshot-name';
 import { tryParseJson } from '@quorate/core/text/json';
 import type { ObjectStore } from '@quorate/host/object-store';
@@ -16,7 +16,8 @@ export const readDeletionMarker = async (
   key: string,
   signal: AbortSignal,
 ): Promise<DeletionMarker | null> =>
-  DeletionMarkerSchema.safeParse(tryParseJson(await objects.getText(key + MARKER_SUFFIX, signal))).data ?? null;
+  DeletionMarkerFileSchema.safeParse(tryParseJson(await objects.getText(key + MARKER_SUFFIX, signal))).data?.marker ??
+  null;
 
 /** Marks a snapshot as deleted, and returns its marker. An existing marker with a later deadline stays. */
 export const writeDeletionMarker = async (
@@ -26,7 +27,7 @@ export const writeDeletionMarker = async (
 ): Promise<DeletionMarker> => {
   const existing = await readDeletionMarker(objects, key, pass);
   if (existing !== null && existing.untilMs >= marker.untilMs) return existing;
-  await objects.putText(key + MARKER_SUFFIX, `${JSON.stringify(marker)}\n`, pass);
+  await objects.putText(key + MARKER_SUFFIX, `${JSON.stringify({ v: 1, marker })}\n`, pass);
   return marker;
 };
 

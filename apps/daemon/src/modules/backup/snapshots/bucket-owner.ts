@@ -16,7 +16,8 @@ import { type BucketLocation, formatJson, parseJsonOrNull } from './bucket';
 /** The name of the owner file in a lineage's folder. */
 export const OWNER_FILE = 'owner.json';
 
-const OwnerSchema = z.object({
+// @stored backup/owner.json
+export const OwnerSchema = z.object({
   v: z.literal(1),
   nonce: z.string(),
   /** The replica that wrote the file. Used only in messages. */

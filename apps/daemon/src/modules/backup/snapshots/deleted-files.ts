@@ -64,15 +64,18 @@ const moveToEntry = async (dir: string, { name, id }: { readonly name: string; r
   for (const changed of [path, join(dir, DELETED_DIR), dir]) await syncDirectory(changed);
 };
 
+// @stored data/deleted-backup-dirs.json
+export const DirectoryListSchema = z.object({ v: z.literal(1), dirs: z.array(z.string()) });
+
 /** The list is in the data directory, so a change of the backup directory cannot hide the deleted snapshots. */
 const createDirectoryList = (dataDir: string) => {
   const file = join(dataDir, 'deleted-backup-dirs.json');
   const runExclusively = createMutex();
   const read = async (): Promise<string[]> =>
-    z.array(z.string()).safeParse(tryParseJson(await readFileIfExists(file))).data ?? [];
+    DirectoryListSchema.safeParse(tryParseJson(await readFileIfExists(file))).data?.dirs ?? [];
   const add = async (dir: string): Promise<void> => {
     const dirs = await read();
-    if (!dirs.includes(dir)) await writeFileAtomic(file, `${JSON.stringify([...dirs, dir])}\n`);
+    if (!dirs.includes(dir)) await writeFileAtomic(file, `${JSON.stringify({ v: 1, dirs: [...dirs, dir] })}\n`);
   };
   return { read, add: (dir: string) => runExclusively(() => add(dir), new AbortController().signal) };
 };

@@ -30,7 +30,8 @@ const CHECK_INTERVAL_MS = { part: 0.1, min: 1_000, max: 30_000 };
 const UNREADABLE = '';
 
 const count = z.number().nonnegative();
-const BackupMemorySchema = z.object({
+// @stored data/backup-memory.json
+export const BackupMemorySchema = z.object({
   v: z.literal(1),
   clusterId: z.string(),
   /** The directory that contains this replica's snapshots. */

@@ -14,7 +14,7 @@ import {
 } from '@quorate/core/backup/object-lock';
 import {
   type AppliedLock,
-  AppliedLockSchema,
+  AppliedLockFileSchema,
   getPassIntervalMs,
   isLockReduced,
   isPassDue,
@@ -130,7 +130,7 @@ const describeLock = async (
   const settings = toLockSettings(backupPolicy.file);
   const { clusterId } = ca();
   const file = join(paths.dataDir, 'object-lock.json');
-  const schema = AppliedLockSchema.extend({ clusterId: z.literal(clusterId) });
+  const schema = AppliedLockFileSchema.extend({ clusterId: z.literal(clusterId) });
   const applied: AppliedLock | null = parseJsonOrNull(schema, await readFileIfExists(file));
   const lastKnown: ObjectLock | null =
     applied?.place === place ? { mode: applied.mode, periodMs: applied.periodMs } : null;
@@ -139,7 +139,7 @@ const describeLock = async (
   const lock = place === null ? null : resolveObjectLock(settings, observed);
   const reducedFrom = applied !== null && isLockReduced(applied, { place, lock, settings }, nowMs) ? applied : null;
   if (reducedFrom === null && lock !== null && bucket !== null) {
-    const next = { clusterId, place, ...lock, untilMs: getLockDeadline(lock, nowMs) };
+    const next = { v: 1, clusterId, place, ...lock, untilMs: getLockDeadline(lock, nowMs) };
     // A full disk must not stop the extension. The next iteration tries again.
     if (!isDeepStrictEqual(next, applied)) await writeFileAtomic(file, formatJson(next)).catch(() => undefined);
   }

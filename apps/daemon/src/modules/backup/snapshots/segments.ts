@@ -22,7 +22,8 @@ import { parseJsonOrNull } from './bucket';
 import { MARKER_SUFFIX, readDeletionMarker } from './bucket-deletions';
 import { applyChanges, type Revision } from './continuous-store';
 
-const contentSchema = lazy(() =>
+// @stored backup/segment
+export const contentSchema = lazy(() =>
   z.object({
     v: z.literal(1),
     /** All writes acknowledged before this time are in this segment or an earlier one. Null if unknown. */

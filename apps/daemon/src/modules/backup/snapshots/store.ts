@@ -20,6 +20,7 @@ import { createMirror } from '../../../platform/store/mirror';
 import { createCodec, readAll, tryDecode } from '../../../platform/store/records';
 import { type CommitOptions, commit } from '../../../platform/store/txn';
 
+// @stored etcd/backups/deletions
 export const DeletionSchema = z.object({ v: z.literal(1), by: z.string(), atMs: z.number() });
 /** A request to delete a snapshot copy: who made it, and when. */
 export type SnapshotDeletion = z.output<typeof DeletionSchema>;

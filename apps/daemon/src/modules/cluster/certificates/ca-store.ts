@@ -7,6 +7,7 @@ import { createCodec, createRecords, type ReadOptions, type RecordsEtcd } from '
 import type { CommitOptions } from '../../../platform/store/txn';
 
 /** The CA record. It never contains the private key. */
+// @stored etcd/ca
 export const CaRecordSchema = z.object({
   v: z.literal(1),
   certPem: z.string(),

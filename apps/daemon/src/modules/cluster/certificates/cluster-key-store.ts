@@ -6,6 +6,7 @@ import { createRecords, type ReadOptions, type RecordsEtcd } from '../../../plat
 import type { CommitOptions } from '../../../platform/store/txn';
 
 /** The cluster key record. It contains the ID of the key, and never the key itself. */
+// @stored etcd/cluster-key
 export const ClusterKeyRecordSchema = z.object({
   v: z.literal(1),
   keyId: z.string().regex(/^[0-9a-f]{16}$/),

@@ -6,6 +6,7 @@ import { createRecords, type ReadOptions, type RecordsEtcd } from '../../../plat
 import type { CommitOptions } from '../../../platform/store/txn';
 
 /** The creation time and creator of the latest recovery kit, and the IDs of the keys that it contains. */
+// @stored etcd/recovery-kit
 export const RecoveryKitRecordSchema = z.object({
   v: z.literal(1),
   createdAtMs: z.number().int(),

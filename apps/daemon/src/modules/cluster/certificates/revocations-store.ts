@@ -16,6 +16,7 @@ import { ReplicaRecordSchema } from '../definitions/replica';
 export const REVOCATION_TTL_MS = 400 * 86_400_000;
 
 /** The record of one revoked certificate. `atMs` is the revocation time in Unix milliseconds. */
+// @stored etcd/revoked-certificates
 export const RevocationSchema = z.object({ v: z.literal(1), serial: z.string(), atMs: z.number().int() });
 const codec = createCodec(RevocationSchema);
 const REVOCATION_KEYS = keysForKind('revoked-certificates');

@@ -7,7 +7,12 @@ import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atom
 import { z } from 'zod';
 import { type CorruptMemberRecord, CorruptMemberRecordSchema } from './store';
 
-const FenceSchema = z.object({ v: z.literal(1), found: CorruptMemberRecordSchema, fencedAtMs: z.number().int() });
+// @stored data/fenced.json
+export const FenceSchema = z.object({
+  v: z.literal(1),
+  found: CorruptMemberRecordSchema,
+  fencedAtMs: z.number().int(),
+});
 export type Fence = z.infer<typeof FenceSchema>;
 
 const fenceFilePath = (dataDir: string): string => join(dataDir, 'fenced.json');

@@ -7,6 +7,7 @@ import { keysForKind } from '../../../platform/store/keys';
 import { createRecords, type ReadOptions, type RecordsEtcd } from '../../../platform/store/records';
 import { type CommitOptions, commit } from '../../../platform/store/txn';
 
+// @stored etcd/maintenance/corrupt
 export const CorruptMemberRecordSchema = z.object({
   v: z.literal(1),
   memberId: MemberIdSchema,

@@ -14,6 +14,7 @@ export const FORMER_URL_RETENTION_MS = 7 * 86_400_000;
 const MAX_CERTIFICATE_SERIALS = 60;
 
 /** The addresses and versions of a replica. Each replica writes its own record when it starts to serve. */
+// @stored etcd/replicas
 export const ReplicaRecordSchema = z.object({
   v: z.literal(1),
   memberId: MemberIdSchema,

@@ -6,7 +6,8 @@ import { type KnownMember, KnownMemberSchema } from '@quorate/core/join/known-me
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { z } from 'zod';
 
-const MemberCacheSchema = z.object({ v: z.literal(1), members: z.array(KnownMemberSchema) });
+// @stored data/members.json
+export const MemberCacheSchema = z.object({ v: z.literal(1), members: z.array(KnownMemberSchema) });
 export type CachedMember = KnownMember;
 
 const cacheFile = (dataDir: string): string => join(dataDir, 'members.json');

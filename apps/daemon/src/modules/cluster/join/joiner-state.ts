@@ -25,7 +25,8 @@ import { z } from 'zod';
  */
 const JoinerPhaseSchema = z.enum(['requested', 'admitted', 'cleared', 'installed', 'started', 'undoing', 'restoring']);
 
-const JoinerStateSchema = z.object({
+// @stored data/join/state.json
+export const JoinerStateSchema = z.object({
   v: z.literal(1),
   joinId: JoinIdSchema,
   phase: JoinerPhaseSchema,

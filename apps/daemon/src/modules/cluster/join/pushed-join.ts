@@ -24,7 +24,8 @@ const ConfigOverridesSchema = z.object({
 });
 type ConfigOverrides = z.infer<typeof ConfigOverridesSchema>;
 
-const PushedJoinSchema = ConfigOverridesSchema.extend({
+// @stored data/pushed-join.json
+export const PushedJoinSchema = ConfigOverridesSchema.extend({
   v: z.literal(1),
   /**
    * `pending`: requested or in progress. `joined`: the host is a member. `failed`: the host is in its previous state.

@@ -18,6 +18,7 @@ import type { WriteOutcome } from '../../../platform/store/txn';
  * A stored join token. The record holds the token's SHA-256 digest, never the secret. Times are Unix milliseconds on
  * the clock of the replica that wrote them.
  */
+// @stored etcd/join-tokens
 export const JoinTokenRecordSchema = z.object({
   v: z.literal(1),
   id: z.string(),

@@ -10,7 +10,8 @@ import { buildRevokeMemberOps } from '../certificates/revocations-store';
 import { FORMER_URL_RETENTION_MS } from '../definitions/replica';
 
 /** A removal in progress, with the event to record once the member is gone. */
-const RemovalRecordSchema = z.object({
+// @stored etcd/removals
+export const RemovalRecordSchema = z.object({
   v: z.literal(1),
   memberId: MemberIdSchema,
   event: EventSchema.pick({ type: true, subject: true, detail: true }),

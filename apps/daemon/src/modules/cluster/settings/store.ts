@@ -14,7 +14,8 @@ const REPORTS = keysForKind('settings/reports');
 export const settingsCodec = createCodec(SettingsRecordSchema);
 
 /** What one replica has made of the settings. Reports are keyed by member ID. */
-const ReportSchema = z.object({
+// @stored etcd/settings/reports
+export const ReportSchema = z.object({
   v: z.literal(1),
   name: z.string(),
   /** The edit that the replica has applied and saved, or null if the cluster has no settings. */
@@ -84,7 +85,8 @@ export const createSettingsStore = (etcd: Pick<EtcdClient, 'get' | 'range' | 'st
   };
 };
 
-const SavedSettingsSchema = z.object({
+// @stored data/settings.json
+export const SavedSettingsSchema = z.object({
   v: z.literal(1),
   clusterId: z.string(),
   record: SettingsRecordSchema.nullable(),

@@ -219,7 +219,8 @@ export const finishRestore = async ({
  * The contents of `restoring.json`. `folder` is the name of the set-aside directory, and `includesKeys` is true if keys
  * from a recovery kit are staged.
  */
-const StateSchema = z.object({
+// @stored data/restoring.json
+export const StateSchema = z.object({
   v: z.literal(1),
   identity: IdentitySchema,
   folder: z.string(),

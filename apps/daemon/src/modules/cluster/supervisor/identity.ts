@@ -9,6 +9,7 @@ import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { z } from 'zod';
 
 /** The contents of `identity.json`. A boot, a join or a restore writes the file before etcd first starts. */
+// @stored data/identity.json
 export const IdentitySchema = z.object({
   v: z.literal(1),
   clusterId: z.string().regex(/^[0-9a-f]{16}$/),

@@ -8,7 +8,8 @@ import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { z } from 'zod';
 
 const IndexSchema = z.string().regex(/^\d+$/);
-const PositionsFileSchema = z.object({
+// @stored data/member-notes.json
+export const PositionsFileSchema = z.object({
   v: z.literal(1),
   generation: z.number().int().positive(),
   members: z.record(z.string(), IndexSchema),

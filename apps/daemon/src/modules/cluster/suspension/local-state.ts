@@ -5,7 +5,8 @@ import { HostFingerprintSchema } from '@quorate/host/host-fingerprint';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { z } from 'zod';
 
-const LocalStateSchema = z.object({
+// @stored data/suspension.json
+export const LocalStateSchema = z.object({
   v: z.literal(1),
   clusterId: z.string(),
   /** The last known suspension record. */

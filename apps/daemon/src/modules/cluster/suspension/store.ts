@@ -10,8 +10,10 @@ import { keys } from '../../../platform/store/keys';
 import { createCodec, tryDecode } from '../../../platform/store/records';
 import { type CommitOptions, commit } from '../../../platform/store/txn';
 
-const MovedSchema = z.object({ v: z.literal(1), name: z.string(), atMs: z.number() });
-const MarksSchema = z.object({ v: z.literal(1), place: z.string(), nonces: z.array(z.string()) });
+// @stored etcd/suspension/moved
+export const MovedSchema = z.object({ v: z.literal(1), name: z.string(), atMs: z.number() });
+// @stored etcd/suspension/destination-marker
+export const MarksSchema = z.object({ v: z.literal(1), place: z.string(), nonces: z.array(z.string()) });
 
 /** A replica that runs on a different host than before. */
 export type MovedReplica = {

@@ -19,7 +19,8 @@ import { z } from 'zod';
 const ChosenSchema = z.object({ file: z.string(), version: z.string(), from: z.enum(['requested', 'saved']) });
 export type ChosenEtcd = z.infer<typeof ChosenSchema>;
 
-const EtcdChoiceSchema = z.object({
+// @stored data/etcd-choice.json
+export const EtcdChoiceSchema = z.object({
   v: z.literal(1),
   /** The binary to start, or null for the configured one. */
   chosen: ChosenSchema.nullable(),

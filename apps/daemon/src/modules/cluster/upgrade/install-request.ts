@@ -8,12 +8,13 @@ import { z } from 'zod';
 
 const REQUEST_FILE = '/var/lib/quorate/install-order.json';
 
-const InstallRequestSchema = z.object({ archive: z.string(), attempt: z.string() });
-type InstallRequest = z.infer<typeof InstallRequestSchema>;
+// @stored data/install-order.json
+export const InstallRequestSchema = z.object({ v: z.literal(1), archive: z.string(), attempt: z.string() });
+type InstallRequest = Omit<z.infer<typeof InstallRequestSchema>, 'v'>;
 
 /** Writes the request. `archive` is the package's path, and `attempt` identifies the upgrade attempt. */
 export const writeInstallRequest = (request: InstallRequest): Promise<void> =>
-  writeFileAtomic(REQUEST_FILE, JSON.stringify(request));
+  writeFileAtomic(REQUEST_FILE, JSON.stringify({ v: 1, ...request }));
 /** Deletes the request, if there is one. */
 export const removeInstallRequest = (): Promise<void> => removeFile(REQUEST_FILE);
 

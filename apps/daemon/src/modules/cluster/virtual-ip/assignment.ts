@@ -13,6 +13,7 @@ import {
 } from '@quorate/core/config/virtual-ip';
 import { tryParseJson } from '@quorate/core/text/json';
 import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
+import { z } from 'zod';
 
 type Interfaces = Readonly<Record<string, readonly Pick<NetworkInterfaceInfo, 'address' | 'cidr'>[] | undefined>>;
 
@@ -29,13 +30,16 @@ export const resolveInterface = (
   return { ...config, interface: found?.[0] ?? AUTO_INTERFACE };
 };
 
+// @stored data/virtual-ip.json
+export const AssignmentFileSchema = z.object({ v: z.literal(1), config: VirtualIpConfigSchema });
+
 const getFile = (dataDir: string): string => join(dataDir, 'virtual-ip.json');
 
 /** Returns the assignment with which this host may have the virtual IP, or undefined if none is recorded. */
 export const readAssignment = async (dataDir: string): Promise<VirtualIpConfig | undefined> =>
-  VirtualIpConfigSchema.safeParse(tryParseJson((await readFileIfExists(getFile(dataDir))) ?? '')).data;
+  AssignmentFileSchema.safeParse(tryParseJson(await readFileIfExists(getFile(dataDir)))).data?.config;
 
 export const writeAssignment = (dataDir: string, config: VirtualIpConfig | undefined): Promise<unknown> =>
   config === undefined
     ? removeFile(getFile(dataDir))
-    : writeFileAtomic(getFile(dataDir), `${JSON.stringify(config)}\n`);
+    : writeFileAtomic(getFile(dataDir), `${JSON.stringify({ v: 1, config })}\n`);

@@ -5,7 +5,8 @@ import { type LockEtcd, tryLock } from '../../../platform/store/lock';
 import { createCodec } from '../../../platform/store/records';
 import { watchForWakeUps } from '../../../platform/store/wake-watch';
 
-const codec = createCodec(z.object({ v: z.literal(1), by: z.string() }));
+// @stored etcd/active
+export const codec = createCodec(z.object({ v: z.literal(1), by: z.string() }));
 
 /** The active replica. `claim` is a random ID that distinguishes one acquisition of the virtual IP from another. */
 export type ActiveReplica = { readonly name: string; readonly claim: string; readonly lease: bigint };

@@ -18,7 +18,8 @@ type ScanDeps = Pick<BackupsDeps, 'clock' | 'etcd' | 'generation' | 'logger' | '
 };
 
 /** `nodes` lists the nodes for which a scan was enqueued in this generation. */
-const ScanStateSchema = z.object({ v: z.literal(1), generation: z.number().int(), nodes: z.array(z.string()) });
+// @stored etcd/compute/backup-scans
+export const ScanStateSchema = z.object({ v: z.literal(1), generation: z.number().int(), nodes: z.array(z.string()) });
 const STATE_KEYS = keysForKind('compute/backup-scans');
 const STATE_NAME = 'all';
 /** Nodes connect within seconds of each other, and one scan should cover most of them. */

@@ -54,15 +54,17 @@ export const getPasswordFileName = (password: string, { key }: ProjectKey): stri
 const DeletionSchema = z.object({ id: z.string(), untilMs: z.number() });
 /** The content of the side file that marks a backup as deleted. `untilMs` is the end of its recovery period. */
 export type Deletion = z.infer<typeof DeletionSchema>;
+// @stored vm-backup/deletion
+export const DeletionFileSchema = z.object({ v: z.literal(1), deletion: DeletionSchema });
 
 /** Returns the content of a deletion marker. */
 export const encryptDeletion = (deletion: Deletion, { key, project }: ProjectKey): string =>
-  key.cipher.encrypt(JSON.stringify(deletion), `vm-backup-deletion/${project}`);
+  key.cipher.encrypt(JSON.stringify({ v: 1, deletion }), `vm-backup-deletion/${project}`);
 
 /** Returns null unless the text is a deletion marker that the current or a former cluster key encrypted. */
 export const decryptDeletion = (text: string, { key, project }: ProjectKey): Deletion | null =>
-  DeletionSchema.safeParse(JSON.parse(decryptOrNull(key, text, `vm-backup-deletion/${project}`) ?? 'null')).data ??
-  null;
+  DeletionFileSchema.safeParse(JSON.parse(decryptOrNull(key, text, `vm-backup-deletion/${project}`) ?? 'null')).data
+    ?.deletion ?? null;
 
 /** Encrypts a repository's password for its record and its side file. */
 export const encryptPassword = (password: string, { key, project }: ProjectKey): string =>

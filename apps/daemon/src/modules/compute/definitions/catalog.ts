@@ -4,7 +4,8 @@ import { z } from 'zod';
 import { createCodec, type RecordsEtcd } from '../../../platform/store/records';
 import { createRecordStore } from './pool';
 
-const CatalogRecordSchema = z.object({
+// @stored etcd/compute/catalogs
+export const CatalogRecordSchema = z.object({
   v: z.literal(1),
   name: CatalogNameSchema,
   /** The manifest set that created the record and may prune it. */

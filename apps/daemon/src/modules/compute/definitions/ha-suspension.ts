@@ -15,9 +15,11 @@ export const HA_REPORTS = keysForKind('compute/ha-reports');
 export const HA_PREFIX = HA_PERMITS.prefix.replace(/permits\/$/, '');
 
 /** `id` changes with the first hold of each suspension. `by` distinguishes one write from another. */
-const StateSchema = z.object({ v: z.literal(1), id: z.string(), holds: z.array(HaHoldSchema), by: z.string() });
+// @stored etcd/compute/ha-suspension
+export const StateSchema = z.object({ v: z.literal(1), id: z.string(), holds: z.array(HaHoldSchema), by: z.string() });
 /** The node may be disarmed, unless an administrator has confirmed that it is off. */
-const PermitSchema = z.object({
+// @stored etcd/compute/ha-permits
+export const PermitSchema = z.object({
   v: z.literal(1),
   offInGeneration: z.number().int().nullable(),
   /** The agent that may be disarmed, or null if it is not known. */
@@ -28,7 +30,8 @@ const PermitSchema = z.object({
   isAssumed: z.boolean().optional(),
   by: z.string(),
 });
-const ReportSchema = z.object({
+// @stored etcd/compute/ha-reports
+export const ReportSchema = z.object({
   v: z.literal(1),
   /** Changes with every write. The node's next report must contain it. */
   token: z.string(),

@@ -68,7 +68,8 @@ export const poolResource: ResourceDefinition<PoolRecord, PoolReport, never> & {
  * The last scan of one directory. `unknownVolumes` lists the volumes without an owner. `jobId` lets a later attempt of
  * the same job reuse the result.
  */
-const ScanRecordSchema = z.object({
+// @stored etcd/compute/scans
+export const ScanRecordSchema = z.object({
   v: z.literal(1),
   pool: z.string(),
   node: z.string().nullable(),

@@ -13,7 +13,8 @@ import { createCodec, tryDecode } from '../../../platform/store/records';
 const KEYS = keysForKind('compute/shutdown');
 const KEY = KEYS.getKey('latest');
 
-const ShutdownRecordSchema = ClusterShutdownSchema.extend({
+// @stored etcd/compute/shutdown
+export const ShutdownRecordSchema = ClusterShutdownSchema.extend({
   v: z.literal(1),
   generation: z.number().int(),
   /** The replica that last advanced the shutdown. */

@@ -9,7 +9,8 @@ const StoredSshKeySchema = SshKeySchema.extend({
   createdBySet: z.string().optional(),
 });
 export type StoredSshKey = z.infer<typeof StoredSshKeySchema>;
-const SshKeysRecordSchema = z.object({ v: z.literal(1), keys: z.array(StoredSshKeySchema) });
+// @stored etcd/compute/ssh-keys
+export const SshKeysRecordSchema = z.object({ v: z.literal(1), keys: z.array(StoredSshKeySchema) });
 export const sshKeysCodec = createCodec(SshKeysRecordSchema);
 
 /** Creates the store. The ID of a record is the ID of its user. */

@@ -87,6 +87,7 @@ const RetentionLockSchema = z.object({
 export type RetentionLock = z.infer<typeof RetentionLockSchema>;
 
 /** Everything that is needed to list and restore a backup. It is also stored in the repository (`manifest.ts`). */
+// @stored vm-backup/manifest
 export const ManifestSchema = DescriptionFieldsSchema.extend({
   v: z.literal(BACKUP_FORMAT_VERSION),
   policy: z.string().optional(),
@@ -97,7 +98,8 @@ export const ManifestSchema = DescriptionFieldsSchema.extend({
 });
 export type Manifest = z.infer<typeof ManifestSchema>;
 
-const VmBackupRecordSchema = ManifestSchema.extend({
+// @stored etcd/compute/vm-backups
+export const VmBackupRecordSchema = ManifestSchema.extend({
   /** Only a backup in the phase `kept` is usable. One in the phase `deleted` is complete, and can be undeleted. */
   phase: z.enum(['creating', 'kept', 'deleting', 'deleted']),
   /** In the phase `deleted`, the end of the recovery period in Unix milliseconds. 0 once the removal has started. */
@@ -148,7 +150,8 @@ const ScrubStateSchema = z.object({
 });
 export type ScrubState = z.infer<typeof ScrubStateSchema>;
 
-const RepositoryRecordSchema = BackupRepositorySchema.pick({
+// @stored etcd/compute/backup-repositories
+export const RepositoryRecordSchema = BackupRepositorySchema.pick({
   id: true,
   project: true,
   url: true,

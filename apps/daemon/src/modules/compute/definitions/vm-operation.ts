@@ -30,7 +30,13 @@ const ProgressSchema = z.discriminatedUnion('step', [
 /** The step that an operation has reached, with the state of that step. */
 export type Progress = z.infer<typeof ProgressSchema>;
 
-const OperationSchema = z.object({ v: z.literal(1), vmId: z.string(), jobId: z.string(), progress: ProgressSchema });
+// @stored etcd/compute/operations
+export const OperationSchema = z.object({
+  v: z.literal(1),
+  vmId: z.string(),
+  jobId: z.string(),
+  progress: ProgressSchema,
+});
 type Operation = z.infer<typeof OperationSchema>;
 export type OperationId = Pick<Operation, 'vmId' | 'jobId'>;
 export type StoredOperation = Stored<Operation>;

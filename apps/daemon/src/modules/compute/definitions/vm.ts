@@ -38,9 +38,11 @@ import { createOperationsStore } from './vm-operation';
 
 const DELETED = keysForKind('compute/deleted');
 /** `createdAt` is that of the deleted VM. */
-const TombstoneSchema = z.object({ createdAt: z.string() });
+// @stored etcd/compute/deleted
+export const TombstoneSchema = z.object({ createdAt: z.string() });
 const DELETED_UP_TO = keysForKind('compute/deleted-up-to');
-const deletionMarkCodec = createCodec(z.object({ v: z.literal(1), order: z.string().regex(/^\d{1,20}$/) }));
+// @stored etcd/compute/deleted-up-to
+export const deletionMarkCodec = createCodec(z.object({ v: z.literal(1), order: z.string().regex(/^\d{1,20}$/) }));
 const GUARD_KEYS = keysForKind('compute/allocation-guard');
 const ALLOCATION_GUARD_KEY = GUARD_KEYS.getKey('all');
 const RESERVATION_POLL_MS = 50;

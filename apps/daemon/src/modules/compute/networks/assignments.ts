@@ -28,6 +28,7 @@ const VNIS_PER_GENERATION = 512;
 /** The ranges repeat, because a network's uplink address (169.254.128.0 + VNI) must stay below 169.254.169.254. */
 const VNI_RANGE_COUNT = 16;
 
+// @stored etcd/compute/vnis
 export const vnisCodec = createCodec(
   z.object({ v: z.literal(1), networks: z.array(z.tuple([z.string(), VniSchema])) }),
 );

@@ -9,6 +9,7 @@ import { createCodec, type RecordsEtcd, tryDecode } from '../../../platform/stor
 
 const DELETIONS = keysForKind('compute/project-deletions');
 
+// @stored etcd/compute/project-deletions
 export const projectDeletionCodec = createCodec(z.object({ v: z.literal(1), deletedAtMs: z.number() }));
 
 /** Returns an operation for the transaction that deletes the project. */

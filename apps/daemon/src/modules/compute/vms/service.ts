@@ -201,15 +201,17 @@ const createTaskKinds = (context: VmsContext, handlers: readonly TaskHandler[]) 
     await findHandler(kind)?.run(payload, run);
     return { name: payload.name };
   };
-  return TASK_KINDS.map((kind) =>
-    defineVmJobKind({
+  return TASK_KINDS.map((kind) => ({
+    ...defineVmJobKind({
       schema: TaskPayloadSchema,
       kind,
       ...getJobLimits(kind, context),
       run: (payload, run) => runTask(kind, payload, run),
       undo: async (payload, run) => findHandler(kind)?.undo(TaskPayloadSchema.parse(payload), run),
     }),
-  );
+    // The handler validates its own fields when it runs.
+    schema: TaskPayloadSchema.extend(findHandler(kind)?.shape ?? {}),
+  }));
 };
 
 /** Creates the queries and `setMetadata`, which is the only write that needs no idle VM. */

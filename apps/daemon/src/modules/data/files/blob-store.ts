@@ -24,7 +24,13 @@ const CHUNK_BYTES = 1024 * 1024;
 const SYNC_BYTES = 8 * CHUNK_BYTES;
 const VERIFY_INTERVAL_MS = 7 * 86_400_000;
 
-const MetadataSchema = z.object({ name: z.string(), modifiedAtMs: z.number(), comparedAtMs: z.number() });
+// @stored data/files/metadata
+export const MetadataSchema = z.object({
+  v: z.literal(1),
+  name: z.string(),
+  modifiedAtMs: z.number(),
+  comparedAtMs: z.number(),
+});
 
 /**
  * The local state of one blob. It is complete and verified (`whole`), modified since its last verification (`unsure`),
@@ -179,7 +185,7 @@ const writeMetadata = async (
 ) =>
   writeFileAtomic(
     join(dir, `${sha256}.json`),
-    JSON.stringify({ name, modifiedAtMs: (await stat(path)).mtimeMs, comparedAtMs: clock.now() }),
+    JSON.stringify({ v: 1, name, modifiedAtMs: (await stat(path)).mtimeMs, comparedAtMs: clock.now() }),
   );
 
 const quarantine = async ({ dir, logger, onCorrupt }: BlobStoreDeps, sha256: string): Promise<void> => {

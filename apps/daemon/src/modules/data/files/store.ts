@@ -16,7 +16,8 @@ const TOMBSTONES = keysForKind('files/deleted');
 /** The lifetime of a tombstone. A replica that is offline for longer brings the deleted file back. */
 const TOMBSTONE_TTL_SECONDS = 90 * 86_400;
 
-const StoredRecordSchema = z.object({
+// @stored etcd/files/names
+export const StoredRecordSchema = z.object({
   v: z.literal(1),
   sha256: Sha256Schema,
   sizeBytes: z.number().int().min(0),
@@ -33,7 +34,8 @@ const StoredRecordSchema = z.object({
 });
 type StoredRecord = z.infer<typeof StoredRecordSchema>;
 export const fileCodec = createCodec(StoredRecordSchema);
-const tombstoneCodec = createCodec(StoredRecordSchema.pick({ v: true, project: true }));
+// @stored etcd/files/deleted
+export const tombstoneCodec = createCodec(StoredRecordSchema.pick({ v: true, project: true }));
 
 /** A file with its stored record and the revision that the next write compares. */
 export type FileRecord = FileContent & { readonly record: StoredRecord; readonly modRevision: bigint };

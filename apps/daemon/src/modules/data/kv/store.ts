@@ -18,7 +18,8 @@ import { commitUnwitnessed, type Txn } from '../../../platform/store/txn';
 
 const ENTRIES = keysForKind('kv/keys');
 const COMMITS = keysForKind('kv/commits');
-const KvRecordSchema = z.object({
+// @stored etcd/kv/keys
+export const KvRecordSchema = z.object({
   v: z.literal(1),
   value: z.string(),
   version: z.number().int(),
@@ -29,11 +30,16 @@ const KvRecordSchema = z.object({
 });
 export type KvRecord = z.infer<typeof KvRecordSchema>;
 export const kvCodec = createCodec(KvRecordSchema);
-const usageCodec = createCodec(z.object({ v: z.literal(1), bytes: z.number().int(), version: z.number().int() }));
-const overwrittenCodec = createCodec(
+// @stored etcd/kv/usage
+export const usageCodec = createCodec(
+  z.object({ v: z.literal(1), bytes: z.number().int(), version: z.number().int() }),
+);
+// @stored etcd/kv/overwritten
+export const overwrittenCodec = createCodec(
   z.object({ v: z.literal(1), records: z.array(KvRecordSchema.extend({ key: z.string() })) }),
 );
-const commitCodec = createCodec(z.object({ v: z.literal(1), id: z.string() }));
+// @stored etcd/kv/commits
+export const commitCodec = createCodec(z.object({ v: z.literal(1), id: z.string() }));
 
 /** The number of entries per read. A response is at most 6 MiB, even if every byte of every value is escaped. */
 const PAGE_SIZE = 32;

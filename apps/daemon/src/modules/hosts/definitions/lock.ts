@@ -13,6 +13,7 @@ import { createRecords } from '../../../platform/store/records';
 import { commit, type Txn } from '../../../platform/store/txn';
 import type { JobsModule } from '../../jobs/module';
 
+// @stored etcd/hosts/lock
 export const HostLockRecordSchema = z.object({
   v: z.literal(1),
   id: z.string(),

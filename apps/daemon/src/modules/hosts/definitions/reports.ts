@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { keysForKind } from '../../../platform/store/keys';
 import { createRecords, type RecordsEtcd } from '../../../platform/store/records';
 
+// @stored etcd/hosts/reports
 export const HostRecordSchema = z.object({
   v: z.literal(1),
   name: z.string(),

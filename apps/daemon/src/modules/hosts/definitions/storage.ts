@@ -7,6 +7,7 @@ import { createRecords, type RecordsEtcd } from '../../../platform/store/records
 export const SelectedDiskSchema = z.object({ host: z.string(), id: z.string(), fingerprint: z.string() });
 export type SelectedDisk = z.infer<typeof SelectedDiskSchema>;
 
+// @stored etcd/hosts/storage
 export const StorageRecordSchema = z.object({
   v: z.literal(1),
   fsid: z.uuid(),

@@ -48,6 +48,7 @@ const VisitSchema = z.object({
 });
 export type Visit = z.infer<typeof VisitSchema>;
 
+// @stored etcd/hosts/operation
 export const OperationRecordSchema = z.object({
   v: z.literal(1),
   id: z.string(),

@@ -5,6 +5,7 @@ import { z } from 'zod';
 import { keysForKind } from '../../../platform/store/keys';
 import { createRecords, type RecordsEtcd } from '../../../platform/store/records';
 
+// @stored etcd/hosts/replacements
 export const ReplacementRecordSchema = z.object({
   v: z.literal(1),
   name: z.string(),

@@ -11,7 +11,8 @@ import { commit } from '../../../platform/store/txn';
 const EARLIER_MAX = 100;
 
 const Digits = z.string().regex(/^\d{1,19}$/);
-const codec = createCodec(
+// @stored etcd/jobs/fence-offset
+export const codec = createCodec(
   z.object({
     v: z.literal(1),
     generation: z.number().int(),

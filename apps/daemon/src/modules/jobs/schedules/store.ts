@@ -20,6 +20,7 @@ import {
   type WriteOutcome,
 } from '../../../platform/store/txn';
 
+// @stored etcd/schedules
 export const ScheduleRecordSchema = z.object({
   v: z.literal(1),
   name: z.string(),

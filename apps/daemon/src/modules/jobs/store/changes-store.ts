@@ -165,7 +165,8 @@ const resetForRetry = (record: JobRecord | FinishedJobRecord): JobRecord => {
   return { v, kind, queue, payload, createdAtMs, createdBy, retry, attempts: 0, ...optionalFields };
 };
 
-const UniqueSchema = z.object({ v: z.literal(1), id: z.string() });
+// @stored etcd/jobs/unique
+export const UniqueSchema = z.object({ v: z.literal(1), id: z.string() });
 const uniqueCodec = createCodec(UniqueSchema);
 /** Encodes the value of a unique key, which is the ID of the job that holds the key. */
 export const encodeUnique = (id: string): Uint8Array => encodeJson({ v: 1, id });
@@ -182,7 +183,8 @@ export const findUnique = async (
 };
 
 /** The record of an idempotency key: the request's digest, and the ID that each job received, including duplicates. */
-const idempotencyCodec = createCodec(z.object({ v: z.literal(1), digest: z.string(), ids: PackedJobIdsSchema }));
+// @stored etcd/jobs/idempotency-keys
+export const idempotencyCodec = createCodec(z.object({ v: z.literal(1), digest: z.string(), ids: PackedJobIdsSchema }));
 const decodeIdempotencyRecord = (kv: KeyValue): { digest: string; ids: readonly string[] } => {
   const { digest, ids } = idempotencyCodec.decode(kv).value;
   return { digest, ids: unpackJobIds(ids) };

@@ -37,7 +37,8 @@ const PAGES_PER_READ = 300;
 const CHUNKS_PER_READ = 100;
 const PAGES_PER_REWRITE = 8;
 
-const vacatedCodec = createCodec(z.object({ v: z.literal(1), slots: SlotsSchema.optional() }));
+// @stored etcd/jobs/vacated
+export const vacatedCodec = createCodec(z.object({ v: z.literal(1), slots: SlotsSchema.optional() }));
 
 /**
  * Creates the function that evicts entries. It returns the number of evicted jobs, and the jobs that it has kept

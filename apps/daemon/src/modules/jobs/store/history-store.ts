@@ -37,7 +37,8 @@ import {
 import type { JobsEtcd } from './worker-store';
 
 export const historyEntryCodec = createCodec(HistoryEntrySchema);
-const evictedCodec = createCodec(z.object({ v: z.literal(1), atMs: z.number() }));
+// @stored etcd/jobs/evicted
+export const evictedCodec = createCodec(z.object({ v: z.literal(1), atMs: z.number() }));
 /** Applies while the record of a queue is unreadable, because the queue may keep jobs for longer than the default. */
 const UNKNOWN_RULE = { ageMs: Number.POSITIVE_INFINITY, count: null };
 

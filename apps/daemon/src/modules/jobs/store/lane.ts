@@ -53,7 +53,8 @@ type WriteOptions = {
   readonly prepare?: (epoch: bigint) => Promise<void>;
 };
 
-const CountSchema = z.record(z.string(), z.number().int());
+// @stored etcd/jobs/counts
+export const CountSchema = z.record(z.string(), z.number().int());
 type Counter = Record<string, number>;
 type LaneState = { modRevision: bigint; epoch: bigint; counts: Map<string, Counter> };
 type LaneEtcd = Pick<EtcdClient, 'txn' | 'status' | 'get' | 'range'>;

@@ -24,7 +24,8 @@ export const LOG_TRIM_MAX = 8;
 
 export type LogLine = { readonly atMs: number; readonly stream: JobLogLine['stream']; readonly text: string };
 
-const ChunkSchema = z.object({
+// @stored etcd/jobs/log
+export const ChunkSchema = z.object({
   v: z.literal(1),
   attempt: z.number().int().positive(),
   /** The total bytes of all lines before this chunk, including deleted lines. */

@@ -6,7 +6,8 @@ import { keys } from '../../../platform/store/keys';
 import { createCodec } from '../../../platform/store/records';
 import type { JobsEtcd, Registration } from './worker-store';
 
-const ProgressSchema = z.object({
+// @stored etcd/jobs/progress
+export const ProgressSchema = z.object({
   v: z.literal(1),
   percent: z.number().min(0).max(100).nullable(),
   message: z.string(),

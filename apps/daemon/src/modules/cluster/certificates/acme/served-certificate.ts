@@ -15,8 +15,9 @@ import type { ServiceContext } from '../../../../platform/context';
 import { requireCipher } from './settings';
 import { ACME_CONTEXTS } from './store';
 
-const EncryptedPairSchema = z.object({ certPem: z.string(), ciphertext: z.string() });
-type EncryptedPair = z.infer<typeof EncryptedPairSchema>;
+// @stored data/pki/acme.json
+export const EncryptedPairSchema = z.object({ v: z.literal(1), certPem: z.string(), ciphertext: z.string() });
+type EncryptedPair = Omit<z.infer<typeof EncryptedPairSchema>, 'v'>;
 
 /** Returns the API's description of an ACME certificate, or null if the text is not a certificate. */
 export const describeAcmeCertificate = (certPem: string | null): Certificate | null =>
@@ -52,7 +53,7 @@ export const loadServedCertificate = (context: Pick<ServiceContext, 'clusterKey'
      * @throws AppError `DECRYPTION_FAILED` or `CLUSTER_KEY_MISSING`. The previous certificate is then kept.
      */
     replace: async (pair: EncryptedPair | null): Promise<void> => {
-      const text = pair && JSON.stringify({ certPem: pair.certPem, ciphertext: pair.ciphertext });
+      const text = pair && JSON.stringify({ v: 1, certPem: pair.certPem, ciphertext: pair.ciphertext });
       if (text === savedText && (served === null) === (pair === null)) return;
       served = pair && load(pair);
       await (text === null ? removeFile(file) : writeFileAtomic(file, text));

@@ -11,7 +11,8 @@ import { z } from 'zod';
 import type { ServiceContext } from '../../../../platform/context';
 import { ACME_CONTEXTS } from './store';
 
-const SecretsSchema = z.object({ dns: z.string().nullable(), eab: z.string().nullable() });
+// @stored encrypted/acme-secrets
+export const SecretsSchema = z.object({ dns: z.string().nullable(), eab: z.string().nullable() });
 /** The secrets of the DNS provider and of the external account binding. Null means that the feature is not used. */
 export type AcmeSecrets = z.infer<typeof SecretsSchema>;
 

@@ -11,9 +11,11 @@ import { syncDirectory } from '@quorate/kit/atomic-file';
 import { z } from 'zod';
 
 /** One file: its path (`p`), size in bytes (`s`), modification time in nanoseconds (`m`) and SHA-256 in hex (`h`). */
-const LineSchema = z.object({ p: z.string(), s: z.number(), m: z.string(), h: z.string() });
+// @stored data/scans/line
+export const LineSchema = z.object({ p: z.string(), s: z.number(), m: z.string(), h: z.string() });
 export type InventoryLine = z.infer<typeof LineSchema>;
-const HeaderSchema = z.object({ v: z.literal(1), pool: z.string() });
+// @stored data/scans/header
+export const HeaderSchema = z.object({ v: z.literal(1), pool: z.string() });
 
 /** A cursor over the lines of an inventory. */
 export type InventoryReader = {

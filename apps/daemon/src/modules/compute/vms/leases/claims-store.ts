@@ -19,7 +19,8 @@ const OPEN = keysForKind('compute/claims-open');
 const CLOSED = keysForKind('compute/claims-closed').getKey('all');
 
 /** `run` identifies the QEMU process. `by` is a random value that distinguishes one write from another. */
-const ClaimSchema = z.object({ v: z.literal(1), node: z.string(), run: z.string(), by: z.string() });
+// @stored etcd/compute/claims
+export const ClaimSchema = z.object({ v: z.literal(1), node: z.string(), run: z.string(), by: z.string() });
 export const claimCodec = createCodec(ClaimSchema);
 export type ClaimRequest = {
   readonly id: string;

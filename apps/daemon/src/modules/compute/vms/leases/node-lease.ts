@@ -29,7 +29,8 @@ const NODE_LEASES = keysForKind('compute/node-leases');
  * `ids` lists the VMs whose claims were moved to the lease. `by` distinguishes one write from another. `ttlSeconds` is
  * the requested TTL, which etcd raises if it is below etcd's minimum.
  */
-const nodeLeaseCodec = createCodec(
+// @stored etcd/compute/node-leases
+export const nodeLeaseCodec = createCodec(
   z.object({ v: z.literal(1), ids: z.array(z.string()), by: z.string(), ttlSeconds: z.number() }),
 );
 

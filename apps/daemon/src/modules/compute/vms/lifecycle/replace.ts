@@ -136,7 +136,7 @@ export const createReplaceHandler = (deps: VmsDeps): TaskHandler => {
   const findOldName = async (payload: TaskPayload, signal: AbortSignal) =>
     (await findTaskVm(deps.store, { ...payload, vmId: VmIdSchema.parse(payload['replacedId']) }, signal))?.spec.name;
   return {
-    kind: KIND,
+    ...task,
     run: async (payload, run) => {
       const vmId = VmIdSchema.parse(payload['replacedId']);
       await resumeRestoredTask(deps, { vmId, run }, (old) =>

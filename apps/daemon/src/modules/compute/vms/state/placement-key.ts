@@ -10,7 +10,8 @@ import type { VmsContext } from './deps';
 type Deps = Pick<VmsContext, 'clusterKey' | 'etcd'>;
 
 const KEY = keysForKind('compute/placement-key').getKey('all');
-const codec = createCodec(z.object({ v: z.literal(1), secret: z.string().regex(/^[0-9a-f]{64}$/) }));
+// @stored etcd/compute/placement-key
+export const codec = createCodec(z.object({ v: z.literal(1), secret: z.string().regex(/^[0-9a-f]{64}$/) }));
 const RETRY_INTERVAL_MS = 1_000;
 const IDLE_INTERVAL_MS = 3_600_000;
 const storedKeys = new WeakMap<Deps, Buffer>();

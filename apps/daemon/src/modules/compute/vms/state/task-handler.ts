@@ -57,6 +57,7 @@ export type TaskDefinition<Shape extends z.ZodRawShape> = {
 };
 export type TaskHandler = {
   readonly kind: TaskKindName;
+  readonly shape: z.ZodRawShape;
   readonly run: (payload: TaskPayload, run: CommittingRun) => Promise<void>;
   readonly undo: (payload: TaskPayload, run: UndoRun) => Promise<void>;
 };
@@ -76,6 +77,7 @@ export const defineTaskHandler = <Shape extends z.ZodRawShape>(
   { kind, shape, work, undo }: TaskDefinition<Shape>,
 ): TaskHandler => ({
   kind,
+  shape,
   run: async (payload, run) => {
     const { name } = payload;
     const record = await readTaskRecord(deps, name, run);

@@ -1,0 +1,66 @@
+/** Locates the frozen formats in `fixtures/`, and compares schemas with them. See "Frozen formats" in STORED.md. */
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { compareNatural } from '@quorate/core/text/natural-order';
+import { QUORATE_VERSION } from '@quorate/core/version';
+import { readEnvironment } from '@quorate/kit/environment';
+import { expect } from 'vitest';
+import { findBreaks, type JsonSchemas } from './format-breaks';
+
+export const REPOSITORY = fileURLToPath(new URL('../../../../../', import.meta.url));
+const FIXTURES = join(REPOSITORY, 'fixtures');
+
+/**
+ * The reports of `findBreaks` that do not break anything, such as a wider pattern. Give each entry a comment that says
+ * why the old data is still read correctly.
+ */
+const ACCEPTED_CHANGES: readonly string[] = [];
+
+/** The secrets of the frozen clusters. They protect only the fixtures, and later versions need them to read those. */
+export const TEST_PASSWORD = 'test-only password of the fixtures';
+export const TEST_PASSPHRASE = 'test-only passphrase of the fixtures';
+
+/**
+ * Returns the directory that `npm run generate:format` writes to, or null in an ordinary test run.
+ *
+ * @throws If the changelog does not list this version as "not yet published".
+ */
+export const getUpdatedDir = (): string | null => {
+  if (readEnvironment().UPDATE_FORMAT !== '1') return null;
+  if (!readFileSync(join(REPOSITORY, 'CHANGELOG.md'), 'utf8').includes(`## ${QUORATE_VERSION} (not yet published)`))
+    throw new Error(
+      `The format of ${QUORATE_VERSION} is frozen. Raise the version, and add it to the changelog first.`,
+    );
+  const dir = join(FIXTURES, `format-${QUORATE_VERSION}`);
+  mkdirSync(dir, { recursive: true });
+  return dir;
+};
+
+/** Lists the frozen formats, oldest first. */
+export const listFormats = () =>
+  readdirSync(FIXTURES)
+    .filter((name) => name.startsWith('format-'))
+    .toSorted(compareNatural)
+    .map((name) => ({ name, dir: join(FIXTURES, name) }));
+
+export const readFixture = (dir: string, name: string): string => readFileSync(join(dir, name), 'utf8');
+
+/** Asserts that the schemas accept the data of every frozen format, and that the latest format has all their fields. */
+export const expectCompatibleSchemas = (fileName: string, current: JsonSchemas): void => {
+  const updatedDir = getUpdatedDir();
+  if (updatedDir !== null) {
+    const lines = Object.keys(current)
+      .toSorted()
+      .map((name) => `${JSON.stringify(name)}: ${JSON.stringify(current[name])}`);
+    writeFileSync(join(updatedDir, fileName), `{\n${lines.join(',\n')}\n}\n`);
+  }
+  let latest: JsonSchemas = {};
+  for (const { name, dir } of listFormats()) {
+    latest = JSON.parse(readFixture(dir, fileName));
+    const breaks = findBreaks(latest, current).filter((reason) => !ACCEPTED_CHANGES.includes(reason));
+    expect(breaks, `These changes break the data of ${name}. See "Frozen formats" in STORED.md.`).toEqual([]);
+  }
+  const additions = findBreaks(current, latest).map((reason) => reason.split(': ')[0]);
+  expect(additions, 'These additions are not in the fixtures yet. Run "npm run generate:format".').toEqual([]);
+};
