@@ -25,6 +25,7 @@ const WITHOUT_EFFECT: ReadonlySet<string> = new Set([
   'backups.upload',
   'jobs.wait',
   'recordRestore.plan',
+  'setup.status',
   'vmBackups.browse',
   'vmBackups.download',
   'vms.console',
@@ -40,6 +41,8 @@ const WITHOUT_STORED_RESULT: ReadonlySet<string> = new Set([
   'recovery.start',
   'recovery.undo',
   'session.setup',
+  'setup.join',
+  'setup.recover',
 ]);
 /** The delay before a mutation is resent, in milliseconds. */
 export const RESEND_DELAY_MS = 2_000;

@@ -3,7 +3,7 @@
  * opens it. Deriving the key with scrypt costs 128 MiB and about half a second per guess. A wrong passphrase and a
  * modified file give the same error.
  */
-import { createCipheriv, randomBytes, scrypt, X509Certificate } from 'node:crypto';
+import { createCipheriv, createDecipheriv, randomBytes, scrypt, X509Certificate } from 'node:crypto';
 import { normalizePassword } from '@quorate/core/access/password';
 import { AppError } from '@quorate/core/errors/app-error';
 import { KIT_LIMIT_BYTES, type RecoveryKitContent, RecoveryKitContentSchema } from '@quorate/core/recovery/kit';
@@ -16,6 +16,9 @@ import { parseClusterKey } from './cluster-key';
 type KitSecret = { readonly passphrase: string; readonly workFactor?: number };
 
 const DEFAULT_WORK_FACTOR = 17;
+/** A file chooses its own work factor, and this one requires 1 GiB of memory. */
+const MAX_WORK_FACTOR = 20;
+const TAG_BYTES = 16;
 
 /** Returns the text of a kit file. */
 export const encryptKit = async (content: RecoveryKitContent, secret: KitSecret): Promise<string> => {
@@ -52,7 +55,7 @@ export const parseKit = async (text: string, source: string): Promise<Uint8Array
 };
 
 /**
- * Decrypts the result of `parseKit`. The key derivation blocks the process, so a running daemon must not call this.
+ * Decrypts the result of `parseKit`.
  *
  * @throws AppError `RECOVERY_KIT_REFUSED` if the passphrase is wrong or the file was modified, or
  *   `RECOVERY_KIT_UNREADABLE` if the file has other content.
@@ -60,7 +63,7 @@ export const parseKit = async (text: string, source: string): Promise<Uint8Array
 export const decryptKit = async (encrypted: Uint8Array, passphrase: string): Promise<RecoveryKitContent> => {
   const { Decrypter } = await import('age-encryption');
   const decrypter = new Decrypter();
-  decrypter.addPassphrase(normalizePassword(passphrase));
+  decrypter.addIdentity({ unwrapFileKey: (stanzas: Stanza[]) => openScryptStanza(stanzas, passphrase) });
   const text = await decrypter.decrypt(encrypted, 'text').catch(() => {
     // The error has no cause, so that it does not reveal which step of the decryption failed.
     throw new AppError('RECOVERY_KIT_REFUSED', {
@@ -101,16 +104,32 @@ const createScryptStanza = async (
   { passphrase, workFactor = DEFAULT_WORK_FACTOR }: KitSecret,
 ): Promise<Stanza> => {
   const salt = randomBytes(16);
-  const labeledSalt = Buffer.concat([Buffer.from('age-encryption.org/v1/scrypt'), salt]);
-  const cost = { N: 2 ** workFactor, r: 8, p: 1, maxmem: 2 * 1024 * 2 ** workFactor };
-  const key = await new Promise<Buffer>((resolve, reject) => {
-    scrypt(normalizePassword(passphrase), labeledSalt, 32, cost, (error, derived) =>
-      error ? reject(error) : resolve(derived),
-    );
-  });
-  const cipher = createCipheriv('chacha20-poly1305', key, Buffer.alloc(12), { authTagLength: 16 });
+  const key = await deriveKey(salt, { passphrase, workFactor });
+  const cipher = createCipheriv('chacha20-poly1305', key, Buffer.alloc(12), { authTagLength: TAG_BYTES });
   return {
     args: ['scrypt', salt.toString('base64').replaceAll('=', ''), String(workFactor)],
     body: Buffer.concat([cipher.update(fileKey), cipher.final(), cipher.getAuthTag()]),
   };
+};
+
+/** Reverses `createScryptStanza`. Returns null for a file with other recipients, and throws for a wrong passphrase. */
+const openScryptStanza = async (stanzas: readonly Stanza[], passphrase: string): Promise<Uint8Array | null> => {
+  const [stanza, ...others] = stanzas;
+  const [type, salt = '', factor] = stanza?.args ?? [];
+  const workFactor = Number(factor);
+  if (stanza === undefined || others.length > 0 || type !== 'scrypt' || !(workFactor <= MAX_WORK_FACTOR)) return null;
+  const key = await deriveKey(Buffer.from(salt, 'base64'), { passphrase, workFactor });
+  const decipher = createDecipheriv('chacha20-poly1305', key, Buffer.alloc(12), { authTagLength: TAG_BYTES });
+  decipher.setAuthTag(stanza.body.subarray(-TAG_BYTES));
+  return Buffer.concat([decipher.update(stanza.body.subarray(0, -TAG_BYTES)), decipher.final()]);
+};
+
+const deriveKey = (salt: Buffer, { passphrase, workFactor }: Required<KitSecret>): Promise<Buffer> => {
+  const labeledSalt = Buffer.concat([Buffer.from('age-encryption.org/v1/scrypt'), salt]);
+  const cost = { N: 2 ** workFactor, r: 8, p: 1, maxmem: 2 * 1024 * 2 ** workFactor };
+  return new Promise<Buffer>((resolve, reject) => {
+    scrypt(normalizePassword(passphrase), labeledSalt, 32, cost, (error, derived) =>
+      error ? reject(error) : resolve(derived),
+    );
+  });
 };

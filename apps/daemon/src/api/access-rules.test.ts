@@ -5,13 +5,16 @@ import { declaredProcedures } from './router';
 import { actor } from './testing/fake-access';
 
 /**
- * The procedures that need no authentication. The `session` procedures are for sign-in and verify their own secrets.
+ * The procedures that need no authentication. The `session` and `setup` procedures verify their own secrets.
  * `ca.successor` lets a client discover that its pinned CA was replaced.
  * Editors download `manifests.schema` without credentials.
  */
 const OPEN_PROCEDURES = [
   'session.start',
   'session.setup',
+  'setup.join',
+  'setup.recover',
+  'setup.status',
   'session.signIn',
   'session.transfer',
   'session.oidcStart',
@@ -36,7 +39,7 @@ describe('procedure declarations', () => {
     expect(procedures.length).toBeGreaterThan(40);
   });
 
-  it('allow unauthenticated calls only for sign-in and CA discovery', () => {
+  it('allow unauthenticated calls only for setup, sign-in and CA discovery', () => {
     expect(
       procedures
         .filter(({ meta }) => meta.access === 'open')

@@ -5,11 +5,17 @@ import { existsSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { getAgentDir, lockAgentDir } from '@quorate/agent/agent-dir';
-import { clearAgentStatus, createAgentStatusWriter, waitForAgentConnection } from '@quorate/agent/agent-status';
+import {
+  type AgentStatus,
+  clearAgentStatus,
+  createAgentStatusWriter,
+  waitForAgentConnection,
+} from '@quorate/agent/agent-status';
 import { locateHostService } from '@quorate/agent/host-service';
 import { createNodeMembership, joinAsNode, type NodeIdentity, readNodeIdentity } from '@quorate/agent/node-membership';
 import { startAgent } from '@quorate/agent/run-agent';
 import { MemberNameSchema } from '@quorate/core/cluster/member';
+import type { Config } from '@quorate/core/config/schema';
 import { AppError, errorChain, toAppError } from '@quorate/core/errors/app-error';
 import { parseInvitation } from '@quorate/core/join/invitation';
 import { AGENT_UNIT, DAEMON_UNIT, notifyUnit, systemctl, unitState } from '@quorate/host/systemd';
@@ -20,11 +26,13 @@ import { ensureDataDir } from '@quorate/kit/data-dir';
 import { readEnvironment } from '@quorate/kit/environment';
 import { shortenHangTimeouts } from '@quorate/kit/isolated-directories';
 import { createLogTail } from '@quorate/kit/log-tail';
-import { createLogger } from '@quorate/kit/logger';
+import { createLogger, type Logger } from '@quorate/kit/logger';
 import { parseProxySettings } from '@quorate/kit/proxy-settings';
 import { resolvePaths } from '../config/paths';
+import { createConsoleBanner } from '../main/console-banner';
 import { checkFilePermissions } from '../main/file-permissions';
 import { readLog } from '../modules/cluster/diagnostics/read-log';
+import { guessDashboardUrl } from '../modules/cluster/supervisor/urls';
 import { enableNetworkService } from './install-network';
 import { withInterruptSignal } from './interrupt';
 import { type ConfigOptions, loadConfigForWriting } from './options';
@@ -92,7 +100,7 @@ export const runAgent = async (options: AgentOptions): Promise<void> => {
         });
       if (unit !== 'absent') return;
       closer.push('status file', () => clearAgentStatus(dir));
-      const onHeartbeat = createAgentStatusWriter(dir, logger);
+      const onHeartbeat = createHeartbeatReporter(config, { dir, logger });
       const dial = await startAgent(context, {
         config: config.node,
         membership: createNodeMembership(context, joined),
@@ -129,6 +137,27 @@ export const runAgent = async (options: AgentOptions): Promise<void> => {
       ? 'To run VMs, install QEMU with "sudo quorated node enable".'
       : 'To check the status of the node, run "quorate node list" on a replica.';
   process.stdout.write(`Node ${name} joined the cluster. ${next}\n`);
+};
+
+const MAX_BANNER_URLS = 3;
+
+/** Returns a function that reports the result of a heartbeat in the status file and on the console. */
+const createHeartbeatReporter = (
+  config: Config,
+  { dir, logger }: { readonly dir: string; readonly logger: Logger },
+) => {
+  const writeStatus = createAgentStatusWriter(dir, logger);
+  const banner = createConsoleBanner(readEnvironment().RUNTIME_DIRECTORY);
+  return async (status: AgentStatus): Promise<void> => {
+    await writeStatus(status);
+    const identity = banner && (await readNodeIdentity(dir).catch(() => null));
+    if (!identity) return;
+    void banner.update({
+      status: status.heartbeatError && `Not connected to the cluster: ${status.heartbeatError}`,
+      urls: identity.replicaUrls.slice(0, MAX_BANNER_URLS).map((url) => guessDashboardUrl(config, url)),
+      membership: { clusterId: identity.clusterId, name: identity.name, role: 'node' },
+    });
+  };
 };
 
 const parseNodeName = (text: string): string => {

@@ -6,7 +6,8 @@ import { isWaitingStep, WAITING_FOR_ETCD_STEP } from '@quorate/core/cluster/star
 import { type AppError, errorChain, toAppError } from '@quorate/core/errors/app-error';
 import { getErrorDefinition } from '@quorate/core/errors/codes';
 import { findExecve, inspectRunningRelease, type RunningRelease } from '@quorate/host/running-release';
-import { notifyUnit } from '@quorate/host/systemd';
+import { AGENT_UNIT, notifyUnit, unitState } from '@quorate/host/systemd';
+import { removeFile } from '@quorate/kit/atomic-file';
 import { systemClock } from '@quorate/kit/clock';
 import { type Environment, readEnvironment } from '@quorate/kit/environment';
 import { createFailpoint } from '@quorate/kit/failpoint';
@@ -15,9 +16,12 @@ import { shortenHangTimeouts } from '@quorate/kit/isolated-directories';
 import { createLogTail } from '@quorate/kit/log-tail';
 import { createLogger } from '@quorate/kit/logger';
 import { type ProxySettings, parseProxySettings } from '@quorate/kit/proxy-settings';
-import { resolvePaths } from '../config/paths';
+import { DEFAULT_CONFIG_PATH, type LoadedConfig } from '../config/load-config';
+import { getInvitationFile, resolvePaths } from '../config/paths';
 import { redactConfig } from '../config/redact-config';
 import { type AgentThread, createAgentThread } from '../main/agent-thread';
+import { createConsoleBanner, STARTING_BANNER } from '../main/console-banner';
+import { retireReplica, switchToAgentUnit } from '../main/node-handover';
 import { createRetryHandler } from '../main/retry-after-failure';
 import type { RunOptions, SetupNotice } from '../main/run-options';
 import { runReplica } from '../main/run-replica';
@@ -38,6 +42,7 @@ export const serve = async (options: ConfigOptions): Promise<void> => {
   const logTail = createLogTail();
   const agentThread = createAgentThread({ proxyVariables: env, logOutput: forJournal ? 'journal' : 'stdout' }, logTail);
   listenForSignals(stop, agentThread);
+  const banner = createConsoleBanner(env.RUNTIME_DIRECTORY);
   const decideRestart = createRetryHandler();
   const processOptions = await describeProcess(env);
   const unit = createSystemdNotifier(env.NOTIFY_SOCKET, stop.signal);
@@ -48,6 +53,7 @@ export const serve = async (options: ConfigOptions): Promise<void> => {
     const logger = createLogger({ level: config.log.level, forJournal, tail: logTail });
     logger.info({ file, config: redactConfig(config) }, 'starting');
     logProxySettings(logger, processOptions.proxySettings);
+    void banner?.update(STARTING_BANNER);
     const onJoinFailed = async (error: AppError): Promise<void> => {
       logger.error(
         { code: error.code, chain: errorChain(error), hint: error.hint },
@@ -56,6 +62,7 @@ export const serve = async (options: ConfigOptions): Promise<void> => {
       await writeLastError(paths.dataDir, error);
     };
     try {
+      if (config.etcd.mode !== 'join' && (await retireReplica(paths))) return await continueAsNode(options, loaded);
       const run = {
         ...processOptions,
         config,
@@ -67,7 +74,11 @@ export const serve = async (options: ConfigOptions): Promise<void> => {
         runAgent: agentThread.runAgent,
         startRepositoryThread: agentThread.startRepositoryThread,
         onJoinFailed,
-        onStep: unit.progress,
+        banner,
+        onStep: (stage: Stage, step: string) => {
+          unit.progress(stage, step);
+          if (stage !== 'serving') void banner?.update({ status: describeStep(stage, step) });
+        },
         stop: stop.signal,
       };
       const outcome = await runReplica(run);
@@ -80,6 +91,7 @@ export const serve = async (options: ConfigOptions): Promise<void> => {
       // directory of an unsupported version must stay unchanged.
       if (failure.code !== 'DATA_DIR_LOCKED' && failure.code !== 'UPGRADE_UNSUPPORTED')
         await writeLastError(paths.dataDir, failure);
+      void banner?.update({ ...STARTING_BANNER, status: `Failed to start: ${failure.message}` });
       const next = await decideRestart({
         config,
         paths,
@@ -100,6 +112,21 @@ export const serve = async (options: ConfigOptions): Promise<void> => {
       return loaded;
     });
   }
+};
+
+/** Omits most steps, because each change prints the banner again on a serial console. */
+const describeStep = (stage: Stage, step: string): string =>
+  `${stage === 'joining' ? 'Joining the cluster' : 'Starting'}${isWaitingStep(step) ? `, ${step}` : ''}.`;
+
+/** Starts the agent's unit on a host that has joined as a node. Without that unit, this process runs the agent. */
+const continueAsNode = async (options: ConfigOptions, { config, file }: LoadedConfig): Promise<void> => {
+  if (file !== null) await removeFile(getInvitationFile(file)).catch(() => undefined);
+  const { NOTIFY_SOCKET: notifySocket } = readEnvironment();
+  if (!notifySocket || file !== DEFAULT_CONFIG_PATH || (await unitState({ unit: AGENT_UNIT })) === 'absent')
+    return (await import('./agent')).runAgent(options);
+  // systemd would restart a unit that exits before it is ready.
+  await notifyUnit(notifySocket, { ready: true, status: `starting ${AGENT_UNIT}` });
+  await switchToAgentUnit(resolvePaths(config));
 };
 
 const logProxySettings = (logger: ReturnType<typeof createLogger>, { summary, problems }: ProxySettings): void => {

@@ -48,6 +48,9 @@ export const resolvePaths = (
   };
 };
 
+/** Returns the file in which the installer leaves the invitation for a new host. */
+export const getInvitationFile = (configFile: string): string => join(dirname(configFile), 'invitation');
+
 /** Checks the rules that need resolved paths. Currently, that is only the length of the admin socket's path. */
 export const checkPaths = (config: Config): RuleProblem[] => {
   const { adminSocket, dataDir } = resolvePaths(config);

@@ -34,6 +34,7 @@ import { createHostReport, createRecoverDeps, probeMember, readLastRecovery } fr
 import type { ReplicaContext } from './replica-context';
 import { requireRestartable } from './restart-check';
 import type { RunOptions } from './run-options';
+import { startSetup } from './setup';
 
 type OpenDeps = {
   readonly host: Host;
@@ -184,6 +185,7 @@ export const startModules = (
     ...backup.services,
     ...compute.services,
     ...hosts.services,
+    ...startSetup(context, { host, pushedJoin: modules.cluster.join.host, networks: compute.services.networks }),
     ...startManifestsModule(context, { queue, parsing }).services,
     parsing,
   };

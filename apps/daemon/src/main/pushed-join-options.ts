@@ -7,6 +7,7 @@ import { systemClock } from '@quorate/kit/clock';
 import { readClusterCa } from '@quorate/pki/ca-files';
 import { finishPushedJoin, readPushedJoin, withPushedJoin } from '../modules/cluster/join/pushed-join';
 import { readPendingJoin } from '../modules/cluster/join/run-join';
+import { readIdentity } from '../modules/cluster/supervisor/identity';
 import type { RunLog } from '../modules/cluster/supervisor/run-log';
 import { toInstallPaths } from './host';
 import type { RunOptions } from './run-options';
@@ -25,6 +26,7 @@ export const applyPushedJoin = async (options: RunOptions, runLog: Pick<RunLog, 
     dataDir: paths.dataDir,
     hasJoinState: pendingJoin !== null,
     caFingerprint: ca?.fingerprint ?? null,
+    memberName: (await readIdentity(paths.dataDir).catch(() => null))?.memberName ?? null,
   };
   const config = await withPushedJoin(options.config, facts);
   return {

@@ -55,6 +55,8 @@ export type RestoreOptions = Pick<RunOptions, 'config' | 'paths' | 'searchPath' 
   readonly file: string;
   /** If true, existing data is set aside. If false, existing data makes the restore fail. */
   readonly force: boolean;
+  /** If true, the restored data is only staged, so that a running replica can prepare its own restore. */
+  readonly installsAtNextStart?: boolean;
   /** A recovery kit's content and creation time. Its CA and cluster key replace those on disk. */
   readonly kit: RecoveryKitContent | null;
   /** If true, the restore discards encrypted records whose cluster key is not available. */
@@ -124,6 +126,7 @@ export const restoreOnHost = async (options: RestoreOptions, signal: AbortSignal
       await readLatestOtherGeneration(paths.dataDir),
     ),
     replacesData: options.force,
+    installsAtNextStart: options.installsAtNextStart === true,
     keys: kit,
     dropsEncrypted: options.dropsEncrypted === true,
     takenAt,

@@ -11,6 +11,7 @@ import { getLineageFolder } from '@quorate/core/backup/off-site-location';
 import { manifestFileName } from '@quorate/core/backup/snapshot-name';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { maxRevision } from '@quorate/core/restore/revision-bump';
+import type { EtcdClient } from '@quorate/etcd/api';
 import type { ObjectStore } from '@quorate/host/object-store';
 import { parseClusterKey } from '@quorate/pki/cluster-key';
 import { getRestoreSpaceBytes } from '../modules/backup/restore/replica-readiness';
@@ -34,6 +35,8 @@ import type { RunOptions } from './run-options';
 type Options = Omit<RestoreOptions, 'file' | 'afterSnapshot'> &
   Pick<RunOptions, 'proxySettings'> & {
     /** The name of the snapshot to restore, or null for the newest one. */ readonly name: string | null;
+    /** Checks or changes the restored data after the replay. An error cancels the restore. */
+    readonly afterReplay?: (etcd: EtcdClient, changes: ReplayResult) => Promise<void>;
   };
 /** The result of the restore, with the snapshot's name and the changes that were replayed. */
 export type RestoredFromBucket = HostRestoreResult & { readonly snapshot: string; readonly changes: ReplayResult };
@@ -83,6 +86,7 @@ export const restoreFromBucket = async (options: Options, signal: AbortSignal): 
           target,
           replaySignal,
         );
+        await options.afterReplay?.(target.etcd, changes);
       };
       const { encoding, sizeBytes } = candidate.manifest;
       await announceGuestPause(options, sizeBytes + getRestoreSpaceBytes(encoding?.plainSizeBytes ?? sizeBytes));

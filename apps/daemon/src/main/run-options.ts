@@ -16,6 +16,7 @@ import type { RunLog, Stage } from '../modules/cluster/supervisor/run-log';
 import type { StartRepositoryThread } from '../modules/compute/trusted-hosts/links';
 import type { DeclaredJobKind } from '../modules/jobs/job-kind';
 import type { ServiceContext } from '../platform/context';
+import type { ConsoleBanner } from './console-banner';
 import type { RunAgent } from './local-agent';
 
 /**
@@ -68,6 +69,8 @@ export type RunOptions = {
   readonly onSetupSecret?: (notice: SetupNotice) => void;
   /** Receives all job kinds when the queue starts. The format tests read their payload schemas. */
   readonly onJobKinds?: ((kinds: readonly DeclaredJobKind[]) => void) | undefined;
+  /** The text above this host's login prompt. It is absent unless systemd runs the replica. */
+  readonly banner?: ConsoleBanner | undefined;
   /** The lifetime of an access token. The default is ten minutes, and tests use less. */
   readonly accessTokenMs?: number;
   /** The password hasher. The default takes about 250 ms of CPU time per password, and tests use a cheaper one. */

@@ -327,7 +327,7 @@ const joinAndServe = async (options: RunOptions, run: RunContext, runState: RunS
   closer.push('listeners', () => Promise.all(servers.map((server) => server.close(getCloseOptions()))));
   const serving = serveReplica({
     runLog: run.runLog,
-    ...{ signal, host, prepared, context, supervisor, handlers, servers, resumesJoin },
+    ...{ signal, host, prepared, publicTls, context, supervisor, handlers, servers, resumesJoin },
     joinFailureHandler: runState.joinFailureHandler,
     startRepositoryThread: options.startRepositoryThread,
     onJobKinds: options.onJobKinds,

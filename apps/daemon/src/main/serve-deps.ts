@@ -1,5 +1,6 @@
 import type { TcpServer } from '../api/http/tcp-server';
 import type { startAddressesService } from '../modules/cluster/addresses/service';
+import type { PublicTls } from '../modules/cluster/certificates/public-tls';
 import type { Fence } from '../modules/cluster/corruption/fence';
 import type { JoinFailureHandler } from '../modules/cluster/join/failed-join';
 import type { EtcdSupervisor } from '../modules/cluster/supervisor/etcd-supervisor';
@@ -19,6 +20,7 @@ export type ServeDeps = {
   readonly startRepositoryThread: RunOptions['startRepositoryThread'];
   readonly onJobKinds: RunOptions['onJobKinds'];
   readonly prepared: PreparedMember;
+  readonly publicTls: Pick<PublicTls, 'certificate'>;
   readonly context: ReplicaContext;
   readonly supervisor: EtcdSupervisor;
   /** Stops etcd and prevents it from starting again on the current data. */

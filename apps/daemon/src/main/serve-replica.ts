@@ -26,6 +26,7 @@ import { awaitJoinOutcome, completeStartup } from './complete-startup';
 import { recordDataVolume } from './data-volume';
 import { watchEtcdVersions } from './installed-etcd';
 import { createReplicaApi, type Modules, openModules, startModules } from './modules';
+import { startReplicaBanner } from './replica-banner';
 import type { ReplicaContext } from './replica-context';
 import { requireRestartable } from './restart-check';
 import type { ServeDeps } from './serve-deps';
@@ -88,6 +89,7 @@ export const serveReplica = async (deps: ServeDeps): Promise<void> => {
   // Renew certificates before waiting for etcd, which cannot reach its peers with certificates that are not currently
   // valid.
   startCertificateLoop(deps);
+  startReplicaBanner(deps);
   const addresses = startAddressesService({
     ...context,
     addressTracker: host.addressTracker,

@@ -31,6 +31,8 @@ const OTHER_DRILLS: Readonly<Record<string, Readonly<Record<string, string>>>> =
   },
   recovery: { 'recovery/RecoveryConfirm': 'recoverButton(page).click(' },
   restore: { 'restore/RestoreDialog': "name: 'Restore'" },
+  'setup-join': { 'session/SetupJoinForm': 'Join cluster' },
+  'setup-recover': { 'session/SetupRecoverForm': 'Recover site' },
   vms: {
     'vms/AddImageDialog': 'Add image',
     'vms/BackupPolicyDialog': 'Save policy',

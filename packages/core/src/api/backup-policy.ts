@@ -72,7 +72,7 @@ export const BackupPolicyOutputSchema = z.object({ policy: BackupPolicySchema })
 /**
  * Reports configuration problems as zod issues. `at` is the configuration key that corresponds to the validated value.
  */
-const addIssues = (problems: readonly RuleProblem[], context: z.RefinementCtx, at = 'workers.backup'): void => {
+export const addIssues = (problems: readonly RuleProblem[], context: z.RefinementCtx, at = 'workers.backup'): void => {
   for (const { key, rule } of problems) {
     const path = key.slice(at.length).split('.');
     context.addIssue({ code: 'custom', path: path.filter((part) => part !== ''), message: rule });

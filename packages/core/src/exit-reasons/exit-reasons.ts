@@ -127,6 +127,13 @@ export const exitReasons = {
     duration: 'A few seconds',
     recovery: 'Automatic: the replica restarts as a learner, or with its previous data if the join fails',
   },
+  'site-recovered': {
+    ends: 'run',
+    when: 'The setup page has restored a lost cluster on this new host',
+    decidedBy: 'A user who has the setup secret',
+    duration: 'A few seconds',
+    recovery: 'Automatic: the replica restarts with the restored data',
+  },
   'join-failed': {
     ends: 'run',
     when: 'A join was aborted or rolled back, and this host has data from before the join',

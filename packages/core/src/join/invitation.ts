@@ -7,6 +7,7 @@
  */
 
 import { z } from 'zod';
+import { MemberNameSchema } from '../cluster/member';
 import { AppError } from '../errors/app-error';
 import { describeIssue } from '../text/validation';
 import { CHECKSUM_LENGTH, computeChecksum, hasValidChecksum } from './checksum';
@@ -34,6 +35,10 @@ export const InvitationSchema = z.object({
   caFingerprint: z.string().refine(isFingerprint, `the CA fingerprint ${FINGERPRINT_RULE}`),
   /** The cluster's `etcd.cluster_token`. Absent if it is the default. */
   clusterToken: z.string().min(1).max(128).optional(),
+  /** Absent in the invitation of a replica. The cluster checks the kind of the token, and does not rely on this field. */
+  role: z.literal('node').optional(),
+  /** The name of the host that the invitation replaces. */
+  name: MemberNameSchema.optional(),
 });
 export type Invitation = Omit<z.infer<typeof InvitationSchema>, 'v'>;
 

@@ -76,6 +76,9 @@ describe('OpenAPI document', () => {
       'post /v1/session/passkey/start',
       'post /v1/session/setup',
       'post /v1/session/transfer',
+      'post /v1/setup/join',
+      'post /v1/setup/recover',
+      'post /v1/setup/status',
     ]);
   });
 

@@ -274,6 +274,11 @@ export const fakeServices = (overrides: Partial<ApiServices> = {}): FakeServices
         endedAt: null,
       }),
     },
+    setup: {
+      join: async ({ name = 'n1' }) => ({ name, role: 'replica', clusterUrl: 'https://192.0.2.1:8080' }),
+      recover: async () => ({ phase: 'running', lines: [], error: null }),
+      status: async () => ({ phase: 'idle', lines: [], error: null }),
+    },
     adopt: {
       start: async (input, { actor }) =>
         record(

@@ -27,7 +27,7 @@ import type { AccessStores } from './stores';
 import { createAccount } from './users/account';
 import { createListing, describeSession, type PageInfo, type PageRequest, paginate } from './users/describe';
 import { createPasswordHasher, type PasswordHasher } from './users/password-hash';
-import { createSetup } from './users/setup';
+import { createSetup, verifySetupSecret } from './users/setup';
 import { createUsersService } from './users/users';
 
 type UserServicesDeps = {
@@ -88,6 +88,8 @@ export const createUserServices = (deps: UserServicesDeps) => {
     account: { ...createAccount(accountDeps), ...singleSignOn.account, ...createAccountPasskeys(passkeyDeps) },
     users: createUsersService({ ...commonDeps, store: stores.sessions, apiTokens: stores.apiTokens, setup }),
     sessions: { list, revoke },
+    verifySetupSecret: (secret: string, caller: Parameters<typeof verifySetupSecret>[2]) =>
+      verifySetupSecret({ ...commonDeps, setup: stores.setup }, secret, caller),
   };
 };
 

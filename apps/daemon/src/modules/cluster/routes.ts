@@ -11,6 +11,7 @@ import { joinTokensRouter } from './join/tokens-router';
 import { metricsRouter } from './metrics/router';
 import { clusterRouter } from './router';
 import { settingsRouter } from './settings/router';
+import { setupRouter } from './setup/router';
 import { upgradeRouter } from './upgrade/router';
 import type { VirtualIpService } from './virtual-ip/service';
 
@@ -25,6 +26,7 @@ declare module '../../platform/rpc/services' {
 export const clusterRoutes = {
   cluster: clusterRouter,
   host: hostRouter,
+  setup: setupRouter,
   joinTokens: joinTokensRouter,
   certificates: certificatesRouter,
   acme: acmeRouter,

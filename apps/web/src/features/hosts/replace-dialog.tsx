@@ -57,7 +57,11 @@ export const ReplaceHostDialog = (props: Props) => {
   const { name, onClose } = props;
   return (
     <Dialog open sticky title={`Replace ${name}`} onClose={onClose} footer={<Button onClick={onClose}>Done</Button>}>
-      <p>The old host was removed. Run one of these commands on the new host, and then finish the replacement.</p>
+      <p>
+        The old host was removed. Join the new host with the invitation or one of the commands, and then finish the
+        replacement.
+      </p>
+      <CopyBlock label="Invitation" hint="for the installer or the setup page" text={started.invitation} />
       {started.installCommand !== null && (
         <CopyBlock label="Install Quorate and join" hint="for a blank host" text={started.installCommand} />
       )}

@@ -88,6 +88,7 @@ const IssuedToken = ({ issued, status }: IssuedTokenProps) => (
         and create a new one.
       </p>
     </Notice>
+    <CopyBlock label="Invitation" hint="for the installer or the setup page" text={issued.invitation} />
     <CopyBlock label="Join command" hint="run on the new host" text={issued.joinCommand} />
     {issued.installCommand !== null && (
       <CopyBlock
@@ -96,11 +97,6 @@ const IssuedToken = ({ issued, status }: IssuedTokenProps) => (
         text={issued.installCommand}
       />
     )}
-    <CopyBlock
-      label="Invitation"
-      hint="contains the token, replica addresses and CA fingerprint"
-      text={issued.invitation}
-    />
     <CopyBlock label="Token" hint="the secret only" text={issued.plaintext} />
     <CopyBlock label="CA fingerprint" text={issued.caFingerprint} />
     <p className="text-xs text-soft">

@@ -43,6 +43,7 @@ const FormatView = ({ format, issued }: { readonly format: Format; readonly issu
     case 'command':
       return (
         <>
+          <CopyBlock label="Invitation" hint="for the installer or the setup page" text={issued.invitation} />
           <CopyBlock label="Join command" hint="run as root on the new host" text={issued.joinCommand} />
           {issued.installCommand !== null && (
             <CopyBlock

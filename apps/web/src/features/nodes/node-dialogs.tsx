@@ -68,6 +68,7 @@ const JoinCommandDialog = ({
   const joinedNames = names.filter((name) => !initialNames.includes(name));
   return (
     <Dialog open sticky title="Add node" onClose={onClose} footer={<Button onClick={onClose}>Done</Button>}>
+      <CopyBlock label="Invitation" hint="for the installer or the setup page" text={issued.invitation} />
       <CopyBlock label="Join command" hint="if Quorate is already installed" text={issued.joinCommand} />
       {issued.installCommand !== null && (
         <CopyBlock

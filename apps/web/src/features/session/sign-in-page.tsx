@@ -7,6 +7,7 @@ import { FailureNotice } from '../../components/failure-notice';
 import { FormText } from '../../components/form/fields';
 import { useApiForm } from '../../components/form/use-api-form';
 import { type ApiFailure, toApiFailure } from '../../lib/api-failure';
+import { createLazyComponent } from '../../lib/lazy-component';
 import { navigate } from '../../lib/navigate';
 import { useSession } from '../../lib/session/session-context';
 import { useSubmit } from '../../lib/use-submit';
@@ -15,14 +16,14 @@ import { ClusterUnavailableScreen } from './cluster-unavailable-screen';
 import { GateForm } from './gate-form';
 import { GateScreen } from './gate-screen';
 import { readOidcCallbackUrl, takeTicket } from './oidc-callback';
-import { SetupForm } from './setup-form';
 import { SignInForm } from './sign-in-form';
 
+const setupPage = createLazyComponent(() => import('./setup-page').then((file) => file.SetupPage));
 /** The delay between attempts to load the sign-in options while no replica responds. */
 const RETRY_DELAY_MS = 1_000;
 
 /**
- * Selects the screen for a signed-out visitor: the OIDC callback, the API token form, the setup form of a new cluster
+ * Selects the screen for a signed-out visitor: the OIDC callback, the API token form, the setup page of a new host
  * or the sign-in form.
  */
 export const SignInPage = ({ sessionFailure }: { readonly sessionFailure: ApiFailure | null }) => {
@@ -38,7 +39,7 @@ export const SignInPage = ({ sessionFailure }: { readonly sessionFailure: ApiFai
     ) : (
       <main id="main" aria-busy="true" aria-label="Loading" />
     );
-  if (options.needsSetup) return <SetupForm />;
+  if (options.needsSetup) return <setupPage.Component />;
   return <SignInForm options={options} sessionFailure={sessionFailure} onUseToken={() => setMode('token')} />;
 };
 

@@ -30,6 +30,29 @@ type SetupDeps = {
   readonly clock: Pick<Clock, 'now'>;
 };
 
+/**
+ * Verifies the setup secret and returns its record. Wrong guesses are throttled by IP address (`from`).
+ *
+ * @throws AppError `SETUP_DONE`, `SETUP_SECRET_INVALID`, `RATE_LIMITED`, `LEARNER_READ_ONLY` or `NO_QUORUM`.
+ */
+export const verifySetupSecret = async (
+  deps: Pick<SetupDeps, 'key' | 'setup' | 'throttle' | 'users'>,
+  text: string,
+  { from, signal }: { readonly from: string; readonly signal: AbortSignal },
+) => {
+  requireKey(deps.key);
+  if ((await deps.users.admins(signal)) !== null) throw setupDoneError();
+  const attempt = await deps.throttle.countAttempt({ account: null, from, isTrusted: false }, signal);
+  const secretRecord = await deps.setup.get({ signal });
+  const secret = parseSetupSecret(text);
+  // If the secret is missing, a concurrent request may just have used it, so check for an administrator again.
+  if (!secretRecord && (await deps.users.admins(signal)) !== null) throw setupDoneError();
+  if (!secretRecord || secret === null || !isDigestOf(secretRecord.value.sha256, secret))
+    throw new AppError('SETUP_SECRET_INVALID', { message: 'the setup secret is incorrect' });
+  await attempt.clear(signal);
+  return secretRecord;
+};
+
 /** Creates the two methods that complete the initial setup. */
 export const createSetup = (deps: SetupDeps) => ({
   /**
@@ -39,16 +62,7 @@ export const createSetup = (deps: SetupDeps) => ({
    *   `NO_QUORUM`.
    */
   setup: async (input: SetupInput, origin: Origin, signal: AbortSignal): Promise<SignInResult> => {
-    requireKey(deps.key);
-    if ((await deps.users.admins(signal)) !== null) throw setupDoneError();
-    const attempt = await deps.throttle.countAttempt({ account: null, from: origin.from, isTrusted: false }, signal);
-    const secretRecord = await deps.setup.get({ signal });
-    const secret = parseSetupSecret(input.secret);
-    // If the secret is missing, a concurrent request may just have used it, so check for an administrator again.
-    if (!secretRecord && (await deps.users.admins(signal)) !== null) throw setupDoneError();
-    if (!secretRecord || secret === null || !isDigestOf(secretRecord.value.sha256, secret))
-      throw new AppError('SETUP_SECRET_INVALID', { message: 'the setup secret is incorrect' });
-    await attempt.clear(signal);
+    const secretRecord = await verifySetupSecret(deps, input.secret, { from: origin.from, signal });
     const password = requireStrongPassword(input.password, input.userName);
     const user = buildFirstAdmin(newUserId(randomBytes(32)), {
       ...input,

@@ -40,7 +40,7 @@ export const etcdMemberDir = ({ etcdDir }: Pick<InstallPaths, 'etcdDir'>): strin
 const historyDir = ({ dataDir }: InstallPaths): string => join(dataDir, 'history');
 
 /** Lists the files and directories that tie this host to a cluster. */
-const listMemberFiles = (paths: InstallPaths): { dataDir: string; items: string[] } => ({
+export const listMemberFiles = (paths: InstallPaths): { dataDir: string; items: string[] } => ({
   dataDir: paths.dataDir,
   items: [
     ...new Set([

@@ -43,12 +43,18 @@ const makePushedJoin = (overrides: Partial<PushedJoin> = {}): PushedJoin => ({
 });
 const config = (etcd: object = {}, overrides: object = {}): Config =>
   ConfigSchema.parse({ ...overrides, etcd: { name: 'fresh', ...etcd } });
-const boot = (options: { hasJoinState?: boolean; caFingerprint?: string | null; config?: Config }) =>
+const boot = (options: {
+  hasJoinState?: boolean;
+  caFingerprint?: string | null;
+  memberName?: string;
+  config?: Config;
+}) =>
   withPushedJoin(options.config ?? config(), {
     nowMs: NOON_MS + 5_000,
     dataDir,
     hasJoinState: options.hasJoinState ?? false,
     caFingerprint: options.caFingerprint ?? OWN_CA,
+    memberName: options.memberName ?? 'fresh',
   });
 
 describe('withPushedJoin', () => {
@@ -81,6 +87,13 @@ describe('withPushedJoin', () => {
       ...file,
       etcd: { ...file.etcd, name: 'rack-4', cluster_token: 'blue' },
     });
+  });
+
+  it('keeps the name of a successful join after the cluster has rotated its CA', async () => {
+    await writePushedJoin(dataDir, makePushedJoin({ phase: 'joined' }));
+    const caFingerprint = `sha256:${'7e'.repeat(32)}`;
+    expect((await boot({ caFingerprint, memberName: 'rack-4' })).etcd.name).toBe('rack-4');
+    expect((await boot({ caFingerprint, memberName: 'fresh' })).etcd.name).toBe('fresh');
   });
 
   it('stops overriding once the configuration has a different name or requests its own join', async () => {

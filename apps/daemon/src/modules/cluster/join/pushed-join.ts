@@ -92,6 +92,8 @@ export type StartupState = {
   readonly hasJoinState: boolean;
   /** The fingerprint of the cluster CA on disk, or null if there is none. */
   readonly caFingerprint: string | null;
+  /** The member name in `identity.json`, or null if there is none. */
+  readonly memberName: string | null;
 };
 
 /**
@@ -104,13 +106,19 @@ export const withPushedJoin = async (config: Config, startup: StartupState): Pro
   const pushed = await readPushedJoin(dataDir);
   if (pushed === null) return config;
   if (pushed.phase === 'pending' && startup.hasJoinState) return toJoinConfig(config, pushed);
-  const hasJoined = pushed.phase !== 'failed' && caFingerprint === pushed.caFingerprint;
+  // A CA rotation changes the fingerprint, but not the name under which the data is stored.
+  const isCurrent = (earlier: ConfigOverrides): boolean =>
+    earlier.caFingerprint === caFingerprint || earlier.name === startup.memberName;
+  const hasJoined =
+    pushed.phase === 'pending'
+      ? caFingerprint === pushed.caFingerprint
+      : pushed.phase === 'joined' && isCurrent(pushed);
   await finishPushedJoin(
     dataDir,
     hasJoined ? { phase: 'joined', nowMs } : { phase: 'failed', nowMs, error: UNRECORDED_ROLLBACK, lines: [] },
   );
   const overrides = hasJoined ? pushed : pushed.before;
-  return overrides?.caFingerprint === caFingerprint ? toJoinedConfig(config, overrides) : config;
+  return overrides !== null && isCurrent(overrides) ? toJoinedConfig(config, overrides) : config;
 };
 
 /** Returns the overrides that currently apply, which a later join must keep in case it fails. */

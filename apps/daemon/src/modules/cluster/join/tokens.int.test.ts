@@ -71,6 +71,12 @@ describe('creating a join token', () => {
     await expect(verify(plaintext)).rejects.toMatchObject({ code: 'JOIN_TOKEN_INVALID' });
   });
 
+  it('states the role of a node and the name of a replaced host in the invitation', async () => {
+    const replaces = { name: 'dead', enablesNode: false };
+    const { invitation } = await replica.tokenService.create({ kind: 'node' }, makeMutationContext(), replaces);
+    expect(parseInvitation(invitation)).toMatchObject({ role: 'node', name: 'dead' });
+  });
+
   it('stores and lists the token without its secret', async () => {
     const { token, plaintext } = await replica.tokenService.create({ kind: 'cluster' }, makeMutationContext());
     const value = new TextDecoder().decode((await replica.etcd.get(keys.joinToken(token.id)))?.value);

@@ -111,6 +111,8 @@ export const createJoinTokens = (deps: TokensDeps) => ({
       urls,
       caFingerprint: deps.caFingerprint,
       ...(deps.clusterToken === defaultClusterToken() ? {} : { clusterToken: deps.clusterToken }),
+      ...(isNode && { role: 'node' }),
+      name: replaces?.name,
     });
     const suffix = formatSuffix(replaces, '');
     return {

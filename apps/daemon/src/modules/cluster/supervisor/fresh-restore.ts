@@ -56,6 +56,8 @@ export type FreshRestoreOptions = {
   readonly generation: number;
   /** Whether to move existing data to `set-aside/` instead of failing. */
   readonly replacesData: boolean;
+  /** Whether to stop at the commit point, because this host's etcd is still running. */
+  readonly installsAtNextStart?: boolean;
   /** The CA and the cluster key from a recovery kit, or null to use the files on disk. */
   readonly keys: KitKeys | null;
   /** Whether to drop the encrypted data if the cluster key that encrypted it is not available. */
@@ -154,7 +156,7 @@ export const restoreFresh = async (
       `${JSON.stringify({ v: 1, identity, folder, includesKeys: options.keys !== null } satisfies RestoreState)}\n`,
     );
     failpoint('restore:decided');
-    const moved = await finishRestore(deps);
+    const moved = options.installsAtNextStart ? null : await finishRestore(deps);
     return { generation: identity.generation, revision: String(revision), setAside: moved };
   } catch (error) {
     if ((await readState(paths.dataDir)) === null) await rm(stagingDir(paths), { recursive: true, force: true });

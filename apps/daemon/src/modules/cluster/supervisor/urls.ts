@@ -65,6 +65,10 @@ export const listVirtualUrls = ({ virtual_ip: virtualIp, listeners: { public: li
       `${listener.tls === 'off' ? 'http' : 'https'}://${bracketIpv6(address)}:${parsePort(listener.address)}`,
   );
 
+/** Returns the dashboard URL of another replica, assuming that its public listener is configured like this host's. */
+export const guessDashboardUrl = ({ listeners: { public: listener } }: Config, replicaUrl: string): string =>
+  `${listener.tls === 'off' ? 'http' : 'https'}://${new URL(replicaUrl).hostname}:${parsePort(listener.address)}`;
+
 /** Returns whether all listeners whose advertise URL is "auto" can also accept IPv6 connections. */
 export const listensOnIpv6 = ({ listeners }: Config): boolean =>
   [listeners.public, listeners.replica].every(
