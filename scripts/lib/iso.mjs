@@ -1,7 +1,7 @@
 // Builds the installer image with Debian's live-build. The steps are the scripts in scripts/iso.
 import { createHash } from 'node:crypto';
 import { copyFileSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import { basename, join, resolve } from 'node:path';
 import { findMirrors, findSecurityMirror, unpackDebianPackages } from './apt.mjs';
 import { capture, which } from './exec.mjs';
 import { root, stateDir, toolsDir } from './paths.mjs';
@@ -28,7 +28,7 @@ export async function prepareIso({ url, keyFile }, { log }) {
   if ((url === undefined) !== (keyFile === undefined))
     throw new SetupProblem('--repository-url and --repository-key must be used together');
   await installPrograms({ gpg: 'gpg', lb: 'live-build', wget: 'wget' }, { log });
-  return url === undefined ? undefined : renderAptSource(url, await readPublicKey(keyFile));
+  return url === undefined ? undefined : renderAptSource(url, await readPublicKey(resolve(keyFile)));
 }
 
 /**
