@@ -5,6 +5,8 @@ printf '#!/bin/sh\nexit 101\n' > /usr/sbin/policy-rc.d
 chmod 0755 /usr/sbin/policy-rc.d
 # Without a list of arrays, mdadm starts all of them under any host name.
 printf 'HOMEHOST <system>\nMAILADDR root\n' > /etc/mdadm/mdadm.conf
+# By default, the initramfs gets AMD's microcode only if the build host has an AMD CPU.
+echo AMD64UCODE_INITRAMFS=early >> /etc/default/amd64-microcode
 dpkg --no-triggers --purge live-boot live-boot-initramfs-tools
 dpkg --no-triggers --install /tmp/input/*.deb
 dpkg --triggers-only --pending
@@ -25,5 +27,6 @@ echo quorate > /etc/hostname
 printf '127.0.0.1 localhost\n::1 localhost ip6-localhost ip6-loopback\n' > /etc/hosts
 ln -sf ../run/systemd/resolve/stub-resolv.conf /etc/resolv.conf
 : > /etc/machine-id
-rm -rf /tmp/input /etc/apt/apt.conf.d/00recommends /etc/ssh/ssh_host_* /var/cache/debconf/*-old /var/lib/dpkg/*-old
+rm -f /etc/nvme/hostid /etc/nvme/hostnqn /etc/ssh/ssh_host_*
+rm -rf /tmp/input /etc/apt/apt.conf.d/00recommends /var/cache/debconf/*-old /var/lib/dpkg/*-old
 find /var/log -type f -delete

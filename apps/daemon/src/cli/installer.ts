@@ -34,6 +34,7 @@ export const runInstaller = async ({ unattended: isUnattended = false }: { unatt
     let shownPercent = 0;
     const progress = {
       onStep: (description: string) => print(`${description}...`),
+      onWarning: print,
       onPercent: (percent: number) => {
         if (percent < shownPercent + PERCENT_STEP) return;
         shownPercent = percent - (percent % PERCENT_STEP);

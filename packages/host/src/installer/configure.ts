@@ -1,10 +1,12 @@
 /** Writes the files that turn a copy of the image into one host. */
-import { randomBytes } from 'node:crypto';
+import { randomBytes, randomUUID } from 'node:crypto';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { renderNetworkFiles } from '@quorate/core/hosts/network/render';
-import { exists } from '../service/disks/programs';
+import { findInterface } from '@quorate/core/hosts/network/config';
+import { NETWORK_FILE_PREFIX, renderNetworkFiles } from '@quorate/core/hosts/network/render';
+import type { HostLink } from '@quorate/core/hosts/network/report';
 import { withConfigFile } from '../service/network/files';
+import { isUefi } from './disks';
 import type { Installation } from './settings';
 
 export type FileSystem = {
@@ -45,7 +47,7 @@ export const configureSystem = async (
 ) => {
   const boot = {
     kernelCommandLine: await readFile('/proc/cmdline', 'utf8'),
-    isUefi: await exists('/sys/firmware/efi'),
+    isUefi: await isUefi(),
   };
   for (const [path, { text, mode }] of Object.entries(renderHostFiles(installation, fileSystems, boot))) {
     await mkdir(dirname(join(target, path)), { recursive: true, mode: mode === 0o600 ? 0o700 : 0o755 });
@@ -59,13 +61,19 @@ export const renderHostFiles = (
   fileSystems: readonly FileSystem[],
   boot: BootFacts,
 ): Record<string, HostFile> => {
-  const networkFiles = Object.entries(withConfigFile(renderNetworkFiles(network, links), network));
+  const networkFiles = [
+    ...Object.entries(withConfigFile(renderNetworkFiles(network, links), network)),
+    ...links.filter(({ name }) => findInterface(network, name) !== undefined).flatMap(renderLinkFile),
+  ];
   const mounts = fileSystems.map(
     ({ role, uuid, type }) => `UUID=${uuid} ${MOUNT_POINTS[role]} ${type} ${MOUNT_OPTIONS[role]}\n`,
   );
+  const nvmeId = randomUUID();
   const readable = {
     // systemd would derive the ID of a virtual server from its SMBIOS UUID, so a new installation would keep the old one.
     '/etc/machine-id': `${randomBytes(16).toString('hex')}\n`,
+    '/etc/nvme/hostid': `${nvmeId}\n`,
+    '/etc/nvme/hostnqn': `nqn.2014-08.org.nvmexpress:uuid:${nvmeId}\n`,
     '/etc/hostname': `${hostname}\n`,
     '/etc/hosts': `127.0.0.1 localhost\n127.0.1.1 ${hostname}\n::1 localhost ip6-localhost ip6-loopback\n`,
     '/etc/fstab': mounts.join(''),
@@ -82,10 +90,19 @@ export const renderHostFiles = (
   return Object.fromEntries([...withMode(readable, 0o644), ...withMode(secret, 0o600)]);
 };
 
+/**
+ * Keeps a NIC's name, which a new PCI card or a new kernel could otherwise change. A name that the kernel itself assigns
+ * cannot be kept. See systemd.link(5).
+ */
+const renderLinkFile = ({ name, macAddress }: HostLink): (readonly [string, string])[] => {
+  const text = `[Match]\nPermanentMACAddress=${macAddress}\n\n[Link]\nName=${name}\n`;
+  return /^eth\d+$/.test(name) ? [] : [[`${NETWORK_FILE_PREFIX}-${name}.link`, text]];
+};
+
 /** systemd starts a login prompt on every console of the kernel's command line. */
-const renderGrubDefaults = (serialConsole: string | null, { kernelCommandLine, isUefi }: BootFacts): string => {
+const renderGrubDefaults = (serialConsole: string | null, boot: BootFacts): string => {
   // As in the Debian Installer, the parameters after "---" are meant for the installed system. A shell reads this file.
-  const [, kept = ''] = kernelCommandLine.trim().split(/ ---(?: |$)/);
+  const [, kept = ''] = boot.kernelCommandLine.trim().split(/ ---(?: |$)/);
   const parameters = [
     // If the host is a VM, systemd would also offer SSH on a vsock.
     'systemd.ssh_auto=0',
@@ -93,7 +110,7 @@ const renderGrubDefaults = (serialConsole: string | null, { kernelCommandLine, i
     ...kept.split(/\s+/).filter((parameter) => /^[\w.,:=/@+-]+$/.test(parameter)),
   ];
   // UEFI firmware redirects its own console to the serial port.
-  const usesPort = serialConsole !== null && !isUefi;
+  const usesPort = serialConsole !== null && !boot.isUefi;
   return [
     '# Written by the installer of Quorate. Run "update-grub" after a change.',
     `GRUB_CMDLINE_LINUX="$GRUB_CMDLINE_LINUX ${parameters.join(' ')}"`,

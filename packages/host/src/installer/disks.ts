@@ -12,7 +12,7 @@ import {
   listBlockDisks,
 } from '../service/disks/block-devices';
 import { readFingerprint, readSignatures } from '../service/disks/inspect';
-import { run } from '../service/disks/programs';
+import { exists, run } from '../service/disks/programs';
 
 export type TargetDisk = {
   readonly device: BlockDisk;
@@ -46,6 +46,9 @@ const PartitionTableSchema = z.object({
   }),
 });
 
+/** Returns true if the host was booted with UEFI. */
+export const isUefi = (): Promise<boolean> => exists('/sys/firmware/efi');
+
 /** Lists all disks of the host. It only reads them. */
 export const listTargetDisks = async (): Promise<TargetDisk[]> => {
   const disks: TargetDisk[] = [];
@@ -75,11 +78,13 @@ const inspectDisk = async (device: BlockDisk): Promise<TargetDisk> => {
   const output = await run('sfdisk', ['--json', device.kname]).catch(() => null);
   const table = output === null ? null : PartitionTableSchema.parse(JSON.parse(output.slice(output.indexOf('{'))));
   const rootName = table?.partitiontable.partitions[ROOT_PARTITION.number - 1]?.name;
+  const sectorBytes = Number(await readFile(`/sys/block/${basename(device.kname)}/queue/logical_block_size`, 'utf8'));
+  const isBootable = sectorBytes === 512 || (await isUefi());
   const disk = {
     device,
-    sectorBytes: Number(await readFile(`/sys/block/${basename(device.kname)}/queue/logical_block_size`, 'utf8')),
+    sectorBytes,
     hasInstallation: rootName === ROOT_PARTITION.name,
-    problem: null,
+    problem: isBootable ? null : `has sectors of ${sectorBytes} bytes, from which only UEFI can boot`,
     fingerprint: await readFingerprint(device, signatures),
   };
   if (rootName === ROOT_PARTITION.incompleteName)

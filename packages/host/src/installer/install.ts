@@ -14,6 +14,7 @@ export type Progress = {
   /** Reports the start of a step. */
   readonly onStep: (description: string) => void;
   readonly onPercent: (percent: number) => void;
+  readonly onWarning: (text: string) => void;
 };
 
 const MEDIUM_DIR = '/run/live/medium';
@@ -25,7 +26,7 @@ const ARRAY_PREFIX = 'quorate-system-';
 /** An update of the kernel or of GRUB writes this file again. The installed system does not boot without it. */
 const GRUB_CONFIG = '/boot/grub/grub.cfg';
 const INSTALLED_MARKER_TEXT =
-  "While this file exists, Quorate's installer image continues with the next boot device.\n";
+  "While this file exists, Quorate's installer image boots the installed system by default.\n";
 
 /**
  * Verifies the medium and that the disks have not changed since they were listed. It writes nothing.
@@ -58,7 +59,10 @@ export const verifyInstallation = async ({ disks }: Installation, { onStep }: Pr
  *
  * @throws AppError `HOST_COMMAND_FAILED` or `TIMEOUT`. The installation can then be started again.
  */
-export const install = async (installation: Installation, { onStep, onPercent }: Progress): Promise<void> => {
+export const install = async (
+  installation: Installation,
+  { onStep, onPercent, onWarning }: Progress,
+): Promise<void> => {
   const { disks } = installation;
   // The kernel gives a device's name to no other disk while the device is open.
   const pins = await Promise.all(disks.map(({ device }) => open(device.kname, constants.O_RDONLY)));
@@ -85,7 +89,8 @@ export const install = async (installation: Installation, { onStep, onPercent }:
     await runInTarget(['ssh-keygen', '-A']);
 
     onStep('Installing the boot loader');
-    await runInTarget(['/usr/lib/quorate-appliance/install-bootloader']);
+    const output = await runInTarget(['/usr/lib/quorate-appliance/install-bootloader']);
+    for (const line of output.match(/^Warning: .*/gm) ?? []) onWarning(line);
     await runInTarget(['grub-mkconfig', '--output', `${GRUB_CONFIG}.pending`]);
     await run('sync', [], SLOW);
     for (const { device } of disks) {

@@ -55,6 +55,7 @@ describe('the settings of an installation', () => {
     [{ network: { ...network, gateway: '198.51.100.1' } }, 'is not in a subnet'],
     [{ network: { ...network, address: 'dhcp' } }, 'requires a static address'],
     [{ network: { ...network, bond_mode: '802.3ad' } }, 'at least two interfaces'],
+    [{ network: { ...network, ntp: ['a b'] } }, 'must be a host name'],
     [{ root: {} }, 'must have a password'],
     [{ root: { password: 'short' } }, 'at least 12 characters'],
     [{ root: { password: `${PASSWORD}\nother:x` } }, 'control characters'],
@@ -109,6 +110,7 @@ describe("the host's files", () => {
     });
     const read = (name: string) => files[`/etc/systemd/network/05-quorate-${name}`]?.text;
     expect(read('eno1.network')).toContain('Bond=bond0');
+    expect(read('eno1.link')).toMatch(/PermanentMACAddress=52:54:00:00:00:01.*Name=eno1/s);
     expect(read('bond0.netdev')).toContain('Mode=802.3ad');
     expect(read('bond0.network')).toContain('VLAN=vlan20');
     expect(read('vlan20.network')).toContain('Bridge=br0');

@@ -65,17 +65,16 @@ export const describeInstallation = (installation: Installation, allDisks: reado
   const { disks, hostname, network, root, invitation, serialConsole } = installation;
   const bridge = findInterface(network, LAN_BRIDGE);
   const [, , system, state, vms] = planPartitions(disks).map(({ sizeMiB }) => formatBytes(sizeMiB * 2 ** 20));
-  const login = [
-    ...(root.password === null ? [] : ['password (console only)']),
-    ...(root.sshKeys.length === 0 ? [] : ['SSH key']),
-  ];
+  const login = ['password (console only)', ...(root.sshKeys.length === 0 ? [] : ['SSH key'])];
   const rows = {
     'Host name': hostname,
     Network: network.interfaces.map(({ name }) => name).join(', '),
     Address: bridge?.dhcp ? 'DHCP' : bridge?.addresses.join(),
     Gateway: listGateways(bridge?.routes ?? []).join(),
     'DNS servers': bridge?.dns.join(', '),
-    'Root login': login.join(' and '),
+    'NTP servers': bridge?.ntp.join(', '),
+    Clock: `${new Date().toISOString().slice(0, 16).replace('T', ' ')} UTC (certificates require the correct time)`,
+    'Root login': root.password === null ? 'SSH key only, so you cannot log in on the console' : login.join(' and '),
     'Serial port': serialConsole,
     Cluster: invitation === null ? 'choose in the browser' : `join ${parseInvitation(invitation).urls[0]}`,
     Layout: `${disks.length > 1 ? 'mirror (RAID 1)' : 'one disk'}: ${system} system, ${state} cluster data, ${vms} VMs`,

@@ -47,6 +47,7 @@ export const NetworkSettingsSchema = z.strictObject({
   ),
   gateway: IpSchema.optional(),
   dns: z.array(IpSchema).max(8).default([]),
+  ntp: z.array(z.string()).max(8).optional(),
 });
 export type NetworkSettings = z.output<typeof NetworkSettingsSchema>;
 
@@ -187,7 +188,7 @@ export const selectDisks = (names: readonly string[], available: readonly Target
  * @throws AppError `INVALID_INPUT` or `HOST_NETWORK_INVALID`.
  */
 export const planNetwork = (settings: NetworkSettings, links: readonly HostLink[]): HostNetworkConfig => {
-  const { address, gateway, dns, vlan, bond_mode: mode } = settings;
+  const { address, gateway, dns, ntp, vlan, bond_mode: mode } = settings;
   const nics = selectNics(settings.interfaces, links);
   const isDhcp = address === 'dhcp';
   if (isDhcp && gateway !== undefined) throw invalid('network.gateway requires a static address');
@@ -206,6 +207,7 @@ export const planNetwork = (settings: NetworkSettings, links: readonly HostLink[
       addresses: isDhcp ? [] : [address],
       routes: toGatewayRoutes(gateway === undefined ? [] : [gateway], []),
       dns,
+      ntp,
     },
   ];
   const config = parseSetting(HostNetworkConfigSchema, { interfaces }, 'the network');
