@@ -73,5 +73,15 @@ export const releasePrograms = {
   zip: 'zip',
 };
 
+/** The programs that inspect the installer image, and that serve the LAN of its servers. */
+export const isoTestPrograms = {
+  ...releasePrograms,
+  debugfs: 'e2fsprogs',
+  lb: 'live-build',
+  openssl: 'openssl',
+  unsquashfs: 'squashfs-tools',
+  xorriso: 'xorriso',
+};
+
 /** The programs that run the Compose file. */
 export const dockerPrograms = { dockerd: 'docker.io', 'docker-compose': 'docker-compose', slirp4netns: 'slirp4netns' };

@@ -125,7 +125,8 @@ const filesByNeed = {
   release: /drills\/release\.e2e/,
   actionlint: /workflows\.e2e/,
   seaweedFs: /object-lock\.e2e/,
-  chromium: /installation\/host-updates/,
+  chromium: /installation\/host-updates|release\/installer/,
+  iso: /release\/installer/,
   docker: /installation\/compose/,
   etcdVersions:
     /(etcd-upgrade|etcd-versions|snapshot-version|\/upgrades?|standbys?|multiple-learners|drills\/restore|documents)\.(e2e|drill)/,
