@@ -63,7 +63,9 @@ describe('the installer image', { timeout: 4 * SERVER_TIMEOUT_MS }, () => {
     expect(await search("'PRIVATE KEY-----'")).toBe('');
     expect(await search(`-F ${process.cwd()}`)).toBe('');
     expect(await site.run('cd root; cat etc/machine-id; find var/log var/lib/apt/lists -type f -size +0')).toBe('');
-    expect(await site.run("cd root; find . -name 'ssh_host_*' -o -name hostnqn -o -name random-seed -o -name '*.deb'")).toBe('');
+    expect(
+      await site.run("cd root; find . -name 'ssh_host_*' -o -name hostnqn -o -name random-seed -o -name '*.deb'"),
+    ).toBe('');
     expect(await site.run("cut -d : -f 2 root/etc/shadow | tr -d '!*\\n'")).toBe('');
     expect(await site.run('readlink root/etc/resolv.conf; cat root/etc/hostname')).toMatch(
       /stub-resolv.conf\nquorate$/,
