@@ -3,9 +3,9 @@
  * Boot and a mirror, and is installed on its serial console. The second has a BIOS, and is installed unattended.
  */
 import { readFileSync, statSync } from 'node:fs';
-import { expect as expectInPage } from '@playwright/test';
 import { ListHostDisksOutputSchema } from '@quorate/core/api/host-disks';
 import { QUORATE_VERSION } from '@quorate/core/version';
+import { TINY_GREETING } from '@quorate/qemu/tiny-guest';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { saveScreenshot } from '../harness/browser';
 import { type BlankServer, SERVER_TIMEOUT_MS } from '../harness/real-hosts/blank-server';
@@ -161,12 +161,12 @@ describe('the installer image', { timeout: 4 * SERVER_TIMEOUT_MS }, () => {
     await page.getByLabel('Name', { exact: true }).fill('web');
     await page.getByRole('radio', { name: 'tiny', exact: true }).check();
     await page.getByLabel('Memory (MiB)').fill('32');
+    await page.getByLabel('Network', { exact: true }).selectOption('lan');
     await saveScreenshot(page, 'installer-create-vm');
     await page.getByRole('button', { name: 'Create and start' }).click();
     await until('the VM', async () => (await query('vms.list')).includes('"state":"running"'));
-    await expectInPage(page.getByText('Running').first()).toBeVisible({ timeout: SERVER_TIMEOUT_MS });
-    await saveScreenshot(page, 'installer-vm');
-    expect(await query('networks.list')).toContain('"br0"');
+    await until('the guest', () => onFirst(`grep -F '${TINY_GREETING}' /var/lib/quorate/node/vms/*/console.log`));
+    expect(await onFirst('pgrep -a qemu-system; ls /sys/class/net/br0/brif')).toMatch(/-accel kvm.*\nqt/s);
   });
 
   it("keeps VM disks off etcd's file system, lets root log in, and has no failed unit", async () => {
