@@ -15,10 +15,12 @@ import { blamesEndpoint, decideRetry, getBudgetDelayMs, getOverloadDelayMs, MAX_
 import { markIfUnknown, mayHaveApplied } from './unknown-outcome';
 import type { Watchdog } from './watchdog';
 
-/** The timeout for one response. The slowest mutations are membership changes, which wait for etcd to settle. */
+/** The default timeout for one response. Membership changes need the most time, because they wait for etcd to settle. */
 const RESPONSE_TIMEOUT_MS = { query: 30_000, mutation: 60_000 } as const;
 /** The timeout for uploading a release, which is enough for a connection of 0.5 Mbit/s. */
 const PACKAGE_UPLOAD_TIMEOUT_MS = 30 * 60_000;
+/** A change of a host's disks can take minutes. The daemon allows the host up to 6 minutes, and then asks for its report. */
+const DISK_CHANGE_TIMEOUT_MS = 8 * 60_000;
 /**
  * How long a call is retried after its first failure. This covers an election and a failover, without leaving a user
  * waiting too long for feedback.
@@ -164,6 +166,11 @@ export const ensureFreshToken = async (credentials: Credentials, rejected: strin
 
 type Attempt = { readonly url: string; readonly token: string | null; readonly signal: AbortSignal };
 
+const getResponseTimeoutMs = ({ path, kind }: ApiRequest): number => {
+  if (path === 'upgrade.uploadPackage') return PACKAGE_UPLOAD_TIMEOUT_MS;
+  return kind === 'mutation' && path.startsWith('hostDisks.') ? DISK_CHANGE_TIMEOUT_MS : RESPONSE_TIMEOUT_MS[kind];
+};
+
 const attemptOnce = async (
   { send, selector, watchdog, project, keyReleases }: CallDeps,
   request: ApiRequest,
@@ -171,10 +178,7 @@ const attemptOnce = async (
 ): Promise<unknown> => {
   const { failoverSignal } = selector.current();
   const attempt = new AbortController();
-  const timer = setTimeout(
-    () => attempt.abort(),
-    request.path === 'upgrade.uploadPackage' ? PACKAGE_UPLOAD_TIMEOUT_MS : RESPONSE_TIMEOUT_MS[request.kind],
-  );
+  const timer = setTimeout(() => attempt.abort(), getResponseTimeoutMs(request));
   const subscriptions = [signal, failoverSignal].map((source) => onAbort(source, () => attempt.abort(source.reason)));
   const watch = watchdog.watch(url);
   try {

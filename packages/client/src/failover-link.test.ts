@@ -26,6 +26,7 @@ type Procedure = {
 };
 type Api = {
   readonly upgrade: { readonly uploadPackage: Procedure };
+  readonly hostDisks: { readonly replace: Procedure };
   readonly noun: { readonly verb: Procedure; readonly deep: { readonly verb: Procedure } };
 };
 
@@ -63,7 +64,7 @@ describe('a query or mutation through the failover link', () => {
     expect(cluster.requests[1]?.body).toBe('{"a":1}');
   });
 
-  it('has a longer timeout if it uploads a release', async () => {
+  it('has a longer timeout if it uploads a release or changes a disk', async () => {
     const { api } = setUp();
     const timeout = vi.spyOn(globalThis, 'setTimeout');
     onTestFinished(() => timeout.mockRestore());
@@ -71,6 +72,9 @@ describe('a query or mutation through the failover link', () => {
     expect(timeout).not.toHaveBeenCalledWith(expect.any(Function), 30 * 60_000);
     await api.upgrade.uploadPackage.mutate();
     expect(timeout).toHaveBeenCalledWith(expect.any(Function), 30 * 60_000);
+    expect(timeout).not.toHaveBeenCalledWith(expect.any(Function), 8 * 60_000);
+    await api.hostDisks.replace.mutate();
+    expect(timeout).toHaveBeenCalledWith(expect.any(Function), 8 * 60_000);
   });
 
   it('gets a new idempotency key for each mutation, unless the caller provides one', async () => {
