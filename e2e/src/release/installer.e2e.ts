@@ -179,6 +179,24 @@ describe('the installer image', { timeout: 4 * SERVER_TIMEOUT_MS }, () => {
     await enter(first, /root@host-1:~# /, 'exit');
   });
 
+  it('boots without the first disk of the mirror, reports that, and replaces the disk', async () => {
+    await first.cutPower();
+    await first.powerOn({ disks: ['blank', 'new'] });
+    await until('the alert', async () => (await query('cluster.status')).includes('HOST_MIRROR_DEGRADED'));
+    await until('the VM', async () => (await onFirst('pgrep -c qemu-system')) === '1');
+
+    const { disks } = ListHostDisksOutputSchema.parse(
+      JSON.parse(await onFirst('quorate host disk list host-1 -o json')),
+    );
+    const fingerprint = disks.find(({ id }) => id === 'new')?.fingerprint;
+    await onFirst(`quorate host disk replace host-1 --system --disk new@${fingerprint} --yes`);
+    await until('the copy', async () => !(await query('cluster.status')).includes('HOST_MIRROR_DEGRADED'));
+    await first.cutPower();
+    await first.powerOn({ disks: ['new'] });
+    await first.waitForConsole(/This host: host-1/);
+    await until('the VM', async () => (await onFirst('pgrep -c qemu-system')) === '1');
+  });
+
   it('installs again after a power cut, and joins the cluster unattended although the image stays attached', async () => {
     const { invitation } = JSON.parse(await onFirst('quorate cluster join-token create --ttl 2h --json'));
     await bootSecondFromCd({ invitation });
@@ -203,22 +221,5 @@ describe('the installer image', { timeout: 4 * SERVER_TIMEOUT_MS }, () => {
     await onSecond('dpkg-trigger --by-package=grub2-common /usr/lib/shim; dpkg --triggers-only --pending');
     await onSecond('test -e /boot/efi/EFI/debian/grubx64.efi');
     expect(readFileSync(`${site.dir}/python3.log`, 'utf8')).toContain('quorate-appliance');
-  });
-
-  it('boots without the first disk of the mirror, reports that, and replaces the disk', async () => {
-    await first.cutPower();
-    await first.powerOn({ disks: ['blank', 'new'] });
-    await until('the alert', async () => (await query('cluster.status')).includes('HOST_MIRROR_DEGRADED'));
-    await until('the VM', async () => (await onFirst('pgrep -c qemu-system')) === '1');
-
-    const { disks } = ListHostDisksOutputSchema.parse(
-      JSON.parse(await onFirst('quorate host disk list host-1 -o json')),
-    );
-    const fingerprint = disks.find(({ id }) => id === 'new')?.fingerprint;
-    await onFirst(`quorate host disk replace host-1 --system --disk new@${fingerprint} --yes`);
-    await until('the copy', async () => !(await query('cluster.status')).includes('HOST_MIRROR_DEGRADED'));
-    await first.cutPower();
-    await first.powerOn({ disks: ['new'] });
-    await first.waitForConsole(/This host: host-1/);
   });
 });

@@ -37,6 +37,8 @@ export type BlankServer = Awaited<ReturnType<typeof createBlankServer>>;
 /** The timeout for one step, such as a boot or copying the system. */
 export const SERVER_TIMEOUT_MS = 900_000;
 const DISK_BYTES = 40e9;
+/** The copy of a mirror writes every block, and must not fill the real disk with zeros. */
+const DISK_OPTIONS = 'discard=unmap,detect-zeroes=unmap,cache=unsafe';
 const OVMF_DIR = '/usr/share/OVMF';
 
 const qemuProgram = (name: string): string => path.join(repoRoot(), '.quorate/tools/qemu-10/bin', name);
@@ -121,7 +123,7 @@ const buildEmulatorCommand = (spec: ServerSpec, { disks, medium, usbDrive }: Pow
   const mediumDevice = medium?.type === 'cd' ? 'ide-cd,bus=ide.0' : 'usb-storage,removable=on';
   return [
     qemuProgram('qemu-system-x86_64'),
-    ...['-M', 'q35,smm=on', '-accel', 'tcg', '-cpu', 'EPYC,+svm,+npt', '-m', '4G'],
+    ...['-M', 'q35,smm=on', '-accel', 'tcg', '-cpu', 'EPYC,+svm,+npt', '-smp', '2', '-m', '4G'],
     ...['-nodefaults', '-display', 'none', '-device', 'VGA', '-device', 'qemu-xhci'],
     ...(spec.firmware === 'secure-boot' ? secureBoot : []),
     ...['-chardev', `socket,id=serial,path=${file('serial.sock')},server=on,wait=on,logfile=${file('serial.log')}`],
@@ -129,7 +131,7 @@ const buildEmulatorCommand = (spec: ServerSpec, { disks, medium, usbDrive }: Pow
     ...['-netdev', `tap,id=lan,ifname=${spec.name},script=no,downscript=no`],
     ...['-device', `virtio-net-pci,netdev=lan,mac=${spec.macAddress},romfile=`],
     ...disks.flatMap((id, index) => [
-      ...['-drive', `file=${file(`${id}.raw`)},format=raw,if=none,id=${id},discard=unmap,cache=unsafe`],
+      ...['-drive', `file=${file(`${id}.raw`)},format=raw,if=none,id=${id},${DISK_OPTIONS}`],
       ...['-device', `virtio-blk-pci,drive=${id},serial=${id},bootindex=${index + 1}`],
     ]),
     ...(medium === undefined ? [] : attach('medium', medium.file, `${mediumDevice},bootindex=0`)),
