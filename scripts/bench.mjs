@@ -5,5 +5,5 @@ process.exitCode = await runProgram({
   name: 'bench',
   args: process.argv.slice(2),
   describe: 'The benchmark',
-  needs: { restic: true },
+  needs: { nats: true, restic: true },
 });

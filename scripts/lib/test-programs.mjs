@@ -29,6 +29,9 @@ export const vmTestPrograms = {
   swtpm: 'swtpm',
 };
 
+/** The server that the benchmark `peers` compares with Quorate. */
+export const natsPrograms = { 'nats-server': 'nats-server' };
+
 /** The shells whose completion scripts are tested. */
 export const shellPrograms = { fish: 'fish', zsh: 'zsh' };
 

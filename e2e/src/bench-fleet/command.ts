@@ -1,11 +1,13 @@
-/** The command `npm run bench:fleet`. See docs/benchmarks/fleet.md. */
-import { readFileSync, writeFileSync } from 'node:fs';
+/**
+ * The command `npm run bench:fleet`, which measures how the cost of a replica grows with the number of nodes and VMs.
+ *
+ * The replicas and etcd are real. The nodes run the agent's code for connections, HA leases and status reports in this
+ * process. They have no QEMU, disks or watchdog, and confirm their network state without applying it.
+ */
 import os from 'node:os';
-import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { QUORATE_VERSION } from '@quorate/core/version';
-import { insertResults, log, readVersion } from '../bench-jobs/report';
-import { repoRoot } from '../harness/paths';
+import { log, readVersion } from '../bench-jobs/report';
 import { type FleetSize, withFleet } from './fleet';
 import { measureHistory } from './history';
 import { MANIFEST_FLEET, measureManifests } from './manifests';
@@ -19,14 +21,11 @@ import {
   reportSlowReplica,
 } from './results';
 
-/** A measurement, with the page in docs/benchmarks and the section that hold its results. */
-type Run = { readonly measure: (options: Options) => Promise<Report>; readonly page: string; readonly section: string };
 type Options = {
   readonly small: FleetSize;
   readonly large: FleetSize;
   readonly replicas: number;
-  readonly run: Run;
-  readonly isDefault: boolean;
+  readonly run: (options: Options) => Promise<Report>;
   readonly needsHelp: boolean;
 };
 
@@ -61,13 +60,16 @@ const parseOptions = (): Options => {
     },
   });
   if (values.replicas !== '1' && values.replicas !== '3') throw new Error('--replicas must be 1 or 3');
-  const fleetRun = values['slow-replica'] ? RUNS.slowReplica : RUNS[values.history ? 'history' : 'fleets'];
+  const selectRun = (): Options['run'] => {
+    if (values.manifests) return runManifests;
+    if (values['slow-replica']) return runSlowReplica;
+    return values.history ? runHistory : runFleets;
+  };
   return {
     small: parseSize('small', values.small),
     large: parseSize('large', values.large),
     replicas: Number(values.replicas),
-    run: values.manifests ? RUNS.manifests : fleetRun,
-    isDefault: values.small === DEFAULT_SIZES.small && values.large === DEFAULT_SIZES.large && values.replicas === '1',
+    run: selectRun(),
     needsHelp: values.help,
   };
 };
@@ -95,13 +97,6 @@ const runManifests = async ({ replicas }: Options): Promise<Report> =>
 
 const runHistory = ({ large, replicas }: Options): Promise<Report> => measureHistory({ ...large, replicas });
 
-const RUNS = {
-  history: { measure: runHistory, page: 'fleet.md', section: 'history' },
-  fleets: { measure: runFleets, page: 'fleet.md', section: 'fleet' },
-  slowReplica: { measure: runSlowReplica, page: 'fleet.md', section: 'slow replica' },
-  manifests: { measure: runManifests, page: 'manifests.md', section: 'manifest' },
-};
-
 const describeRun = (): string =>
   [
     `Measured ${new Date().toISOString().slice(0, 10)} on ${os.cpus().length} × \`${os.cpus()[0]?.model}\`,`,
@@ -126,13 +121,7 @@ export const runFleetBenchmark = async (): Promise<number> => {
     log('The fleet benchmark requires Linux, because it reads CPU times from /proc.');
     return 1;
   }
-  const { table, areTargetsMet } = await options.run.measure(options);
-  const text = `${describeRun()}\n\n${table}`;
-  process.stdout.write(`\n${text}`);
-  if (options.isDefault) {
-    const page = path.join(repoRoot(), 'docs/benchmarks', options.run.page);
-    writeFileSync(page, insertResults(readFileSync(page, 'utf8'), options.run.section, text));
-    log(`\nwritten to ${path.relative(process.cwd(), page)}`);
-  }
+  const { table, areTargetsMet } = await options.run(options);
+  process.stdout.write(`\n${describeRun()}\n\n${table}`);
   return areTargetsMet ? 0 : 1;
 };

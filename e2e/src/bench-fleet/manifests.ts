@@ -1,4 +1,4 @@
-/** Compares an unchanged `quorate apply` with `quorate vm list`. See docs/benchmarks/manifests.md. */
+/** Compares an unchanged `quorate apply` with `quorate vm list`. */
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { interleave } from '../bench/interleaved';

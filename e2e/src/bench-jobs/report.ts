@@ -1,18 +1,11 @@
 /** Renders and publishes the report of the job benchmark. The fleet benchmark uses some of these functions too. */
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import type { ResultRow } from '../bench/benchmark';
-import { childEnv, repoRoot } from '../harness/paths';
+import { childEnv } from '../harness/paths';
 import { benchJobsDir, redisProgram } from './paths';
-
-type Destination = {
-  /** True if the run used the default settings. Only such a run updates the documentation. */
-  readonly isFullRun: boolean;
-  /** The file from `--out`. */
-  readonly out: string | undefined;
-};
 
 /** Prints a progress line to standard error. */
 export const log = (text: string): void => void process.stderr.write(`${text}\n`);
@@ -60,21 +53,12 @@ export const renderTargets = (rows: readonly ResultRow[]): readonly string[] => 
   ];
 };
 
-/** Prints the results, writes them to their file, and removes the data of the run. */
-export const publishResults = (text: string, { isFullRun, out }: Destination): void => {
-  const file = out ?? (isFullRun ? path.join(repoRoot(), 'docs/benchmarks/job-queue.md') : benchJobsDir('results.md'));
+/** Prints the results, writes them to a file, and removes the data of the run. `out` is the file from `--out`. */
+export const publishResults = (text: string, out: string | undefined): void => {
+  const file = out ?? benchJobsDir('results.md');
   mkdirSync(path.dirname(file), { recursive: true });
-  const hasContent = existsSync(file) && (out !== undefined || isFullRun);
-  writeFileSync(file, insertResults(hasContent ? readFileSync(file, 'utf8') : '', 'library', text));
+  // A file that the user named may have other content.
+  writeFileSync(file, `${text}\n`, { flag: out === undefined ? 'w' : 'a' });
   rmSync(benchJobsDir('data'), { recursive: true, force: true });
   process.stdout.write(`\n${text}\nwritten to ${path.relative(process.cwd(), file)}\n`);
-};
-
-/** Returns `content` with `text` between the markers of the section, or followed by `text` if there are no such markers. */
-export const insertResults = (content: string, section: string, text: string): string => {
-  const beginMarker = `<!-- ${section} results: begin -->`;
-  const begin = content.indexOf(beginMarker);
-  const end = content.indexOf(`<!-- ${section} results: end -->`);
-  if (begin < 0 || end < begin) return content === '' ? text : `${content}\n${text}`;
-  return `${content.slice(0, begin + beginMarker.length)}\n\n${text}\n${content.slice(end)}`;
 };

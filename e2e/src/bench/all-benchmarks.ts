@@ -33,6 +33,7 @@ import { startupCpuBenchmark } from './startup-cpu';
 import { threeReplicasBenchmark } from './three-replicas';
 import { virtualIpBenchmark } from './virtual-ip';
 import { vmBackupsBenchmark } from './vm-backups';
+import { vmFailoverBenchmark } from './vm-failover';
 import { vmImportBenchmark } from './vm-import';
 import { VM_RECOVERY_BENCHMARKS } from './vm-recovery';
 import { vmOperationsBenchmark, vmStartBenchmark } from './vms';
@@ -69,6 +70,7 @@ export const BENCHMARKS: readonly Benchmark[] = [
   vmBackupsBenchmark,
   ...VM_RECOVERY_BENCHMARKS,
   vmStartBenchmark,
+  vmFailoverBenchmark,
   vmOperationsBenchmark,
   imagesBenchmark,
   vmImportBenchmark,

@@ -11,7 +11,7 @@ import { withBenchCluster } from './bench-cluster';
 import { type BenchContext, type Benchmark, type ResultRow, rowWithLimit } from './benchmark';
 import { fillDatabase } from './fill-database';
 import { quorateEndpoints } from './quorate-endpoints';
-import { getJson, getNewestSnapshot, takeSnapshot, waitForVerification } from './snapshots';
+import { getJson, getNewestSnapshot, takeSnapshot, waitForBackupCopies, waitForVerification } from './snapshots';
 import { formatMs, median, percentile } from './stats';
 import { type SteadyWrite, startSteadyWrites } from './steady-writes';
 import { restoreManually, saveWithEtcdctl } from './upstream-backup';
@@ -30,9 +30,8 @@ type Times = { readonly snapshotMs: number; readonly verifyMs: number };
 
 export const backupBenchmark: Benchmark = {
   name: 'backup',
-  run: (context) => {
-    const config = { workers: { backup: { enabled: false, dir: path.join(context.dir, 'snapshots') } } };
-    return withBenchCluster(context, { voters: 3, config }, async (cluster) => {
+  run: (context) =>
+    withBenchCluster(context, { voters: 3 }, async (cluster) => {
       const replica = cluster.replica(1);
       await fillDatabase(cluster.replica(0), MEGABYTES);
       const idle = readRssBytes(replica);
@@ -56,8 +55,7 @@ export const backupBenchmark: Benchmark = {
         }),
         memoryRow(peak - idle),
       ];
-    });
-  },
+    }),
 };
 
 const measureRound = async (context: BenchContext, cluster: Cluster, replica: Replica): Promise<Round> => {
@@ -77,6 +75,8 @@ const measureRound = async (context: BenchContext, cluster: Cluster, replica: Re
   const { takenAt, durationMs } = await getNewestSnapshot(cluster, replica);
   // Verification starts right after the backup, so count only the writes that were due before the backup finished.
   const ours = backupWrites.filter(({ dueAtMs }) => dueAtMs <= Date.parse(takenAt) + durationMs);
+  // The other replicas copy and verify the backup, which would slow down etcd's tools and the next round.
+  await waitForBackupCopies(cluster, 1);
   return {
     writes: { quiet: toLatencies(quiet), ours: toLatencies(ours), upstream: toLatencies(upstream) },
     ours: { snapshotMs: durationMs, verifyMs: await waitForVerification(cluster, replica) },
@@ -156,7 +156,7 @@ const compareWithUpstream = (rounds: readonly Round[]): readonly ResultRow[] => 
       comparison: 'no target',
       verdict: 'informs',
     },
-    ratioRow(`Time to verify a ${size} backup, median of ${rounds.length}`, verifyMs, {
+    ratioRow(`Time to verify one of three copies of a ${size} backup, median of ${rounds.length}`, verifyMs, {
       limit: LIMITS.verify,
       name: '"etcdutl snapshot restore" and starting etcd',
     }),

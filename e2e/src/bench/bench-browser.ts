@@ -6,7 +6,7 @@ import type { Cluster } from '../harness/cluster';
 import type { Replica } from '../harness/replica';
 import { createDashboardPage } from '../pages/dashboard-page';
 import { createSignInPage } from '../pages/sign-in-page';
-import { withBenchCluster } from './bench-cluster';
+import { PLAIN_HTTP, withBenchCluster } from './bench-cluster';
 import type { BenchContext, ResultRow } from './benchmark';
 
 export type BenchPage = { readonly cluster: Cluster; readonly browser: Browser; readonly executablePath: string };
@@ -23,7 +23,7 @@ export const withBenchPage = async (
   const executablePath = chromiumPath();
   if (executablePath === null)
     return [{ label, measured: 'not measured', comparison: 'needs Chromium, see CHROME_PATH', verdict: 'informs' }];
-  return withBenchCluster(context, { voters: 3 }, async (cluster) => {
+  return withBenchCluster(context, { voters: 3, config: PLAIN_HTTP }, async (cluster) => {
     const browser = await launchBrowser(executablePath);
     try {
       return await measure({ cluster, browser, executablePath });

@@ -6,9 +6,14 @@ export const BLOCK = 40;
 /** The number of log lines to print for each replica when a benchmark fails. */
 const LOG_LINES = 30;
 
+/** Restores the product's defaults where the test harness replaces them. */
+export const DEFAULT_SETTINGS = { hasTls: true, hasAutomaticBackups: true, rejoin: 'approval' } as const;
+/** For benchmarks whose own clients cannot use TLS or do not trust the cluster's CA. */
+export const PLAIN_HTTP = { hasTls: false } as const;
+
 /**
  * Creates a cluster with `count` replicas, starts `voters` of them, and runs `measure`. The cluster is always closed
- * afterward. With `voters: 0`, the caller starts the replicas.
+ * afterward. With `voters: 0`, the caller starts the replicas. Settings that `config` omits have their defaults.
  */
 export const withBenchCluster = async <T>(
   environment: BenchEnvironment,
@@ -29,6 +34,7 @@ export const withBenchCluster = async <T>(
     binaries: environment.build.binaries,
     count,
     ...rest,
+    config: { ...DEFAULT_SETTINGS, ...rest.config },
   });
   try {
     if (voters > 0) await cluster.bootstrap();

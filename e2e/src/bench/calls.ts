@@ -3,7 +3,7 @@
  * with a busy disk, and the daemon's CPU time per request.
  */
 import { open, rm } from 'node:fs/promises';
-import { Agent } from 'node:http';
+import { Agent } from 'node:https';
 import path from 'node:path';
 import type { Cluster } from '../harness/cluster';
 import { selfCpuMs } from '../harness/cpu-time';

@@ -10,7 +10,7 @@ import { readApiToken } from '../harness/administrator';
 import { treeCpuMs } from '../harness/cpu-time';
 import { residentBytes } from '../harness/process-tree';
 import type { Replica } from '../harness/replica';
-import { withBenchCluster } from './bench-cluster';
+import { PLAIN_HTTP, withBenchCluster } from './bench-cluster';
 import { defineInterleavedBenchmark } from './interleaved';
 import { formatMs } from './stats';
 
@@ -43,7 +43,7 @@ export const dashboardsBenchmark = defineInterleavedBenchmark({
     },
   },
   measure: (environment) =>
-    withBenchCluster(environment, { voters: 3, founders: 3 }, async (cluster) => {
+    withBenchCluster(environment, { voters: 3, founders: 3, config: PLAIN_HTTP }, async (cluster) => {
       const { members } = await cluster.status(cluster.replica(0));
       const follower = cluster.replica(
         members.find(({ isLeader }) => isLeader)?.name === cluster.replica(1).name ? 2 : 1,

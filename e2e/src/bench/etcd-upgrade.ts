@@ -10,7 +10,7 @@ import type { Replica } from '../harness/replica';
 import { expectSuccess } from '../harness/run-command';
 import { waitFor } from '../harness/wait-for';
 import { startClientWrites } from '../traffic/client-writes';
-import { withBenchCluster } from './bench-cluster';
+import { PLAIN_HTTP, withBenchCluster } from './bench-cluster';
 import { fillDatabase } from './fill-database';
 import { defineInterleavedBenchmark } from './interleaved';
 import { formatMs } from './stats';
@@ -39,7 +39,7 @@ export const etcdUpgradeBenchmark = defineInterleavedBenchmark({
     const programs = withEtcd(environment.build.binaries, findEtcdVersion('stale').dir);
     return withBenchCluster(
       { ...environment, build: { ...environment.build, binaries: programs } },
-      { voters: 3 },
+      { voters: 3, config: PLAIN_HTTP },
       async (cluster) => {
         await fillDatabase(cluster.replica(0), MEGABYTES);
         const etcdBinaries = VERSIONS.map((version) => path.join(findEtcdVersion(version).dir, 'etcd'));

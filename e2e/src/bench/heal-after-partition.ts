@@ -4,7 +4,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { hasNamespaces } from '../harness/namespaces';
-import { withBenchCluster } from './bench-cluster';
+import { PLAIN_HTTP, withBenchCluster } from './bench-cluster';
 import { type Benchmark, notMeasured, type ResultRow, rowWithLimit } from './benchmark';
 import { quorateEndpoints } from './quorate-endpoints';
 import { formatMs } from './stats';
@@ -20,7 +20,7 @@ export const partitionBenchmark: Benchmark = {
   run: async (context) => {
     if (!(await hasNamespaces()))
       return [notMeasured('Write stall after a partition heals', 'needs root and network namespaces')];
-    return withBenchCluster(context, { voters: 3, isolated: true }, async (cluster) => {
+    return withBenchCluster(context, { voters: 3, isolated: true, config: PLAIN_HTTP }, async (cluster) => {
       const rows: ResultRow[] = [];
       for (const role of ['follower', 'leader'] as const) {
         const leader = await cluster.leader(cluster.replicas);

@@ -5,12 +5,12 @@
  * A write is a join token over REST, a put through etcd's JSON gateway, or a message to a stream. etcd and NATS run
  * without TLS, accounts or an audit log.
  */
-import { Agent } from 'node:http';
+import { Agent } from 'node:https';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createAdministrator } from '../harness/administrator';
 import { exitedChildrenCpuMs, treeCpuMs } from '../harness/cpu-time';
 import { childEnv } from '../harness/paths';
-import { residentBytes } from '../harness/process-tree';
+import { listChildPids, residentBytes } from '../harness/process-tree';
 import { runCommand } from '../harness/run-command';
 import { waitFor } from '../harness/wait-for';
 import { withBenchCluster } from './bench-cluster';
@@ -45,6 +45,10 @@ const METRICS = {
   idleCpuMs: { label: 'CPU time per minute of an idle member, including etcd', format: formatMs, ...atMost(0.4) },
   idleMib: {
     label: 'Resident memory of the largest idle member (Quorate: daemon only)',
+    format: (mib) => `${mib.toFixed(0)} MiB`,
+  },
+  idleWithEtcdMib: {
+    label: 'Resident memory of the largest idle member (Quorate: daemon and etcd)',
     format: (mib) => `${mib.toFixed(0)} MiB`,
   },
   writeMs: {
@@ -188,7 +192,11 @@ const measureIdleAndWrites = async ({ pids, write }: Members, settleMs: number):
   const idleStartCpuMs = readCpuMs(pids);
   await sleep(IDLE_MS);
   const idleCpuMs = ((readCpuMs(pids) - idleStartCpuMs) * 60_000) / IDLE_MS / pids.length;
-  const idleMib = Math.max(...pids.map((pid) => residentBytes(pid) ?? Number.NaN)) / 2 ** 20;
+  const readMib = (pid: number): number => (residentBytes(pid) ?? Number.NaN) / 2 ** 20;
+  const readWithChildrenMib = (pid: number): number =>
+    listChildPids(pid).reduce((sum, child) => sum + readMib(child), readMib(pid));
+  const idleMib = Math.max(...pids.map(readMib));
+  const idleWithEtcdMib = Math.max(...pids.map(readWithChildrenMib));
   const sinceMs = performance.now();
   const beforeMs = readCpuMs(pids);
   let remaining = WRITES;
@@ -203,6 +211,7 @@ const measureIdleAndWrites = async ({ pids, write }: Members, settleMs: number):
   return {
     idleCpuMs,
     idleMib,
+    idleWithEtcdMib,
     writeMs: (performance.now() - sinceMs) / WRITES,
     writeCpuMs: (readCpuMs(pids) - beforeMs) / WRITES,
     failed,

@@ -7,12 +7,13 @@ import path from 'node:path';
 import type { Cluster } from '../harness/cluster';
 import type { Replica } from '../harness/replica';
 import { expectSuccess } from '../harness/run-command';
+import { waitFor } from '../harness/wait-for';
 import { withBenchCluster } from './bench-cluster';
 import type { BenchEnvironment } from './benchmark';
 import { fillDatabase } from './fill-database';
 import { defineInterleavedBenchmark } from './interleaved';
 import { quorateEndpoints } from './quorate-endpoints';
-import { getJson, getNewestSnapshot, takeSnapshot, waitForVerification } from './snapshots';
+import { getJson, getNewestSnapshot, takeSnapshot, waitForBackupCopies, waitForVerification } from './snapshots';
 import { formatMs } from './stats';
 import { restoreManually, saveWithEtcdctl } from './upstream-backup';
 import { startWriteStream } from './write-stream';
@@ -91,11 +92,15 @@ export const restoreBenchmark = defineInterleavedBenchmark({
       const { stopMs, restoreMs } = await restoreManually(environment, file, VOTERS);
       environment.log(`manual restore: stopped in ${formatMs(stopMs)}, restored and started in ${formatMs(restoreMs)}`);
       const name = await createVerifiedSnapshot(cluster, replica);
-      const writing = startWriteStream(quorateEndpoints(cluster), { timeoutMs: 1_000 });
+      const endpoints = quorateEndpoints(cluster);
+      const writing = startWriteStream(endpoints, { timeoutMs: 1_000 });
       const { durationMs } = expectSuccess(
         'quorate restore apply',
         await replica.quorate(['restore', 'apply', name, '--yes'], { timeoutMs: 120_000 }),
       );
+      // A stall is recorded only when a later write ends it.
+      for (const { write } of endpoints)
+        await waitFor(() => write(1_000), { timeoutMs: 60_000, description: 'writes to succeed after the restore' });
       const { longestStallMs } = await writing.stop();
       return {
         restore: durationMs,
@@ -112,18 +117,12 @@ const withBackupCluster = <T>(
   environment: BenchEnvironment,
   { voters, compression }: BackupClusterOptions,
   measure: (cluster: Cluster) => Promise<T>,
-): Promise<T> =>
-  withBenchCluster(
-    environment,
-    { voters, config: { workers: { backup: { enabled: false, dir: backupDir(environment), compression } } } },
-    measure,
-  );
-
-const backupDir = ({ dir }: BenchEnvironment): string => path.join(dir, 'snapshots');
+): Promise<T> => withBenchCluster(environment, { voters, config: { workers: { backup: { compression } } } }, measure);
 
 const createVerifiedSnapshot = async (cluster: Cluster, replica: Replica): Promise<string> => {
   await takeSnapshot(cluster, replica);
   await waitForVerification(cluster, replica);
+  await waitForBackupCopies(cluster, 1);
   return (await getNewestSnapshot(cluster, replica)).name;
 };
 
@@ -149,7 +148,7 @@ const compareWithEtcdctl = (
       name = await createVerifiedSnapshot(cluster, replica);
       quorateMs.push((await getNewestSnapshot(cluster, replica)).durationMs);
     }
-    const size = statSync(path.join(backupDir(environment), name)).size / statSync(file).size;
+    const size = statSync(path.join(replica.dataDir, 'backups', name)).size / statSync(file).size;
     environment.log(
       `${compression}: ${quorateMs.map(formatMs).join(', ')}; "etcdctl snapshot save" ${etcdctlMs.map(formatMs).join(', ')}`,
     );

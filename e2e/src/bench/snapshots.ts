@@ -10,6 +10,7 @@ import type { Replica } from '../harness/replica';
 import { waitFor } from '../harness/wait-for';
 
 const VERIFY_TIMEOUT_MS = 120_000;
+const COPIES_TIMEOUT_MS = 900_000;
 
 /**
  * Creates a backup and waits for its job. It uses the API, because starting the CLI would take as much CPU time as the
@@ -66,4 +67,27 @@ export const waitForVerification = async (cluster: Cluster, replica: Replica): P
     },
   );
   return newestJobMs(cluster, replica, 'backup.verify');
+};
+
+/** Waits until the cluster lists at least `count` backups, and all backups are verified on every replica. */
+export const waitForBackupCopies = async (cluster: Cluster, count: number): Promise<void> => {
+  const areAllVerified = async (): Promise<boolean> => {
+    for (let cursor: string | null = ''; cursor !== null; ) {
+      const page = ListSnapshotsOutputSchema.parse(
+        await getJson(cluster, cluster.replica(0), `/v1/backups?limit=500${cursor && `&cursor=${cursor}`}`),
+      );
+      const hasMissingCopy = page.snapshots.some(
+        ({ copies }) =>
+          copies.filter(({ verification }) => verification.state === 'verified').length < cluster.replicas.length,
+      );
+      if (hasMissingCopy || (page.total ?? 0) < count) return false;
+      cursor = page.nextCursor as string | null;
+    }
+    return true;
+  };
+  await waitFor(areAllVerified, {
+    timeoutMs: COPIES_TIMEOUT_MS,
+    everyMs: 1_000,
+    description: 'all snapshots to be verified on all replicas',
+  });
 };

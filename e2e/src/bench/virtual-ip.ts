@@ -15,7 +15,7 @@ import {
   virtualIpsForBlock,
   watchHolders,
 } from '../traffic/virtual-ip-failover';
-import { BLOCK, withBenchCluster } from './bench-cluster';
+import { BLOCK, PLAIN_HTTP, withBenchCluster } from './bench-cluster';
 import { type Benchmark, notMeasured, type ResultRow, rowWithLimit } from './benchmark';
 import { formatMs, median } from './stats';
 
@@ -28,7 +28,9 @@ export const virtualIpBenchmark: Benchmark = {
   name: 'address',
   run: async (context) => {
     if (!(await hasNamespaces())) return [notMeasured('virtual IP failover', 'needs root and network namespaces')];
-    return withBenchCluster(context, { ...virtualIpClusterOptions(BLOCK), voters: 0 }, async (cluster) => {
+    const options = virtualIpClusterOptions(BLOCK);
+    const config = { ...options.config, ...PLAIN_HTTP };
+    return withBenchCluster(context, { ...options, config, voters: 0 }, async (cluster) => {
       const addresses = Object.values(virtualIpsForBlock(BLOCK));
       await prepareHosts(cluster, BLOCK);
       const holders = watchHolders(cluster, addresses);

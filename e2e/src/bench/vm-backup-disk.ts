@@ -4,6 +4,7 @@ import { createHash } from 'node:crypto';
 import { copyFile, mkdir, open, readFile, rm, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { promisify } from 'node:util';
+import { tinyGuestImage } from '@quorate/qemu/tiny-guest';
 
 /** A write of the content of `file` to the disk. `offset` and `length` are in bytes. */
 export type DiskWrite = { readonly file: string; readonly offset: number; readonly length: number };
@@ -48,7 +49,7 @@ const xorInPlace = (data: Buffer, value: number): void => {
   for (let index = 0; index < view.length; index += 1) view[index] = (view[index] ?? 0) ^ mask;
 };
 
-/** Creates a raw ext4 disk that is half full, with `dataBytes` of the files in /usr. Its boot sector halts the CPU. */
+/** Creates a raw ext4 disk that is half full, with `dataBytes` of the files in /usr. It boots the tiny guest. */
 export const createDisk = async (file: string, dataBytes: number): Promise<void> => {
   const tree = `${file}.files`;
   await mkdir(tree);
@@ -61,11 +62,8 @@ export const createDisk = async (file: string, dataBytes: number): Promise<void>
   if (remainingBytes > dataBytes / 100) throw new Error('/usr does not contain enough files; use --share');
   await run('/sbin/mke2fs', ['-q', '-t', 'ext4', '-b', '4096', '-d', tree, file, `${(2 * dataBytes) / 1_024}k`]);
   await rm(tree, { recursive: true });
-  const bootSector = Buffer.alloc(512);
-  // These bytes are the instructions "cli" and "hlt".
-  bootSector.set([0xfa, 0xf4]);
-  bootSector.writeUInt16LE(0xaa55, 510);
-  await writeFile(file, bootSector, { flag: 'r+' });
+  // ext4 does not use the first sector.
+  await writeFile(file, tinyGuestImage().subarray(0, 512), { flag: 'r+' });
 };
 
 /**

@@ -1,7 +1,8 @@
 /**
  * The "vm-backups" benchmark backs up a running VM with 1 GiB of files before and after a change of 1 %, and then
  * clones of the same image. It compares the CPU time and the stored bytes with `restic backup` of the same disk, and
- * with the build from `--beside`. docs/benchmarks/vm-backups.md describes the method.
+ * with the build from `--beside`. The backup to another node has the default options, which include verification. The
+ * backup to a directory is not verified, so that it does the same work as restic.
  */
 import { execFile } from 'node:child_process';
 import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
@@ -37,6 +38,7 @@ type Steps = ReturnType<typeof createSteps>;
 const MIB = 2 ** 20;
 const CLONES = 5;
 const TIMEOUT_MS = 900_000;
+const UNVERIFIED = { verify: false };
 const DEVICE = '/machine/peripheral/disk-device0/virtio-backend';
 const BackupListSchema = z.object({ backups: z.array(z.object({ id: z.string() })) });
 const run = promisify(execFile);
@@ -59,8 +61,8 @@ export const vmBackupsBenchmark: Benchmark = {
       };
       logCosts(restic);
       const { local, remote, restore, clonesBytes } = await withCluster(context, workload, async (steps) => ({
-        local: logCosts(await steps.backUpTwice('To a directory', 'source')),
-        remote: logCosts(await steps.backUpTwice('To another node', 'storage')),
+        local: logCosts(await steps.backUpTwice('To a directory, not verified', 'source', UNVERIFIED)),
+        remote: logCosts(await steps.backUpTwice('To another node, verified', 'storage')),
         restore: await steps.restoreLatest(),
         clonesBytes: await steps.backUpClones(),
       }));
@@ -134,19 +136,19 @@ const createSteps = (cluster: Cluster, nodes: Nodes, workload: Workload) => {
     path.join(nodes.source.dir, 'node/pools/local', (await getVm(name)).status.disks[0]?.volume ?? '');
   const measureCluster = (work: () => Promise<void>) =>
     measure(path.join(cluster.dir, 'backups'), createCpuReader(cluster, nodes), work);
-  const backUp = (vm: string, node: keyof Nodes) =>
-    measureCluster(() => request('vmBackups.create', { vm, node, pool: node, verify: false }));
+  const backUp = (vm: string, node: keyof Nodes, options: object) =>
+    measureCluster(() => request('vmBackups.create', { vm, node, pool: node, ...options }));
   return {
-    backUpTwice: async (name: string, node: keyof Nodes): Promise<Costs> => {
+    backUpTwice: async (name: string, node: keyof Nodes, options = {}): Promise<Costs> => {
       const vm = `to-${node}`;
       await createVm(vm, 'running');
       const vmDir = path.join(nodes.source.dir, 'node/vms', (await getVm(vm)).metadata.id);
-      const first = await backUp(vm, node);
+      const first = await backUp(vm, node, options);
       await withSpareMonitor(vmDir, async (qmp) => {
         for (const command of workload.change.map(toQemuIoCommand))
           await qmp('human-monitor-command', { 'command-line': `qemu-io -d ${DEVICE} "${command}"` });
       });
-      return { name, first, second: await backUp(vm, node) };
+      return { name, first, second: await backUp(vm, node, options) };
     },
     restoreLatest: async (): Promise<Cost> => {
       const [latest] = BackupListSchema.parse(await replica.query('vmBackups.list', {})).backups;
@@ -170,7 +172,7 @@ const createSteps = (cluster: Cluster, nodes: Nodes, workload: Workload) => {
       for (const [index, change] of workload.cloneChanges.entries()) {
         await createVm(`clone-${index}`, 'stopped');
         await applyChange(await getDiskPath(`clone-${index}`), 'qcow2', change);
-        storedBytes += (await backUp(`clone-${index}`, 'storage')).storedBytes;
+        storedBytes += (await backUp(`clone-${index}`, 'storage', UNVERIFIED)).storedBytes;
       }
       return storedBytes;
     },

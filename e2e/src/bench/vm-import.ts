@@ -1,7 +1,7 @@
 /**
  * The "vm-import" benchmark imports local files with `quorate vm import` and `quorate image create` into a node that is
  * not the replica. It compares the CPU time of all processes with that of one copy with a SHA-256, and reports the
- * memory for a sparse disk.
+ * memory for a sparse disk. The import of a VM includes its boot test.
  */
 import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -97,8 +97,7 @@ const measureImports = async (context: BenchContext, cluster: Cluster, nodes: No
   const { raw, qcow2, vma } = await createSources(dir, dataBytes);
   const quorate = async (...args: string[]) =>
     expectSuccess(args.join(' '), await cluster.replica(0).quorate(args, { timeoutMs: TIMEOUT_MS }));
-  const importVm = (file: string) =>
-    quorate('vm', 'import', file, '--name', 'bench', '--node', 'source', '--no-boot-test', '--yes');
+  const importVm = (file: string) => quorate('vm', 'import', file, '--name', 'bench', '--node', 'source', '--yes');
   const deleteVm = () => quorate('vm', 'delete', 'bench', '--yes');
   const readClusterCpuMs = createCpuReader(cluster, nodes);
   const measure = async (work: () => Promise<unknown>, readMs: () => number) => {
@@ -123,6 +122,7 @@ const measureImports = async (context: BenchContext, cluster: Cluster, nodes: No
   const copyMs: number[] = [];
   while (copyMs.length < Math.min(rounds, MAX_ROUNDS)) {
     copyMs.push((await measure(copy, exitedChildrenCpuMs)).cpuMs);
+    log(`one hashed copy: ${formatMs(copyMs.at(-1) ?? 0)} of CPU time`);
     await rm(path.join(dir, 'copy'));
     for (const { label, create, remove, cpuMs } of sources) {
       const cost = await measure(create, () => readClusterCpuMs() + exitedChildrenCpuMs());

@@ -97,12 +97,10 @@ const createSteps = (cluster: Cluster, nodes: Nodes, dir: string) => {
     restore: (id: string, options: RestoreOptions) => restoreCompletely(cluster, { id, ...options }),
     /** Measures the CPU time of the whole cluster, including its idle load. */
     measure: async <T>(work: () => Promise<T>) => {
-      const readOnce = createCpuReader(cluster, nodes);
-      // A reading fails if a child process exits during it.
-      const readCpuMs = () => waitFor(readOnce, { timeoutMs: TIMEOUT_MS, everyMs: 10, description: 'the CPU times' });
-      const before = { cpuMs: await readCpuMs(), timeMs: performance.now() };
+      const readCpuMs = createCpuReader(cluster, nodes);
+      const before = { cpuMs: readCpuMs(), timeMs: performance.now() };
       const result = await work();
-      return { wallMs: performance.now() - before.timeMs, cpuMs: (await readCpuMs()) - before.cpuMs, result };
+      return { wallMs: performance.now() - before.timeMs, cpuMs: readCpuMs() - before.cpuMs, result };
     },
     /** Returns the directory of the repository, and a function that runs stock restic on it and returns the output. */
     openRepository: async (id: string) => {

@@ -1,6 +1,6 @@
 /**
  * The benchmarks of `npm run bench:vm-backups`, which measure verified backups, restores and snapshots with default
- * options. Each target is a ratio of two results of the same run. docs/benchmarks/vm-backups.md describes the method.
+ * options. Each target is a ratio of two results of the same run.
  */
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';

@@ -34,7 +34,7 @@ const FAST_POLLING = { timeoutMs: 60_000, everyMs: 2 };
 const run = promisify(execFile);
 
 /** Defines a benchmark that runs on three replicas that are also nodes, with one VM already running. */
-const defineVmBenchmark = (
+export const defineVmBenchmark = (
   name: string,
   measure: (cluster: Cluster, context: BenchContext) => Promise<ResultRow[]>,
 ): Benchmark => ({

@@ -4,17 +4,14 @@
  */
 import { linkSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { ListSnapshotsOutputSchema } from '@quorate/core/api/backups';
 import { JOB_BULK_MAX } from '@quorate/core/api/jobs';
 import { ManifestSchema } from '@quorate/core/backup/manifest';
 import { formatSnapshotName, manifestFileName, verificationFileName } from '@quorate/core/backup/snapshot-name';
 import { VerificationSchema } from '@quorate/core/backup/verification';
-import type { Cluster } from '../harness/cluster';
 import { childEnv, repoRoot } from '../harness/paths';
 import type { Replica } from '../harness/replica';
 import { expectSuccess, runCommand } from '../harness/run-command';
 import { waitFor } from '../harness/wait-for';
-import { getJson } from './snapshots';
 
 /**
  * The amounts of data to create. `people` is the number of users, of sessions and of API tokens. `jobsOver` counts
@@ -126,27 +123,4 @@ export const placeSnapshots = (
       linkSync(file, to);
     }
   }
-};
-
-/** Waits until the cluster lists at least `count` backups, and all backups are verified on every replica. */
-export const waitForBackupCopies = async (cluster: Cluster, count: number): Promise<void> => {
-  const areAllVerified = async (): Promise<boolean> => {
-    for (let cursor: string | null = ''; cursor !== null; ) {
-      const page = ListSnapshotsOutputSchema.parse(
-        await getJson(cluster, cluster.replica(0), `/v1/backups?limit=500${cursor && `&cursor=${cursor}`}`),
-      );
-      const hasMissingCopy = page.snapshots.some(
-        ({ copies }) =>
-          copies.filter(({ verification }) => verification.state === 'verified').length < cluster.replicas.length,
-      );
-      if (hasMissingCopy || (page.total ?? 0) < count) return false;
-      cursor = page.nextCursor as string | null;
-    }
-    return true;
-  };
-  await waitFor(areAllVerified, {
-    timeoutMs: LONG_TIMEOUT_MS,
-    everyMs: 3_000,
-    description: 'all snapshots to be verified on all replicas',
-  });
 };

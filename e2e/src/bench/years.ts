@@ -16,7 +16,7 @@ import { killLeader } from './failover';
 import { interleave } from './interleaved';
 import { readJoinDuration } from './join-time';
 import { quorateEndpoints } from './quorate-endpoints';
-import { getJson, getNewestSnapshot, takeSnapshot, waitForVerification } from './snapshots';
+import { getJson, getNewestSnapshot, takeSnapshot, waitForBackupCopies, waitForVerification } from './snapshots';
 import { formatMs, median } from './stats';
 import {
   type Amounts,
@@ -26,7 +26,6 @@ import {
   ONE_PAGE_AMOUNTS,
   placeSnapshots,
   scaleAmounts,
-  waitForBackupCopies,
 } from './years-fill';
 import {
   measureMs,

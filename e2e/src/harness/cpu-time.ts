@@ -4,11 +4,23 @@ import { listChildPids } from './process-tree';
 
 /** The kernel reports CPU times in ticks of 1/100 s. */
 const TICK_MS = 10;
+const MAX_ATTEMPTS = 5;
 
 /** Returns the CPU time of a process and all of its descendants, running or exited, in milliseconds. */
 export const treeCpuMs = (pid: number): number => {
+  for (let attempt = 1; ; attempt += 1) {
+    try {
+      return sumTreeCpuMs(pid);
+    } catch (error) {
+      // A reading fails if a descendant exits during it. The next reading finds that time in the parent.
+      if (attempt === MAX_ATTEMPTS) throw error;
+    }
+  }
+};
+
+const sumTreeCpuMs = (pid: number): number => {
   const { selfMs, exitedChildrenMs } = readCpuTimes(pid);
-  return selfMs + exitedChildrenMs + listChildPids(pid).reduce((sum, child) => sum + treeCpuMs(child), 0);
+  return selfMs + exitedChildrenMs + listChildPids(pid).reduce((sum, child) => sum + sumTreeCpuMs(child), 0);
 };
 
 /** Returns the CPU time of a process without its children, in milliseconds. */

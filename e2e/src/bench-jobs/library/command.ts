@@ -1,5 +1,4 @@
-// The default mode of `npm run bench:jobs`: compares Quorate with BullMQ through their public client libraries. A run
-// without options updates docs/benchmarks/job-queue.md.
+// The default mode of `npm run bench:jobs`: compares Quorate with BullMQ through their public client libraries.
 import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { z } from 'zod';
@@ -34,7 +33,7 @@ const SHORT = { runs: 1, jobs: 30_000, latencyJobs: 30 } as const;
 
 const HELP = `npm run bench:jobs [-- OPTIONS]: Compare Quorate's job queue with BullMQ through their client libraries.
 
-A producer and a worker run in separate processes. The default run takes about 12 minutes and requires Linux.
+A producer and a worker run in separate processes. The default run takes about 40 minutes and requires Linux.
 
   --short           Same as --runs ${SHORT.runs} --jobs ${SHORT.jobs} --latency-jobs ${SHORT.latencyJobs}
   --only a,b        Measure only these queues: ${CONTENDERS.join(', ')} (the number is the replica count)
@@ -47,8 +46,7 @@ A producer and a worker run in separate processes. The default run takes about 1
   --profile DIR     Write V8 CPU profiles of the producer, the worker and the daemons to DIR/CASE/QUEUE-run-N.
                     Each case then gets new processes. The clients use daemon-0. A profile includes the startup
                     and the warm-up.
-  --out FILE        Output file (default .quorate/bench-jobs/results.md, or docs/benchmarks/job-queue.md for a run
-                    without options)
+  --out FILE        File to append the results to (default .quorate/bench-jobs/results.md)
 
 The command downloads Redis and BullMQ into .quorate/tools. Servers listen on 127.0.50.x and stop after each run.
 Exit status: 0 if all runs completed, even if a target was missed, 1 if a run failed, 64 for invalid options.
@@ -116,8 +114,7 @@ export const runLibraryBenchmark = async (): Promise<number> => {
     '',
     renderResults(runs, otherRows),
   ].join('\n');
-  const isFullRun = Object.keys(options).length === 0 && contenders.length === CONTENDERS.length;
-  publishResults(text, { isFullRun, out: options.out });
+  publishResults(text, options.out);
   return 0;
 };
 

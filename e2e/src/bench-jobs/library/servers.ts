@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { CreateApiTokenOutputSchema } from '@quorate/core/api/access';
 import { ListQueuesOutputSchema } from '@quorate/core/api/jobs';
+import { DEFAULT_SETTINGS } from '../../bench/bench-cluster';
 import { readApiToken } from '../../harness/administrator';
 import { LOCAL_BINARIES } from '../../harness/binaries';
 import { type Cluster, createCluster } from '../../harness/cluster';
@@ -80,7 +81,7 @@ export const withQuorate =
       founders: replicas,
       block: BLOCK,
       wholeLoopback: true,
-      config: { hasTls: true, hasAutomaticBackups: true },
+      config: DEFAULT_SETTINGS,
       binaries: { ...LOCAL_BINARIES, childEnv: (extra) => childEnv({ ...extra, ...daemonEnv }) },
     });
     try {
