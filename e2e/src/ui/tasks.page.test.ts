@@ -37,7 +37,9 @@ test.describe('the task list', () => {
 
   test('shows progress, cancels a job after a confirmation, and links to the subject', async ({ page, problems }) => {
     await resetAndGoTo(page, '/vms');
-    await page.getByRole('button', { name: /^Tasks: \d+ running, 1 failed$/ }).click();
+    const button = page.getByRole('button', { name: /^Tasks: \d+ \(running\), 1 \(failed\)$/ });
+    await expect(button).toHaveText(/^Tasks \d+ 1$/);
+    await button.click();
     const tasks = page.getByRole('dialog', { name: 'Tasks' });
     const backup = tasks.getByRole('listitem', { name: 'Backing up: web1' });
     await expect(backup.getByRole('progressbar')).toHaveAttribute('aria-valuenow', '62');
@@ -58,7 +60,7 @@ test.describe('the task list', () => {
   test('leaves space for the name of the serving replica on a phone', async ({ page }) => {
     await page.setViewportSize({ width: 390, height: 844 });
     await resetAndGoTo(page, '/vms');
-    await expect(page.getByRole('button', { name: /^Tasks: \d+ running/ })).toBeVisible();
+    await expect(page.getByRole('button', { name: /^Tasks: \d+ \(running\)/ })).toBeVisible();
     const name = page.getByText('Served by', { exact: true }).locator('..').getByText('quorate-0');
     await expect.poll(() => name.evaluate(({ scrollWidth, clientWidth }) => scrollWidth - clientWidth)).toBe(0);
     await page.setViewportSize(DEFAULT_VIEWPORT);
@@ -66,14 +68,14 @@ test.describe('the task list', () => {
 
   test('shows why a VM was not created, until the failure is dismissed', async ({ page }) => {
     await resetAndGoTo(page, '/vms');
-    await page.getByRole('button', { name: /^Tasks: .* 1 failed$/ }).click();
+    await page.getByRole('button', { name: /^Tasks: .* 1 \(failed\)$/ }).click();
     const failure = page.getByRole('listitem', { name: 'Failed to create the VM: shop' });
     await expect(failure).toContainText(DOWNLOAD_ERROR.message);
     await expect(failure.getByRole('link')).toHaveText(['View job']);
     await failure.getByRole('button', { name: 'Dismiss' }).click();
     await expect(failure).toBeHidden();
     await page.reload();
-    await page.getByRole('button', { name: /^Tasks: \d+ running$/ }).click();
+    await page.getByRole('button', { name: /^Tasks: \d+ \(running\)$/ }).click();
     await expect(page.getByRole('listitem', { name: 'Backing up: web1' })).toBeVisible();
     await expect(failure).toBeHidden();
   });

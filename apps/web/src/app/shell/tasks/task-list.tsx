@@ -12,10 +12,14 @@ import { dismissTasks, useTasks } from './use-tasks';
 
 type Tasks = ReturnType<typeof useTasks>;
 
+/**
+ * The name must contain the visible text, such as "Tasks 2 1" (WCAG 2.5.3). The words that the icons stand for are
+ * therefore in parentheses, which that comparison ignores.
+ */
 const getButtonLabel = ({ active, failed, isComplete }: Tasks): string => {
   const counts = [
-    ...(isComplete || active.length > 0 ? [`${formatCount(active.length)} running`] : []),
-    ...(failed.length > 0 ? [`${formatCount(failed.length)} failed`] : []),
+    ...(active.length > 0 || (isComplete && failed.length === 0) ? [`${formatCount(active.length)} (running)`] : []),
+    ...(failed.length > 0 ? [`${formatCount(failed.length)} (failed)`] : []),
   ];
   return counts.length === 0 ? 'Tasks' : `Tasks: ${counts.join(', ')}`;
 };
@@ -46,11 +50,11 @@ export const TaskList = () => {
         className={`flex h-8 shrink-0 items-center gap-2 rounded-md border border-line bg-surface px-2.5 text-soft hover:bg-raised hover:text-ink ${isEmpty ? 'max-sm:hidden' : ''}`}
       >
         {isEmpty && <ListChecks aria-hidden className="size-4 shrink-0" />}
-        <span className="max-md:hidden">Tasks</span>
+        <span className="max-md:hidden">Tasks </span>
         {active.length > 0 && (
           <span className={`flex items-center gap-1 ${failed.length > 0 ? 'max-sm:hidden' : ''}`}>
             <LoaderCircle aria-hidden className="size-4 shrink-0 text-accent motion-safe:animate-spin" />
-            <span className="font-semibold text-ink tabular-nums max-sm:hidden">{formatCount(active.length)}</span>
+            <span className="font-semibold text-ink tabular-nums max-sm:hidden">{formatCount(active.length)} </span>
           </span>
         )}
         {failed.length > 0 && (
