@@ -127,8 +127,8 @@ describe('decoding a corrupt file', () => {
     await expect(decode(changed)).rejects.toMatchObject({ code: 'SNAPSHOT_CORRUPT' });
   });
 
-  it('names the version that wrote an unsupported format', () => {
-    expect(() => parseSnapshotFormat(Buffer.from('quorate-snapshot-v1 {}\n'))).toThrow('Quorate 0.4.0 or older');
+  it('names the first supported version for an older format', () => {
+    expect(() => parseSnapshotFormat(Buffer.from('quorate-snapshot-v1 {}\n'))).toThrow('before Quorate 0.5.0');
   });
 });
 

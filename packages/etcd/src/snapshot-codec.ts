@@ -155,7 +155,7 @@ export const parseSnapshotFormat = (head: Buffer): SnapshotFormat => {
   const text = head.toString('latin1');
   if (text.startsWith(UNSUPPORTED_MAGIC))
     throw new AppError('SNAPSHOT_CORRUPT', {
-      message: 'the backup was encrypted by Quorate 0.4.0 or older, whose format is not supported',
+      message: 'the backup is encrypted in an unsupported format from before Quorate 0.5.0',
       hint: 'Use a backup that was created by Quorate 0.5.0 or later.',
     });
   const header = HeaderSchema.safeParse(QUORATE_STANZA.exec(text)?.groups);

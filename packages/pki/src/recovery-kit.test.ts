@@ -48,7 +48,7 @@ describe('an encrypted recovery kit', { timeout: 60_000 }, () => {
   });
 
   it('rejects the formats of older and newer versions', async () => {
-    await expect(open('{ "format": "quorate-recovery-kit", "v": 1 }')).rejects.toThrow('Quorate 0.4.0 or older');
+    await expect(open('{ "format": "quorate-recovery-kit", "v": 1 }')).rejects.toThrow('before Quorate 0.5.0');
     const newer = await encrypt(PASSPHRASE, { ...content, v: 2 as never });
     await expect(open(newer)).rejects.toThrow('requires a newer Quorate release');
   });

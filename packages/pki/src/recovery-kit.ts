@@ -37,7 +37,7 @@ export const encryptKit = async (content: RecoveryKitContent, secret: KitSecret)
 export const parseKit = async (text: string, source: string): Promise<Uint8Array> => {
   if (text.includes('"quorate-recovery-kit"'))
     throw new AppError('RECOVERY_KIT_UNREADABLE', {
-      message: `${source} was created by Quorate 0.4.0 or older, whose format is not supported`,
+      message: `${source} has an unsupported format from before Quorate 0.5.0`,
       hint: 'Use a recovery kit that was created by Quorate 0.5.0 or later.',
       data: { source },
     });

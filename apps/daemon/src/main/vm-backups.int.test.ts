@@ -118,7 +118,7 @@ const runWithRestic = async (kind: 'node' | 'object-store', script: string): Pro
   return (await promisify(execFile)('sh', ['-ec', script], { env, cwd: env.HOME })).stdout;
 };
 
-/** Rewrites the manifest of a backup in the pool, so that it has the format version of Quorate 0.4. */
+/** Rewrites the manifest of a backup in the pool, so that it has a format version from before 0.5.0. */
 const downgradeManifest = async (snapshotId: string): Promise<string> => {
   const { cipher } = parseClusterKey(readFileSync(join(replica.dataDir, 'ca', 'cluster.key'), 'utf8'), 'a test').key;
   const path = join(getPoolDir(), (await getRepository('node')).url, 'quorate', `manifest-${snapshotId}`);
@@ -450,7 +450,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
     expect(jobs).toHaveLength(2);
   });
 
-  it('of Quorate 0.4 are skipped by a scan, and survive retention and a prune', { tags: ['extended'] }, async () => {
+  it('in an old format are skipped by a scan, and survive retention and a prune', { tags: ['extended'] }, async () => {
     const { snapshotId, repository } = await getBackup(await createBackup({ node: 'n1', verify: false }));
     const manifestPath = await downgradeManifest(snapshotId);
     await deleteRecords();

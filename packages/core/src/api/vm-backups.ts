@@ -262,8 +262,8 @@ export const describeReplacedProject = (name: string): string =>
 
 /** Explains the field `unsupported` of a scan's result, for the job's log and the CLI. */
 export const describeUnsupportedBackups = (count: number): string =>
-  `Skipped ${pluralize(count, 'VM backup')} in the unsupported format of Quorate 0.4. Nothing was changed or deleted. ` +
-  'To extract a disk with restic, see "Restore without Quorate" in the documentation.';
+  `Skipped ${pluralize(count, 'VM backup')} in an unsupported format from before Quorate 0.5.0. ` +
+  'Nothing was changed or deleted. To extract a disk with restic, see "Restore without Quorate" in the documentation.';
 
 /** A restic repository, which holds the backups of one project at one destination. */
 export const BackupRepositorySchema = z.object({
