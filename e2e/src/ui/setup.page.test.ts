@@ -1,6 +1,7 @@
 /** Tests joining a cluster and recovering a site on the setup page, against a fake replica. */
 import { expect } from '@playwright/test';
 import type { SetupStatus } from '@quorate/core/api/setup';
+import { AppError } from '@quorate/core/errors/app-error';
 import { expectAccessibleAndResponsive } from '../pages/page-assertions';
 import { createSetupPage } from '../pages/setup-page';
 import { test } from './testing/page-fixtures';
@@ -17,6 +18,10 @@ const RECOVERY = {
 
 test.describe('the setup page', () => {
   let status = RUNNING;
+  let statusError: AppError | null = null;
+  test.afterEach(() => {
+    statusError = null;
+  });
   const recoveries: unknown[] = [];
   test.use({
     replicaOptions: {
@@ -30,7 +35,7 @@ test.describe('the setup page', () => {
             recoveries.push(input);
             return status;
           },
-          status: async () => status,
+          status: async () => (statusError === null ? status : Promise.reject(statusError)),
         },
       }),
     },
@@ -53,6 +58,10 @@ test.describe('the setup page', () => {
     status = { ...RUNNING, phase: 'failed', error: { code: 'JOIN_ROLLED_BACK', message: 'too slow', hint: 'Retry.' } };
     await expect(page.getByRole('alert').filter({ hasText: 'Failed to join the cluster' })).toContainText('Too slow.');
     await expect(page.getByLabel('Invitation')).toHaveValue('qri_example');
+    // Further requests would count as guesses of the secret of a cluster that has no administrator yet.
+    statusError = new AppError('SETUP_SECRET_INVALID', { message: 'the setup secret is incorrect' });
+    await page.getByRole('button', { name: 'Join cluster' }).click();
+    await expect(page.getByText('This host has joined the cluster')).toBeVisible();
   });
 
   test('recovers a site only after a confirmation, and continues without a response', async ({ openPage, replica }) => {

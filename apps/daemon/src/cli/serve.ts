@@ -62,7 +62,7 @@ export const serve = async (options: ConfigOptions): Promise<void> => {
       await writeLastError(paths.dataDir, error);
     };
     try {
-      if (config.etcd.mode !== 'join' && (await retireReplica(paths))) return await continueAsNode(options, loaded);
+      if (await retireReplica(paths, config.etcd.mode)) return await continueAsNode(options, loaded);
       const run = {
         ...processOptions,
         config,
@@ -119,14 +119,14 @@ const describeStep = (stage: Stage, step: string): string =>
   `${stage === 'joining' ? 'Joining the cluster' : 'Starting'}${isWaitingStep(step) ? `, ${step}` : ''}.`;
 
 /** Starts the agent's unit on a host that has joined as a node. Without that unit, this process runs the agent. */
-const continueAsNode = async (options: ConfigOptions, { config, file }: LoadedConfig): Promise<void> => {
+const continueAsNode = async (options: ConfigOptions, { file }: LoadedConfig): Promise<void> => {
   if (file !== null) await removeFile(getInvitationFile(file)).catch(() => undefined);
   const { NOTIFY_SOCKET: notifySocket } = readEnvironment();
   if (!notifySocket || file !== DEFAULT_CONFIG_PATH || (await unitState({ unit: AGENT_UNIT })) === 'absent')
     return (await import('./agent')).runAgent(options);
   // systemd would restart a unit that exits before it is ready.
   await notifyUnit(notifySocket, { ready: true, status: `starting ${AGENT_UNIT}` });
-  await switchToAgentUnit(resolvePaths(config));
+  await switchToAgentUnit();
 };
 
 const logProxySettings = (logger: ReturnType<typeof createLogger>, { summary, problems }: ProxySettings): void => {

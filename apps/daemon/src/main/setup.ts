@@ -21,14 +21,16 @@ type SetupDeps = {
   readonly networks: Pick<ApiServices['networks'], 'create'>;
 };
 
+type SetupServices = Pick<ApiServices, 'session' | 'setup' | 'users'>;
+
 /** The time for the setup page to learn that the host is about to restart. */
 const RESTART_DELAY_MS = 3_000;
 /** The bridge that the installer creates, and the name of its network. */
 const LAN = { bridge: 'br0', network: 'lan' };
 
 /** Returns the API services of the setup, and joins a cluster if the installer has left an invitation. */
-export const startSetup = (context: ReplicaContext, deps: SetupDeps): Pick<ApiServices, 'session' | 'setup'> => {
-  const { access, clock, config, configFile, configSources, logger, paths, signal } = context;
+export const startSetup = (context: ReplicaContext, deps: SetupDeps): SetupServices => {
+  const { access, clock, config, configFile, configSources, logger, signal } = context;
   const { host } = deps;
   const hasDefaultName = (configSources?.['etcd.name']?.from ?? 'default') === 'default';
   const setup = createSetupService({
@@ -38,7 +40,7 @@ export const startSetup = (context: ReplicaContext, deps: SetupDeps): Pick<ApiSe
     requireFresh: (callSignal) => requireFresh(context, host, callSignal),
     pushedJoin: deps.pushedJoin,
     joinAsNode: async (node, callSignal) => {
-      await joinReplicaAsNode(paths, node, callSignal);
+      await joinReplicaAsNode(context, node, callSignal);
       context.restart('join-pushed', RESTART_DELAY_MS);
     },
     restore: async (recovery) => {
@@ -56,16 +58,19 @@ export const startSetup = (context: ReplicaContext, deps: SetupDeps): Pick<ApiSe
     joinAtFirstBoot(getInvitationFile(configFile)).catch((error: unknown) => {
       if (!signal.aborted) logger.error({ chain: errorChain(error) }, 'failed to process the invitation file');
     });
-  const createCluster: ApiServices['session']['setup'] = async (...args) => {
-    setup.requireIdle();
-    const signedIn = await access.session.setup(...args);
+  const createCluster: ApiServices['session']['setup'] = async (input, origin, callSignal) => {
+    // Only a caller with the secret may hold the lock or wait for it.
+    await access.verifySetupSecret(input.secret, { from: origin.from, signal: callSignal });
+    const signedIn = await setup.whileIdle(() => access.session.setup(input, origin, callSignal), callSignal);
     if (config.node.enabled && LAN.bridge in networkInterfaces())
       await createLanNetwork(deps, signal).catch((error: unknown) =>
         logger.warn({ chain: errorChain(error) }, 'failed to create a network for the LAN bridge'),
       );
     return signedIn;
   };
-  return { setup, session: { ...access.session, setup: createCluster } };
+  const init: ApiServices['users']['init'] = (input, mutation) =>
+    setup.whileIdle(() => access.users.init(input, mutation), mutation.signal);
+  return { setup, session: { ...access.session, setup: createCluster }, users: { ...access.users, init } };
 };
 
 const createLanNetwork = ({ networks }: SetupDeps, signal: AbortSignal): Promise<unknown> => {
@@ -82,6 +87,7 @@ const requireFresh = async ({ etcd, self }: ReplicaContext, host: Host, signal: 
   const counts = {
     users: await count(keys.user('')),
     VMs: await count(keysForKind('compute/vms').prefix),
+    'VM backups': await count(keysForKind('compute/vm-backups').prefix),
     images: await count(keysForKind('compute/images').prefix),
     files: await count(keys.files),
     keys: await count(keysForKind('kv/keys').prefix),

@@ -60,7 +60,10 @@ export const SetupRecoverInputSchema = SetupSecretInputSchema.extend({
 });
 export type SetupRecoverInput = z.output<typeof SetupRecoverInputSchema>;
 
-/** The state of the latest join or recovery. After either has succeeded, the request fails with SETUP_DONE. */
+/**
+ * The state of the latest join or recovery. After either has succeeded, the request fails with SETUP_DONE, or with
+ * SETUP_SECRET_INVALID if the new cluster has no administrator.
+ */
 export const SetupStatusSchema = z.object({
   /** `restarting`: the host restarts as part of the cluster. `failed`: the host is unchanged. */
   phase: z.enum(['idle', 'running', 'restarting', 'failed']),

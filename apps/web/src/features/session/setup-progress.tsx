@@ -33,6 +33,8 @@ type ProgressProps = Pick<SetupOperationProps, 'onFailure'> & {
 
 const POLL_INTERVAL_MS = 1_000;
 const POLL_TIMEOUT_MS = 5_000;
+/** These errors come from the new cluster. A cluster that has no administrator yet has its own setup secret. */
+const REPLACED_CODES: readonly ApiFailure['code'][] = ['SETUP_DONE', 'SETUP_SECRET_INVALID'];
 const INTERRUPTED: NonNullable<SetupStatus['error']> = {
   code: 'CANCELLED',
   message: 'the host restarted before the operation had finished, and is unchanged',
@@ -143,7 +145,7 @@ const useProgress = ({ operation, secret, onFailure }: ProgressProps): Progress 
         const { phase, lines, error } = result;
         if (phase === 'failed' || phase === 'idle') return onFailure(toFailure(error ?? INTERRUPTED));
         setProgress({ phase, lines, isReachable: true });
-      } else if (result.code === 'SETUP_DONE') return setProgress((last) => ({ ...last, phase: 'done' }));
+      } else if (REPLACED_CODES.includes(result.code)) return setProgress((last) => ({ ...last, phase: 'done' }));
       else setProgress((last) => ({ ...last, isReachable: false }));
       timer = setTimeout(() => void poll(), POLL_INTERVAL_MS);
     };

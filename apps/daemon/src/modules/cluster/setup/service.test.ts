@@ -98,7 +98,7 @@ describe('the setup service', () => {
       throw failure('OBJECT_STORE_DENIED');
     });
     expect(await setup.recover(await recovery(), caller)).toMatchObject({ phase: 'running', lines: ['reading'] });
-    expect(setup.requireIdle).toThrow('already');
+    await expect(setup.whileIdle(async () => 'created', caller.signal)).rejects.toThrow('already');
     bucket.resolve(true);
     await expect.poll(setup.readStatus).toMatchObject({ phase: 'failed', error: { code: 'OBJECT_STORE_DENIED' } });
     await setup.recover(await recovery(), caller);
@@ -140,7 +140,7 @@ describe('joinFromInvitationFile', () => {
     expect((await boot(host)).notices.at(-1)).toMatch(/exhausted\. Enter a new invitation/);
     expect((await boot(host, invite().slice(0, -1))).notices.at(-1)).toMatch(/mistyped.*Enter a new invitation/);
     expect(host.pushedJoin.join).toHaveBeenCalledOnce();
-    expect(host.setup.requireIdle).not.toThrow();
+    expect(await host.setup.whileIdle(async () => 'created', caller.signal)).toBe('created');
   });
 
   it('waits for the token that its own interrupted join has used', async () => {

@@ -40,17 +40,21 @@ export const createSetupService = (deps: SetupDeps) => {
   const withLock = createMutex();
   /** The state of the operation that this run has accepted. It is null until there is one. */
   let current: SetupStatus | null = null;
-  /** Throws `CONFLICT` while an accepted join or recovery is about to replace this replica's cluster. */
-  const requireIdle = (): void => {
-    if (current === null || current.phase === 'failed') return;
-    throw new AppError('CONFLICT', {
-      message: 'this host is already joining a cluster or recovering a site',
-      hint: 'Wait until the host has restarted, and then reload the page.',
-    });
-  };
-  const whileFresh = <T>(operation: () => Promise<T>, signal: AbortSignal): Promise<T> =>
+  /**
+   * Runs an operation after the checks of any other operation have finished.
+   *
+   * @throws AppError `CONFLICT` if an accepted join or recovery is about to replace this replica's cluster.
+   */
+  const whileIdle = <T>(operation: () => Promise<T>, signal: AbortSignal): Promise<T> =>
     withLock(async () => {
-      requireIdle();
+      if (current === null || current.phase === 'failed') return operation();
+      throw new AppError('CONFLICT', {
+        message: 'this host is already joining a cluster or recovering a site',
+        hint: 'Wait until the host has restarted.',
+      });
+    }, signal);
+  const whileFresh = <T>(operation: () => Promise<T>, signal: AbortSignal): Promise<T> =>
+    whileIdle(async () => {
       await deps.requireFresh(signal);
       return operation();
     }, signal);
@@ -86,7 +90,7 @@ export const createSetupService = (deps: SetupDeps) => {
   };
 
   return {
-    requireIdle,
+    whileIdle,
     joinWithInvitation,
     readStatus,
     /** Runs the checks of a join, and restarts the host if they pass. */
