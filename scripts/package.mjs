@@ -161,7 +161,8 @@ async function makeArchive(dir, name) {
 async function makeDeb(dir, { name, version, architecture, etcdVersion }) {
   const control = join(dir, 'DEBIAN');
   mkdirSync(control, { recursive: true });
-  const fields = readFileSync(join(root, `deploy/debian/${name}.control`), 'utf8').trimEnd();
+  const render = (file) => readFileSync(file, 'utf8').replaceAll('@ETCD_VERSION@', etcdVersion);
+  const fields = render(join(root, `deploy/debian/${name}.control`)).trimEnd();
   writeFileSync(
     join(control, 'control'),
     `Package: ${name}\nVersion: ${version}\nArchitecture: ${architecture}\nMaintainer: ${maintainer}\n${fields}\n`,
@@ -169,7 +170,7 @@ async function makeDeb(dir, { name, version, architecture, etcdVersion }) {
   for (const script of ['preinst', 'postinst', 'prerm', 'postrm', 'triggers']) {
     const source = join(root, `deploy/debian/${name}.${script}`);
     if (!existsSync(source)) continue;
-    writeFileSync(join(control, script), readFileSync(source, 'utf8').replaceAll('@ETCD_VERSION@', etcdVersion));
+    writeFileSync(join(control, script), render(source));
     chmodSync(join(control, script), script === 'triggers' ? 0o644 : 0o755);
   }
   await run('dpkg-deb', [

@@ -1,8 +1,7 @@
 /**
- * Builds what test hosts install: the packages of this checkout, and copies of its release archive with other version
- * numbers.
+ * Builds what test hosts install: the packages of this checkout, and copies of them with other version numbers.
  */
-import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { childEnv, repoRoot, testDir } from './paths';
@@ -58,6 +57,31 @@ export const repackWithVersion = async (
   }
   await run('tar', '--use-compress-program=gzip -1', '-cf', to, '-C', dir, 'quorate');
   rmSync(dir, { recursive: true });
+};
+
+/** Writes the Debian packages in `packages` to the directory `to`, with another version number and the etcd in `etcdDir`. */
+export const repackDebs = async (
+  packages: string,
+  { version, to, etcdDir }: Pick<RepackOptions, 'version' | 'to'> & { readonly etcdDir: string },
+): Promise<void> => {
+  const dir = path.join(to, 'unpacked');
+  const edit = (name: string, change: (text: string) => string): void =>
+    writeFileSync(path.join(dir, name), change(readFileSync(path.join(dir, name), 'latin1')), 'latin1');
+  for (const name of ['quorate', 'quorate-runtime']) {
+    const deb = readdirSync(packages).find((file) => file.startsWith(`${name}_`) && file.endsWith('.deb'));
+    await run('dpkg-deb', '--raw-extract', path.join(packages, deb ?? name), dir);
+    edit('DEBIAN/control', (text) =>
+      text
+        .replace(/^Version: .*/m, `Version: ${version}`)
+        .replace(/^(Quorate-Etcd-Version:) [\d.]+$/m, `$1 ${path.basename(etcdDir)}`),
+    );
+    if (name === 'quorate')
+      for (const file of ['quorated-program.js', 'quorate.mjs'])
+        edit(`usr/lib/quorate/${file}`, (text) => replaceVersion(text, version));
+    else cpSync(etcdDir, path.join(dir, 'usr/lib/quorate-runtime/bin'), { recursive: true });
+    await run('dpkg-deb', '-Znone', '--build', dir, path.join(to, `${name}.deb`));
+    rmSync(dir, { recursive: true });
+  }
 };
 
 /** Changes the version in a bundle. Its quotes can be escaped in the program of the agent, which is a string there. */

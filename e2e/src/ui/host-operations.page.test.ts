@@ -7,6 +7,18 @@ import { resetAndGoTo } from '../pages/all-pages';
 import { test } from './testing/page-fixtures';
 
 test.describe('host operations', () => {
+  test('upgrade Quorate to the release that apt offers', async ({ page }) => {
+    await resetAndGoTo(page, '/hosts');
+    await expect(page.getByRole('table', { name: 'Updates' })).toContainText('Quorate 0.6.0 available');
+    await page.getByRole('button', { name: 'Upgrade Quorate…' }).click();
+    const dialog = page.getByRole('alertdialog', { name: 'Upgrade all hosts to Quorate 0.6.0?' });
+    await expect(dialog).toContainText('Safety check passed');
+    await saveScreenshot(page, 'host-upgrade-plan');
+    await dialog.getByRole('button', { name: 'Upgrade', exact: true }).click();
+    await expect(page.getByRole('region', { name: 'Host upgrade' })).toContainText('Unpacking quorate (0.6.0)');
+    await saveScreenshot(page, 'host-upgrade-running');
+  });
+
   test('update all hosts only after their downtime is accepted, and can be canceled', async ({ page }) => {
     await resetAndGoTo(page, '/hosts');
     await expect(page.getByRole('table', { name: 'Updates' })).toContainText('2 pending (1 security)');

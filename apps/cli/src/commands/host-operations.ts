@@ -1,4 +1,4 @@
-// Implements the commands of `quorate host` that take hosts out of service: maintenance, reboot and update.
+// Implements the commands of `quorate host` that change one host at a time: maintenance, reboot, update and upgrade.
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
@@ -121,7 +121,12 @@ const start =
         pastParticiple: 'changed',
         flag: hasDowntime ? '--allow-downtime' : '--yes',
       });
-    const input = { ...target, ...((asks || options.allowDowntime) && consent), reason: options.reason };
+    const input = {
+      ...target,
+      ...((asks || options.allowDowntime) && consent),
+      version: plan.version,
+      reason: options.reason,
+    };
     await follow(session, await request(session, (api, call) => api.hostOperations.start.mutate(input, call)), options);
   };
 
@@ -180,10 +185,23 @@ const updateCommand: CommandFactory = (run) =>
       .option('--all', 'update all hosts'),
   ).action(run(start('update')));
 
+const upgradeCommand: CommandFactory = (run) =>
+  defineCommand(
+    'upgrade',
+    "Install the Quorate release that the hosts' package sources offer on all hosts, and run a rolling upgrade. VMs keep running.",
+    ['quorate host upgrade --dry-run', 'quorate host upgrade'],
+  )
+    .option('--dry-run', 'show the version and the checks without changing anything')
+    .option(...NO_WAIT)
+    .option('--yes', 'skip the confirmation prompt')
+    .action(run(start('upgrade')));
+
 const resumeCommand: CommandFactory = (run) =>
-  defineCommand('resume', 'Repeat the step at which a maintenance, reboot or update has failed, and continue.', [
-    'quorate host resume',
-  ])
+  defineCommand(
+    'resume',
+    'Repeat the step at which a maintenance, reboot, update or upgrade has failed, and continue.',
+    ['quorate host resume'],
+  )
     .option('--allow-downtime', 'also accept the downtime that the current host requires now')
     .option(...NO_WAIT)
     .action(
@@ -201,7 +219,7 @@ const resumeCommand: CommandFactory = (run) =>
 const cancelCommand: CommandFactory = (run) =>
   defineCommand(
     'cancel',
-    'Cancel a maintenance, reboot or update, and return the current host to service. A host that is installing updates or rebooting finishes first.',
+    'Cancel a maintenance, reboot, update or upgrade, and return the current host to service. A host that is installing updates or rebooting finishes first.',
     ['quorate host cancel'],
   )
     .option(...NO_WAIT)
@@ -214,7 +232,7 @@ const cancelCommand: CommandFactory = (run) =>
     );
 
 const statusCommand = defineQueryCommand('status')({
-  description: 'Show the latest maintenance, reboot or update, with the log of a failure.',
+  description: 'Show the latest maintenance, reboot, update or upgrade, with the log of a failure.',
   examples: ['quorate host status --watch'],
   options: [WATCH_OPTION],
   output: HostOperationOutputSchema,
@@ -281,6 +299,7 @@ export const hostOperationCommands: readonly CommandFactory[] = [
   checkUpdatesCommand,
   updatesCommand,
   updateCommand,
+  upgradeCommand,
   rebootCommand,
   defineCommandGroup('maintenance', 'Take a host out of service, and return it.', [
     startMaintenanceCommand,

@@ -225,7 +225,10 @@ const resumeCommand: CommandFactory = (run) =>
   );
 
 export const upgradeCommand: CommandFactory = (run) =>
-  defineCommand('upgrade', 'Perform a rolling upgrade of Quorate and etcd.')
+  defineCommand(
+    'upgrade',
+    'Perform a rolling upgrade of Quorate and etcd. To install a release with apt, use "quorate host upgrade".',
+  )
     .addCommand(uploadCommand(run))
     .addCommand(upgradePlanCommand(run))
     .addCommand(upgradeStartCommand(run))

@@ -24,13 +24,17 @@ const formatPlannedHost = (host: PlannedHost, { kind }: HostOperationPlan, displ
     ...(losesQuorum
       ? ['  The cluster has no quorum while this host is down. The API is unavailable until it is back.']
       : []),
-    ...(vms.length === 0 && blockers.length === 0 ? ['  No VMs run on this host.'] : []),
+    ...(kind !== 'upgrade' && vms.length === 0 && blockers.length === 0 ? ['  No VMs run on this host.'] : []),
   ];
   return toLines(lines) + (vms.length === 0 ? '' : formatMigrationPlan(vms, display).replaceAll(/^(?=.)/gm, '  '));
 };
 
 export const formatHostPlan = (plan: HostOperationPlan, display: DisplayOptions): string =>
-  plan.hosts.map((host) => formatPlannedHost(host, plan, display).concat('\n')).join('');
+  toLines(
+    plan.version
+      ? [`Quorate ${plan.version} will be installed on one host at a time. The replicas then restart.`, '']
+      : [],
+  ) + plan.hosts.map((host) => formatPlannedHost(host, plan, display).concat('\n')).join('');
 
 export const formatHostOperation = (operation: HostOperation | null, display: DisplayOptions): string => {
   if (operation === null) return 'No host has been in maintenance, rebooted or updated yet.\n';

@@ -19,6 +19,7 @@ import { ConfigSchema } from '@quorate/core/config/schema';
 import { AppError } from '@quorate/core/errors/app-error';
 import { parseInvitation } from '@quorate/core/join/invitation';
 import { exampleCephState } from '@quorate/core/storage/example-state';
+import { QUORATE_VERSION } from '@quorate/core/version';
 import { testPath } from '@quorate/etcd/testing/etcd-binary';
 import { type FakeHost, startFakeHost } from '@quorate/host/testing/fake-host';
 import { systemClock } from '@quorate/kit/clock';
@@ -200,6 +201,39 @@ describe.skipIf(installedQemu === null)('host operations', { timeout: 120_000 },
       hosts: [{ name: 'n1', state: 'skipped', notes: ['The host is up to date.'] }],
     });
     expect(actions).toEqual([]);
+  });
+
+  it('does not call a host up to date if one of its package sources has failed', { tags: ['extended'] }, async () => {
+    Object.assign(hosts.n1.report.updates, { pending: 0, checkError: 'Failed to fetch' });
+    await mutate('hostOperations.start', { kind: 'update', name: 'n1' });
+    const notes = ['Updates may be missing, because a package source failed: Failed to fetch'];
+    await waitForOperation({ state: 'done', hosts: [{ name: 'n1', state: 'skipped', notes }] });
+    hosts.n1.report.updates.checkError = null;
+  });
+
+  it('installs only the confirmed release, on the node first, and continues after a failure', {
+    tags: ['extended'],
+  }, async () => {
+    const version = QUORATE_VERSION;
+    for (const [name, { handlers, report }] of Object.entries(hosts)) {
+      report.updates.release = { version, isInstalled: false, upgradesFrom: version, etcdVersion: null };
+      handlers.runUpdate = async (request) => {
+        if (request.action !== 'install-quorate') return { state: 'succeeded', log: '' };
+        actions.push(`install ${request.version} on ${name}`);
+        return { state: name === 'r0' && request.id.includes('-1-') ? 'failed' : 'succeeded', log: '' };
+      };
+    }
+    await mutate('hostOperations.checkUpdates', {});
+    await expect(mutate('hostOperations.start', { kind: 'upgrade', version: '90.0.0' })).rejects.toThrow(
+      'CONFIRMATION_REQUIRED',
+    );
+    await mutate('hostOperations.start', { kind: 'upgrade', version });
+    const { id } = await waitForOperation({
+      failure: { message: `apt failed to install Quorate ${version}`, log: '' },
+    });
+    await mutate('hostOperations.resume', { id });
+    await waitForOperation({ state: 'done' });
+    expect(actions.splice(0)).toEqual(['n1', 'r0', 'r0'].map((name) => `install ${version} on ${name}`));
   });
 
   it('keeps the hosts of replicated storage in the cluster, and does not block them on a detached Ceph that is down', async () => {

@@ -166,7 +166,12 @@ export const startModules = (
     listHostedVms: compute.listHostedVms,
     storageGuards,
   });
-  const hosts = startHostsModule(context, { cluster: modules.cluster, compute, queue });
+  const hosts = startHostsModule(context, {
+    cluster: modules.cluster,
+    compute,
+    queue,
+    upgrade: cluster.services.upgrade,
+  });
   const platform = startPlatform(context, {
     isFinalizingRestore: modules.backup.restore.isFinalizing,
     secrets: secretFieldsByProcedure(),

@@ -1,14 +1,14 @@
-/** The API of the operations that take hosts out of service, one at a time: maintenance, reboots and updates. */
+/** The API of the operations that change one host at a time: maintenance, reboots, updates and upgrades of Quorate. */
 import { z } from 'zod';
 import { DisplayNameSchema } from '../access/user-name';
 import { MemberNameSchema } from '../cluster/member';
 import { DowntimeConsentSchema, PlannedMigrationSchema } from '../compute/downtime';
-import { HostUpdatesSchema } from '../hosts/updates';
+import { HostUpdatesSchema, ReleaseVersionSchema } from '../hosts/updates';
 
 export const HostOperationKindSchema = z
-  .enum(['maintenance', 'reboot', 'update'])
+  .enum(['maintenance', 'reboot', 'update', 'upgrade'])
   .describe(
-    '`maintenance` keeps a host out of service until the operation is ended. `reboot` reboots it, and `update` first installs its updates.',
+    '`maintenance` keeps a host out of service until the operation is ended. `reboot` reboots it, and `update` first installs its updates. `upgrade` installs the Quorate release that apt offers on all hosts, and then runs a rolling upgrade.',
   );
 export type HostOperationKind = z.infer<typeof HostOperationKindSchema>;
 
@@ -20,17 +20,21 @@ export const HOST_STEPS = {
   prepare: 'preparing the replica',
   hold: 'in maintenance',
   install: 'installing updates',
+  'install-quorate': 'installing Quorate',
   reboot: 'rebooting',
   verify: 'verifying the host',
   return: 'returning VMs',
   recover: 'waiting for replicated storage',
+  'restart-replicas': 'restarting the replicas',
 } as const;
 export type HostStep = keyof typeof HOST_STEPS;
 export const HostStepSchema = z.enum(Object.keys(HOST_STEPS) as [HostStep, ...HostStep[]]);
 
 export const PlanHostOperationInputSchema = z.object({
   kind: HostOperationKindSchema,
-  name: MemberNameSchema.optional().describe('The host. Without it, `update` applies to all hosts.'),
+  name: MemberNameSchema.optional().describe(
+    'The host. Without it, `update` applies to all hosts. `upgrade` always does.',
+  ),
 });
 export type PlanHostOperationInput = z.output<typeof PlanHostOperationInputSchema>;
 
@@ -45,7 +49,11 @@ const PlannedHostSchema = z.object({
 });
 export type PlannedHost = z.infer<typeof PlannedHostSchema>;
 /** The hosts are in the order in which the operation handles them. */
-export const HostOperationPlanSchema = z.object({ kind: HostOperationKindSchema, hosts: z.array(PlannedHostSchema) });
+export const HostOperationPlanSchema = z.object({
+  kind: HostOperationKindSchema,
+  version: z.string().optional().describe('The version of Quorate that `upgrade` installs. Absent if apt offers none.'),
+  hosts: z.array(PlannedHostSchema),
+});
 export type HostOperationPlan = z.infer<typeof HostOperationPlanSchema>;
 
 const CONSENT_FIELDS = {
@@ -62,6 +70,7 @@ const CONSENT_FIELDS = {
 
 export const StartHostOperationInputSchema = PlanHostOperationInputSchema.extend({
   ...CONSENT_FIELDS,
+  version: ReleaseVersionSchema.optional().describe('Required for `upgrade`: the `version` from the plan.'),
   reason: DisplayNameSchema.optional().describe('The reason, which other administrators see.'),
 });
 export type StartHostOperationInput = z.output<typeof StartHostOperationInputSchema>;

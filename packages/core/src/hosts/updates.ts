@@ -5,6 +5,19 @@ import { HostTextSchema, hostCall } from './call';
 export const MAX_LISTED_PACKAGES = 2_000;
 export const MAX_UPDATE_LOG_LENGTH = 16_384;
 
+/** The version is an argument of apt, which gives a meaning to many other characters. */
+export const ReleaseVersionSchema = z.string().regex(/^\d{1,5}\.\d{1,5}\.\d{1,5}$/);
+
+export const OfferedReleaseSchema = z.object({
+  version: ReleaseVersionSchema,
+  isInstalled: z.boolean().describe("True if all of Quorate's packages on the host are installed in this version."),
+  upgradesFrom: HostTextSchema.describe('The oldest version of Quorate that can be upgraded to this release.'),
+  etcdVersion: HostTextSchema.nullable().describe(
+    'The etcd in `quorate-runtime`, or null if the host lacks that package.',
+  ),
+});
+export type OfferedRelease = z.infer<typeof OfferedReleaseSchema>;
+
 export const HostUpdatesSchema = z.object({
   readOnlyReason: HostTextSchema.nullable().describe('Why Quorate cannot update this host, or null if it can.'),
   checkedAt: z.iso.datetime().nullable().describe('When Quorate last refreshed the package lists.'),
@@ -13,6 +26,9 @@ export const HostUpdatesSchema = z.object({
   pending: z.number().int().min(0),
   security: z.number().int().min(0).describe('How many of the pending updates come from a security repository.'),
   rebootReason: HostTextSchema.nullable().describe('Why the host requires a reboot, or null if it does not.'),
+  release: OfferedReleaseSchema.optional().describe(
+    "The Quorate release that apt offers. Absent unless apt offers one version for all of Quorate's packages on the host.",
+  ),
 });
 export type HostUpdates = z.infer<typeof HostUpdatesSchema>;
 
@@ -29,6 +45,14 @@ export type PackageUpdate = z.infer<typeof PackageUpdateSchema>;
 const UpdateActionSchema = z.enum(['refresh', 'download', 'install', 'install-ceph', 'install-ceph-client']);
 export type UpdateAction = z.infer<typeof UpdateActionSchema>;
 
+const RunIdSchema = z.string().regex(/^[a-z0-9][a-z0-9-]{0,63}$/);
+const UpdateRequestSchema = z.discriminatedUnion('action', [
+  z.strictObject({ id: RunIdSchema, action: UpdateActionSchema }),
+  // The host decides which packages it installs, and from which source.
+  z.strictObject({ id: RunIdSchema, action: z.literal('install-quorate'), version: ReleaseVersionSchema }),
+]);
+export type UpdateRequest = z.infer<typeof UpdateRequestSchema>;
+
 export const UpdateRunSchema = z.object({
   /** `waiting` means that another run is in progress, and that this one has not started. */
   state: z.enum(['waiting', 'running', 'succeeded', 'failed']),
@@ -44,18 +68,31 @@ export const updateCalls = {
     60_000,
   ),
   /** Starts the run with this ID unless it exists, and returns its state. A run survives a restart of the service. */
-  runUpdate: hostCall(
-    z.strictObject({ id: z.string().regex(/^[a-z0-9][a-z0-9-]{0,63}$/), action: UpdateActionSchema }),
-    UpdateRunSchema,
-  ),
+  runUpdate: hostCall(UpdateRequestSchema, UpdateRunSchema),
 };
 
 /** Summarizes a host's updates for a table, such as "12 pending (3 security), reboot required". */
 export const describeUpdates = (updates: HostUpdates): string => {
-  const { pending, security } = updates;
-  const problems = `${updates.checkError ? ', last check failed' : ''}${updates.rebootReason ? ', reboot required' : ''}`;
-  if (updates.isBusy) return 'apt is running';
-  if (pending > 0) return `${pending} pending${security > 0 ? ` (${security} security)` : ''}${problems}`;
-  if (updates.readOnlyReason !== null || updates.checkError !== null) return `unknown${problems}`;
-  return `${updates.checkedAt === null ? 'not checked yet' : 'up to date'}${problems}`;
+  const { checkError, isBusy, rebootReason, release } = updates;
+  if (isBusy) return 'apt is running';
+  return [
+    describePending(updates),
+    ...(checkError ? ['last check failed'] : []),
+    ...(rebootReason ? ['reboot required'] : []),
+    ...(release?.isInstalled === false ? [`Quorate ${release.version} available`] : []),
+  ].join(', ');
+};
+
+const describePending = ({
+  pending,
+  security,
+  readOnlyReason,
+  checkError,
+  checkedAt,
+  release,
+}: HostUpdates): string => {
+  if (pending > 0) return `${pending} pending${security > 0 ? ` (${security} security)` : ''}`;
+  if (readOnlyReason !== null || checkError !== null) return 'unknown';
+  if (checkedAt === null) return 'not checked yet';
+  return release?.isInstalled === false ? 'no system updates' : 'up to date';
 };

@@ -1,8 +1,14 @@
+import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { QUORATE_VERSION } from '../version';
-import { checkIdentityVersion, checkVersion } from './oldest-supported';
+import { checkIdentityVersion, checkVersion, OLDEST_SUPPORTED_SERIES } from './oldest-supported';
 
 const source = { subject: 'the peer runs' };
+
+it('declares the oldest supported series in the Debian package, where earlier releases read it', () => {
+  const control = readFileSync(new URL('../../../../deploy/debian/quorate.control', import.meta.url), 'utf8');
+  expect(control).toContain(`\nQuorate-Upgrades-From: ${OLDEST_SUPPORTED_SERIES}\n`);
+});
 
 it.each([QUORATE_VERSION, '0.5.0', '0.5.12', '0.10.0', '1.0.0'])('accepts version %s', (version) => {
   expect(checkVersion(version, source)).toBeNull();

@@ -1,5 +1,7 @@
+import { updateCalls } from '@quorate/core/hosts/updates';
+import type { ExecResult } from '@quorate/kit/exec';
 import { describe, expect, it } from 'vitest';
-import { findNewerKernel, parseSimulation } from './updates';
+import { findNewerKernel, parseSimulation, readOfferedRelease } from './updates';
 
 describe('parseSimulation', () => {
   it('lists upgraded and new packages, and marks those of a security repository', () => {
@@ -18,6 +20,37 @@ Conf tzdata (2025b-0+deb12u2 Debian:12.12/oldstable [all])`;
 
 it('counts a package that a failed installation has left unconfigured', () => {
   expect(parseSimulation('Conf demo (3 localhost [all])')).toMatchObject([{ name: 'demo', installedVersion: '3' }]);
+});
+
+describe('readOfferedRelease', () => {
+  const read = (installed: string, applianceVersion = '0.6.0') => {
+    const records = `Package: quorate\nVersion: 0.6.0\nQuorate-Upgrades-From: 0.5\n\nPackage: quorate-appliance\nVersion: ${applianceVersion}\n`;
+    const stdout = `installed quorate 0.6.0\nconfig-files quorate-runtime 0.5.0\n${installed}\n`;
+    return readOfferedRelease({
+      run: async (file) => ({ code: 0, stdout: file === 'apt-cache' ? records : stdout }) as ExecResult,
+    });
+  };
+
+  it.each([
+    ['installed quorate-appliance 0.6.0', true],
+    ['installed quorate-appliance 0.5.0', false],
+    ['half-configured quorate-appliance 0.6.0', false],
+  ])('reports the release for "%s"', async (line, isInstalled) => {
+    expect(await read(line)).toEqual({ version: '0.6.0', isInstalled, upgradesFrom: '0.5', etcdVersion: null });
+  });
+
+  it('reports no release if one of the packages would stay at another version', async () => {
+    expect(await read('installed quorate-appliance 0.5.0', '0.5.0')).toBeNull();
+  });
+});
+
+it('accepts only a version number for the installation of Quorate', () => {
+  const isValid = (fields: object) =>
+    updateCalls.runUpdate.input.safeParse({ id: 'a', action: 'install-quorate', ...fields }).success;
+  expect(isValid({ version: '0.6.0' })).toBe(true);
+  for (const version of [undefined, '0.6.0 netcat', '0.6.0-', '0.6.*', '0.6.0\n'])
+    expect(isValid({ version })).toBe(false);
+  expect(isValid({ version: '0.6.0', packages: ['netcat'] })).toBe(false);
 });
 
 describe('findNewerKernel', () => {

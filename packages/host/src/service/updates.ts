@@ -1,4 +1,4 @@
-/** Lists and installs the updates of the operating system with apt. */
+/** Lists and installs the updates of the operating system, and releases of Quorate, with apt. */
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, rm, stat } from 'node:fs/promises';
 import { release } from 'node:os';
@@ -8,8 +8,10 @@ import {
   type HostUpdates,
   MAX_LISTED_PACKAGES,
   MAX_UPDATE_LOG_LENGTH,
+  type OfferedRelease,
+  OfferedReleaseSchema,
   type PackageUpdate,
-  type UpdateAction,
+  type UpdateRequest,
   type UpdateRun,
 } from '@quorate/core/hosts/updates';
 import { compareNatural } from '@quorate/core/text/natural-order';
@@ -19,14 +21,15 @@ import { runLoop } from '@quorate/kit/loop';
 import { createMutex, shareNextRun } from '@quorate/kit/mutex';
 import { type HostContext, type HostHandlers, runOrThrow } from './context';
 
-type Run = { readonly id: string; readonly action: UpdateAction };
-
 const UNIT = 'quorate-host-update.service';
 const APT_GET = '/usr/bin/apt-get';
 const NO_APT = 'the host has no apt, so its updates must be installed with its own package manager';
-/** `quorate upgrade` upgrades these packages, because it checks versions and creates a backup first. */
-export const APT_PREFERENCES = 'Package: quorate quorate-runtime\nPin: version *\nPin-Priority: -1\n\n';
-/** The result of a simulation changes only if one of these paths does. */
+const QUORATE_PACKAGES = ['quorate', 'quorate-runtime', 'quorate-appliance'];
+/** Updates omit Quorate's packages. An upgrade installs them together, after it has checked the versions. */
+export const APT_PREFERENCES = `Package: ${QUORATE_PACKAGES.join(' ')}\nPin: version *\nPin-Priority: -1\n\n`;
+const DPKG_FORMAT = `\${db:Status-Status} \${Package} \${Version}\\n`;
+const ABSENT_PACKAGE = /^(not-installed|config-files) /;
+/** What apt offers changes only if one of these paths does. */
 const APT_STATE = ['/var/lib/dpkg/status', '/var/lib/apt/lists', '/etc/apt/preferences', '/etc/apt/preferences.d'];
 const CEPH_CLIENT_PACKAGES = ['ceph-common', 'qemu-block-extra'];
 export const CEPH_PACKAGES = [...CEPH_CLIENT_PACKAGES, 'ceph-mgr', 'ceph-mon', 'ceph-osd', 'nftables', 'python3-rados'];
@@ -35,8 +38,9 @@ const REFRESH_AFTER_MS = 24 * HOUR_MS;
 const KEEP_LOGS_MS = 90 * 24 * HOUR_MS;
 
 /**
- * The script of a run. Its arguments are the action and the path of the run's files, without a suffix. `upgrade` never
- * removes a package, and `--with-new-pkgs` lets it install a new kernel. Changed configuration files are kept.
+ * The script of a run. Its arguments are the action, the path of the run's files without a suffix, and the version for
+ * `install-quorate`. `upgrade` never removes a package, and `--with-new-pkgs` lets it install a new kernel. Changed
+ * configuration files are kept.
  */
 const SCRIPT = `export DEBIAN_FRONTEND=noninteractive NEEDRESTART_MODE=l LC_ALL=C.UTF-8
 dir=$(dirname "$2")
@@ -58,11 +62,23 @@ add() {
   refresh '' "$base"
   apt install --no-install-recommends --no-remove --no-upgrade -o Dpkg::Options::=--force-confold "$@"
 }
+# An explicit version overrides the pin. apt rejects a downgrade, a held package and a package that it cannot verify.
+install_quorate() {
+  if ! is_clean && [ -z "$(dpkg --audit ${QUORATE_PACKAGES.join(' ')} 2> /dev/null)" ]; then
+    dpkg --audit; echo 'The installation of other packages has not finished. Update this host first.'; return 1
+  fi
+  dpkg --force-confdef --force-confold --configure -a
+  packages=$(dpkg-query -W -f '${DPKG_FORMAT}' ${QUORATE_PACKAGES.join(' ')} 2> /dev/null |
+    awk -v version="$1" '!${ABSENT_PACKAGE} { print $2 "=" version }')
+  apt install --no-remove -o Dpkg::Options::=--force-confdef -o Dpkg::Options::=--force-confold $packages
+}
 case "$1" in
+  install-quorate) install_quorate "$3" ;;
   install-ceph) add "$2" ${CEPH_PACKAGES.join(' ')} ;;
   install-ceph-client) add "$2" ${CEPH_CLIENT_PACKAGES.join(' ')} ;;
   refresh) refresh "$@" ;;
-  download) refresh "$@" && if is_clean; then upgrade --download-only; fi ;;
+  # One unreachable source must not block the updates from the others. The host reports the failed refresh.
+  download) refresh "$@"; if is_clean; then upgrade --download-only; fi ;;
   install) is_clean || dpkg --force-confdef --force-confold --configure -a; upgrade ;;
 esac >> "$2.log" 2>&1
 echo $? > "$2.new" && sync "$2.new" && mv "$2.new" "$2.exit"
@@ -71,9 +87,11 @@ echo $? > "$2.new" && sync "$2.new" && mv "$2.new" "$2.exit"
 export const startUpdates = async (context: HostContext) => {
   const dir = join(context.stateDir, 'updates');
   await mkdir(dir, { recursive: true });
-  const listPending = createPendingReader(context, dir);
+  const listPending = cacheByAptState(() => simulateUpgrade(context, dir));
+  const findRelease = cacheByAptState(() => readOfferedRelease(context));
   const mutex = createMutex();
-  const runUpdate = (run: Run): Promise<UpdateRun> => mutex(() => advanceRun(context, dir, run), context.signal);
+  const runUpdate = (run: UpdateRequest): Promise<UpdateRun> =>
+    mutex(() => advanceRun(context, dir, run), context.signal);
   const readRefreshedAt = async (): Promise<Date | null> =>
     (await stat(join(dir, 'refreshed')).catch(() => null))?.mtime ?? null;
   const firstRefreshAt = performance.now() + HOUR_MS / 2;
@@ -96,7 +114,10 @@ export const startUpdates = async (context: HostContext) => {
   };
   const observe = async (): Promise<HostUpdates> => {
     const errors = await readFileIfExists(join(dir, 'refresh-errors'));
+    // If apt fails, the simulation below reports the reason.
+    const offered = await findRelease().catch(() => null);
     const common = {
+      ...(offered && { release: offered }),
       checkedAt: (await readRefreshedAt())?.toISOString() ?? null,
       checkError: errors === null ? null : (/^E: (.+)/m.exec(errors)?.[1] ?? 'apt-get update failed').slice(0, 256),
       isBusy: (await readUnit(context)).isBusy,
@@ -126,6 +147,31 @@ export const parseSimulation = (output: string): PackageUpdate[] => {
     packages.set(name, { name, installedVersion, newVersion, isSecurity: /security/i.test(origins) });
   }
   return [...packages.values()].sort((a, b) => compareNatural(a.name, b.name));
+};
+
+/** Returns null unless the host has the package `quorate`, and apt offers one version for all of Quorate's packages. */
+export const readOfferedRelease = async (context: Pick<HostContext, 'run'>): Promise<OfferedRelease | null> => {
+  // dpkg-query fails if the host lacks one of the packages, but it still lists the others.
+  const { stdout } = await context.run('dpkg-query', ['-W', '-f', DPKG_FORMAT, ...QUORATE_PACKAGES], {});
+  const present = stdout
+    .split('\n')
+    .flatMap((line) => (line === '' || ABSENT_PACKAGE.test(line) ? [] : [line.split(' ')]));
+  if (present.length === 0) return null;
+  const names = present.map(([, name = '']) => name);
+  const records = await runOrThrow(context, ['apt-cache', 'show', '--no-all-versions', ...names], {
+    timeoutMs: 30_000,
+  });
+  const readField = (field: string) =>
+    [...records.matchAll(new RegExp(`^${field}: (.+)`, 'gm'))].map(([, value]) => value);
+  const versions = readField('Version');
+  if (versions.length !== names.length || new Set(versions).size > 1) return null;
+  const offered = OfferedReleaseSchema.safeParse({
+    version: versions[0],
+    isInstalled: present.every(([status, , version]) => status === 'installed' && version === versions[0]),
+    upgradesFrom: readField('Quorate-Upgrades-From')[0],
+    etcdVersion: readField('Quorate-Etcd-Version')[0] ?? null,
+  });
+  return offered.data ?? null;
 };
 
 /** Returns the newest installed kernel of the running flavor if it is newer than the running one, and otherwise null. */
@@ -158,21 +204,24 @@ const writePreferences = async (dir: string): Promise<string> => {
   return file;
 };
 
-/** A simulation takes seconds, so its result is kept until the installed or the available packages change. */
-const createPendingReader = (context: HostContext, dir: string) => {
-  let cached: { readonly stamp: string; readonly packages: PackageUpdate[] } | null = null;
-  return shareNextRun(async (): Promise<PackageUpdate[]> => {
+/** apt takes seconds, so a result is kept until the installed or the available packages change. */
+const cacheByAptState = <Result>(read: () => Promise<Result>) => {
+  let cached: { readonly stamp: string; readonly result: Result } | null = null;
+  return shareNextRun(async (): Promise<Result> => {
     requireApt();
     const stamp = (await Promise.all(APT_STATE.map(readFileStamp))).join();
-    if (cached?.stamp === stamp) return cached.packages;
-    const preferences = `Dir::Etc::Preferences=${await writePreferences(dir)}`;
-    const output = await runOrThrow(context, [APT_GET, '--simulate', '-o', preferences, 'upgrade', '--with-new-pkgs'], {
-      timeoutMs: 50_000,
-      maxBytes: 4 * 2 ** 20,
-    });
-    cached = { stamp, packages: parseSimulation(output) };
-    return cached.packages;
+    if (cached?.stamp !== stamp) cached = { stamp, result: await read() };
+    return cached.result;
   });
+};
+
+const simulateUpgrade = async (context: HostContext, dir: string): Promise<PackageUpdate[]> => {
+  const preferences = `Dir::Etc::Preferences=${await writePreferences(dir)}`;
+  const output = await runOrThrow(context, [APT_GET, '--simulate', '-o', preferences, 'upgrade', '--with-new-pkgs'], {
+    timeoutMs: 50_000,
+    maxBytes: 4 * 2 ** 20,
+  });
+  return parseSimulation(output);
 };
 
 const readUnit = async (context: HostContext) => {
@@ -185,8 +234,9 @@ const readUnit = async (context: HostContext) => {
 };
 
 /** Starts a run unless it has a log, and returns its state. The log is created before the unit starts. */
-const advanceRun = async (context: HostContext, dir: string, { id, action }: Run): Promise<UpdateRun> => {
+const advanceRun = async (context: HostContext, dir: string, run: UpdateRequest): Promise<UpdateRun> => {
   requireApt();
+  const { id, action } = run;
   const base = join(dir, id);
   // The unit is queried first, because it can finish between the two reads.
   const { isBusy, description: running } = await readUnit(context);
@@ -205,9 +255,10 @@ const advanceRun = async (context: HostContext, dir: string, { id, action }: Run
   await writePreferences(dir);
   await writeFileAtomic(join(dir, 'run.sh'), SCRIPT);
   await writeFileAtomic(`${base}.log`, '');
-  context.logger.info({ id, action }, 'starting apt');
+  context.logger.info(run, 'starting apt');
+  const args = [action, base, ...(run.action === 'install-quorate' ? [run.version] : [])];
   const options = ['--quiet', '--collect', `--unit=${UNIT}`, `--description=${description}`];
-  await runOrThrow(context, ['systemd-run', ...options, '/bin/sh', join(dir, 'run.sh'), action, base]).catch(
+  await runOrThrow(context, ['systemd-run', ...options, '/bin/sh', join(dir, 'run.sh'), ...args]).catch(
     (error: unknown) => rm(`${base}.log`).then(() => Promise.reject(error)),
   );
   return { state: 'running', log: '' };

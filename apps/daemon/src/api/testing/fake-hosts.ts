@@ -19,9 +19,12 @@ const PACKAGES: PackageUpdate[] = [
   { name: 'tzdata', installedVersion: '2025b-4', newVersion: '2025b-4+deb13u1', isSecurity: false },
 ];
 
+const RELEASE = { version: '0.6.0', isInstalled: false, upgradesFrom: '0.5', etcdVersion: null };
+
 const getHost = (name: string): Host => {
   const report = exampleHostReport(name);
   if (name !== 'quorate-2') Object.assign(report.updates, { pending: PACKAGES.length, security: 1 });
+  if (name !== 'quorate-2') report.updates.release = RELEASE;
   return { name, isReplica: true, isNode: false, isOnline: true, problem: null, report };
 };
 
@@ -39,11 +42,12 @@ const fakeHostOperations = (): ApiServices['hostOperations'] => {
   };
   const plan: ApiServices['hostOperations']['plan'] = async ({ kind, name }) => ({
     kind,
+    ...(kind === 'upgrade' && { version: RELEASE.version }),
     hosts: (name === undefined ? ['quorate-1', 'quorate-2', 'quorate-0'] : [name]).map((host) => ({
       ...{ name: host, skipReason: null, blockers: [], losesQuorum: false },
       warnings: findHostWarnings(host === 'quorate-2' ? { systemMirror: FAKE_SYSTEM_MIRROR } : {}),
       vms:
-        host === 'quorate-1'
+        host === 'quorate-1' && kind !== 'upgrade'
           ? [{ name: 'db', from: host, to: null, method: 'stop', reason: 'no node has enough memory' }]
           : [],
       updates: getHost(host).report?.updates ?? null,
@@ -65,6 +69,8 @@ const fakeHostOperations = (): ApiServices['hostOperations'] => {
         ...{ startedBy: actor.name, startedAt: new Date().toISOString(), endedAt: null },
         hosts: hosts.map(({ name }, index) => ({ name, state: index === 0 ? 'current' : 'pending', notes: [] })),
       };
+      if (input.kind === 'upgrade')
+        return change({ step: 'install-quorate', detail: `Unpacking quorate (${input.version})` });
       if (input.kind === 'maintenance') return change({ state: 'holding', step: 'hold', detail: null });
       if (input.kind !== 'update' || input.name !== 'quorate-1') return { operation };
       const failure = { message: 'apt failed to install the updates', log: 'dpkg: error: No space left on device' };

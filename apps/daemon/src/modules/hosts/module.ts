@@ -2,6 +2,7 @@
 import type { HostRelayRequest } from '@quorate/core/hosts/protocol';
 import type { ContextOf } from '../../platform/context';
 import type { ClusterModule } from '../cluster/module';
+import type { UpgradeApi } from '../cluster/upgrade/service';
 import type { ComputeModule } from '../compute/module';
 import type { JobsModule } from '../jobs/module';
 import { createHostCalls, relayHostCall } from './definitions/calls';
@@ -38,6 +39,7 @@ type HostsDeps = {
   readonly cluster: ClusterModule;
   readonly compute: ComputeModule;
   readonly queue: JobsModule['queue'];
+  readonly upgrade: UpgradeApi;
 };
 
 /** Returns the handlers for the requests of other replicas, which must work without quorum. */
@@ -51,7 +53,7 @@ export type HostsReplicaApi = ReturnType<typeof createHostsReplicaApi>;
 export type StoragePort = Pick<StorageGuards, 'findBlockers' | 'requireNoStorage'> & Pick<HostStorage, 'readPool'>;
 
 /** Starts the module's background loops, and returns its API services. */
-export const startHostsModule = (context: HostsContext, { cluster, compute, queue }: HostsDeps) => {
+export const startHostsModule = (context: HostsContext, { cluster, compute, queue, upgrade }: HostsDeps) => {
   const { links, listNodes, pools, publishProblems } = compute.forHosts;
   const calls = withReservations(createHostCalls(context, links), context.resources);
   const lock = createHostLock(context, queue);
@@ -67,7 +69,7 @@ export const startHostsModule = (context: HostsContext, { cluster, compute, queu
   const disks = startHostDisks(context, { ...disksDeps, storageGuards });
   startDeviceHealth(context, disksDeps);
   const shared = { calls, compute, inventory, listHosts, storageGuards };
-  const operationsDeps = { ...context, ...shared, duties: cluster.duties, lock, storage };
+  const operationsDeps = { ...context, ...shared, duties: cluster.duties, lock, storage, upgrade };
   const networks = createHostNetworksService({
     ...operationsDeps,
     ha: compute.haSuspension,

@@ -1,6 +1,6 @@
 'use client';
 
-// The dialogs that start, resume and cancel the maintenance, the reboot or the update of hosts.
+// The dialogs that start, resume and cancel the maintenance, the reboot, the update or the upgrade of hosts.
 
 import {
   type HostOperation,
@@ -22,7 +22,7 @@ import { Checkbox } from '../../ui/checkbox';
 import { Skeleton } from '../../ui/skeleton';
 import { StatusLabel } from '../../ui/status-label';
 
-/** Without a name, an update applies to all hosts. */
+/** Without a name, an update or an upgrade applies to all hosts. */
 export type OperationTarget = { readonly kind: HostOperationKind; readonly name?: string | undefined };
 
 /** A plan queries every voter, and the nodes about every VM. */
@@ -38,14 +38,19 @@ const TEXTS = {
     effect:
       'One host at a time is drained, updated, rebooted and verified, and its VMs then return. A host without updates is skipped. The first failure stops the update.',
   },
+  upgrade: {
+    verb: 'Upgrade',
+    effect:
+      'The packages are installed on one host at a time. Quorate then creates a cluster backup and restarts one replica at a time. VMs keep running, and no host reboots.',
+  },
 } as const;
 
 const refreshHosts = (trpc: Trpc) => [trpc.hostOperations.get.pathFilter(), trpc.hosts.pathFilter()];
 
 /** Loads the plan, and asks for consent to its downtime. More downtime in a later plan clears the checkbox. */
-const usePlan = (target: OperationTarget) => {
+const usePlan = (target: OperationTarget, enabled = true) => {
   const plan = useQuery(
-    useTRPC().hostOperations.plan.queryOptions(target, { refetchInterval: PLAN_POLL_MS, gcTime: 0 }),
+    useTRPC().hostOperations.plan.queryOptions(target, { enabled, refetchInterval: PLAN_POLL_MS, gcTime: 0 }),
   );
   const [consent, setConsent] = useState({ confirmed: [] as DowntimeConsent[], allowQuorumLoss: false });
   const hosts = plan.data?.hosts ?? [];
@@ -62,7 +67,7 @@ const usePlan = (target: OperationTarget) => {
       {plan.isPending && <Skeleton className="h-16 w-full" />}
       {plan.error && <FailureNotice failure={toApiFailure(plan.error)} errorTitle="The safety check failed" />}
       {hosts.map((host) => (
-        <HostPlan key={host.name} host={host} showsUpdates={target.kind === 'update'} />
+        <HostPlan key={host.name} host={host} kind={target.kind} />
       ))}
       {subjects.length > 0 && (
         <Checkbox
@@ -74,18 +79,20 @@ const usePlan = (target: OperationTarget) => {
       )}
     </>
   );
-  return { hosts, isLoaded: plan.isSuccess, consent, isAccepted, content };
+  return { hosts, version: plan.data?.version, isLoaded: plan.isSuccess, consent, isAccepted, content };
 };
 
-const HostPlan = ({ host, showsUpdates }: { readonly host: PlannedHost; readonly showsUpdates: boolean }) => {
+const HostPlan = ({ host, kind }: { readonly host: PlannedHost; readonly kind: HostOperationKind }) => {
   const { name, skipReason, blockers, warnings, losesQuorum, vms, updates } = host;
   const lines = [
     ...(skipReason === null ? [...blockers, ...warnings] : [capitalizeSentence(skipReason)]),
     ...(losesQuorum ? ['The cluster has no quorum while this host is down.'] : []),
-    ...(showsUpdates && updates && skipReason === null
+    ...(kind === 'update' && updates && skipReason === null
       ? [`Updates at the last check: ${describeUpdates(updates)}.`]
       : []),
-    ...(skipReason === null && blockers.length === 0 && vms.length === 0 ? ['No VMs run on this host.'] : []),
+    ...(kind !== 'upgrade' && skipReason === null && blockers.length === 0 && vms.length === 0
+      ? ['No VMs run on this host.']
+      : []),
   ];
   const verdict = blockers.length === 0 ? (['ok', 'Safety check passed'] as const) : (['warning', 'Not safe'] as const);
   const [tone, label] = skipReason === null ? verdict : (['neutral', 'Skipped'] as const);
@@ -109,7 +116,7 @@ type StartProps = { readonly target: OperationTarget; readonly onClose: () => vo
 
 /** Shows the safety check and the plan of an operation, and starts it with one confirmation. */
 export const StartOperationDialog = ({ target, onClose }: StartProps) => {
-  const { hosts, isLoaded, consent, isAccepted, content } = usePlan(target);
+  const { hosts, version, isLoaded, consent, isAccepted, content } = usePlan(target);
   const { verb, effect } = TEXTS[target.kind];
   const getDisabledReason = (): string | null => {
     if (!isLoaded) return 'The safety check has no result yet.';
@@ -119,13 +126,13 @@ export const StartOperationDialog = ({ target, onClose }: StartProps) => {
   };
   return (
     <ConfirmDialog
-      title={`${verb}${target.kind === 'maintenance' ? ' of' : ''} ${target.name ?? 'all hosts'}?`}
+      title={`${verb}${target.kind === 'maintenance' ? ' of' : ''} ${target.name ?? 'all hosts'}${version ? ` to Quorate ${version}` : ''}?`}
       verb={verb}
       variant="primary"
       rule="admin"
       disabledReason={getDisabledReason()}
       request={(api) => api.hostOperations.start.mutate}
-      input={{ ...target, ...consent }}
+      input={{ ...target, ...consent, version }}
       refresh={refreshHosts}
       errorTitle="Failed to start the operation"
       onClose={onClose}
@@ -140,7 +147,9 @@ type OperationProps = { readonly operation: HostOperation; readonly onClose: () 
 
 export const ResumeOperationDialog = ({ operation, onClose }: OperationProps) => {
   const name = operation.hosts.find(({ state }) => state === 'current')?.name;
-  const { consent, content } = usePlan({ kind: 'maintenance', name });
+  // An upgrade drains no host, so it needs no consent.
+  const needsConsent = operation.kind !== 'upgrade';
+  const { consent, content } = usePlan({ kind: 'maintenance', name }, needsConsent);
   return (
     <ConfirmDialog
       title={`Resume the ${nameHostOperation(operation)}?`}
@@ -153,8 +162,11 @@ export const ResumeOperationDialog = ({ operation, onClose }: OperationProps) =>
       errorTitle="Failed to resume the operation"
       onClose={onClose}
     >
-      <p>The step that has failed is repeated. The downtime that was accepted at the start stays accepted.</p>
-      {content}
+      <p>
+        The step that has failed is repeated.
+        {needsConsent && ' The downtime that was accepted at the start stays accepted.'}
+      </p>
+      {needsConsent && content}
     </ConfirmDialog>
   );
 };
@@ -171,11 +183,14 @@ export const CancelOperationDialog = ({ operation, onClose }: OperationProps) =>
     errorTitle="Failed to cancel the operation"
     onClose={onClose}
   >
-    <p>
-      {operation.failure
-        ? 'The current host returns to service as it is, and its VMs return to it. A host that is offline stays drained.'
-        : 'The current host returns to service with its VMs. If it is installing updates or rebooting, it finishes first.'}{' '}
-      The remaining hosts are not changed.
-    </p>
+    <p>{describeCancellation(operation)} The remaining hosts are not changed.</p>
   </ConfirmDialog>
 );
+
+const describeCancellation = ({ kind, failure }: HostOperation): string => {
+  if (kind === 'upgrade')
+    return 'Installed packages stay installed. An installation or a rolling upgrade that has started continues.';
+  return failure
+    ? 'The current host returns to service as it is, and its VMs return to it. A host that is offline stays drained.'
+    : 'The current host returns to service with its VMs. If it is installing updates or rebooting, it finishes first.';
+};

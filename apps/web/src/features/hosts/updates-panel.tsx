@@ -28,7 +28,12 @@ const UpdateState = ({ problem, report }: Host) => {
   const { updates } = report;
   const error = updates.readOnlyReason ?? updates.checkError;
   const needsAction = updates.security > 0 || updates.rebootReason !== null || updates.checkError !== null;
-  const isCurrent = updates.pending === 0 && updates.checkedAt !== null && error === null && !updates.isBusy;
+  const isCurrent =
+    updates.pending === 0 &&
+    updates.release?.isInstalled !== false &&
+    updates.checkedAt !== null &&
+    error === null &&
+    !updates.isBusy;
   const calmTone = isCurrent ? 'ok' : 'neutral';
   return (
     <>
@@ -67,7 +72,7 @@ export const UpdatesPanel = () => {
   const trpc = useTRPC();
   const queryClient = useQueryClient();
   const disabledReason = usePageContext().disabledReasonFor('admin');
-  const [isUpdating, setIsUpdating] = useState(false);
+  const [openDialog, setOpenDialog] = useState<'update' | 'upgrade' | null>(null);
   const { data, error } = useQuery(
     trpc.hosts.list.queryOptions(undefined, {
       refetchInterval: ({ state }) =>
@@ -90,18 +95,21 @@ export const UpdatesPanel = () => {
         </p>
       </Panel>
     );
+  const lockedReason = disabledReason ?? (data.lock && `The ${data.lock.purpose} has not ended.`);
+  const hasRelease = data.items.some(({ report }) => report?.updates.release?.isInstalled === false);
   const buttons = (
     <>
       <Button size="small" disabledReason={disabledReason} busy={check.isPending} onClick={() => check.mutate({})}>
         Check for updates
       </Button>
-      <Button
-        size="small"
-        disabledReason={disabledReason ?? (data.lock && `The ${data.lock.purpose} has not ended.`)}
-        onClick={() => setIsUpdating(true)}
-      >
+      <Button size="small" disabledReason={lockedReason} onClick={() => setOpenDialog('update')}>
         Update all hosts…
       </Button>
+      {hasRelease && (
+        <Button size="small" disabledReason={lockedReason} onClick={() => setOpenDialog('upgrade')}>
+          Upgrade Quorate…
+        </Button>
+      )}
     </>
   );
   return (
@@ -111,7 +119,7 @@ export const UpdatesPanel = () => {
       <Panel title="Updates" actions={buttons} flush>
         <DataTable label="Updates" rows={data.items} getRowId={({ name }) => name} columns={COLUMNS} />
       </Panel>
-      {isUpdating && <StartOperationDialog target={{ kind: 'update' }} onClose={() => setIsUpdating(false)} />}
+      {openDialog && <StartOperationDialog target={{ kind: openDialog }} onClose={() => setOpenDialog(null)} />}
     </>
   );
 };

@@ -42,7 +42,7 @@ export const UpgradeDialog = ({ disabledReason, onClose }: UpgradeDialogProps) =
   const planProblem = confirm === null ? 'Either there is nothing to upgrade, or a check has failed.' : null;
   const packageHint = upload.data
     ? describeUploadedPackage(upload.data.version, plan.data)
-    : 'Optional. Upload a release archive (.tar.gz) or quorate_…_all.deb. By default, the release installed on the hosts is used.';
+    : 'Optional. Upload a release archive (.tar.gz) or quorate_…_all.deb. By default, the release installed on the hosts is used. To install a release with apt, use Updates on the Hosts page.';
   return (
     <ConfirmDialog
       title="Upgrade all replicas"

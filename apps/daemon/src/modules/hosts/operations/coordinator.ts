@@ -26,7 +26,15 @@ const ACTIVE_INTERVAL_MS = 1_000;
 const IDLE_INTERVAL_MS = 10_000;
 const MAX_MESSAGE_LENGTH = 2_000;
 /** A cancellation takes effect immediately in these steps. In the others, the host must first complete its reboot. */
-const CANCELABLE_STEPS: readonly HostStep[] = ['download', 'check', 'drain', 'prepare', 'hold'];
+const CANCELABLE_STEPS: readonly HostStep[] = [
+  'download',
+  'check',
+  'drain',
+  'prepare',
+  'hold',
+  'install-quorate',
+  'restart-replicas',
+];
 
 type Change = { readonly record: OperationRecord; readonly event?: NewEvent | undefined; readonly also?: Txn };
 
@@ -106,7 +114,7 @@ const advance = async (
 
 const runStep = async (deps: OperationsDeps, input: StepInput): Promise<StepOutcome> => {
   const { record, visit, signal } = input;
-  const isWaitingForHost = visit.step === 'verify' && record.kind === 'maintenance';
+  const isWaitingForHost = visit.step === 'verify' && (record.kind === 'maintenance' || record.kind === 'upgrade');
   if (record.isCanceled && (CANCELABLE_STEPS.includes(visit.step) || isWaitingForHost))
     return { kind: 'continue', step: 'return' };
   const { run, timeoutMs } = STEPS[visit.step];

@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto';
 import type { ServiceContext } from '../../../platform/context';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
 import type { DutiesService } from '../../cluster/duties/service';
+import type { UpgradeApi } from '../../cluster/upgrade/service';
 import type { ComputeModule } from '../../compute/module';
 import type { HostCalls } from '../definitions/calls';
 import type { ListClusterHosts } from '../definitions/cluster-hosts';
@@ -25,6 +26,7 @@ export type OperationsDeps = OperationsContext & {
   readonly lock: HostLockStore;
   readonly storage: StorageReader;
   readonly storageGuards: Pick<StorageGuards, 'findBlockers'>;
+  readonly upgrade: Pick<UpgradeApi, 'plan' | 'start' | 'status'>;
 };
 
 /** Returns the context for a change that an operation makes on behalf of its user. The user's request was audited. */

@@ -10,6 +10,7 @@ import { planPoolEndpoints } from '../../compute/networks/protected-endpoints';
 import { type ClusterHost, findHost } from '../definitions/cluster-hosts';
 import type { HostRecord } from '../definitions/reports';
 import type { OperationsDeps } from './deps';
+import { planHostUpgrade, readRollingPlan } from './upgrade';
 
 /** Lists the VMs that keep a host in use. A drain leaves stopped VMs where they are, because a copy would gain nothing. */
 export const planDrain = async (
@@ -67,24 +68,36 @@ export const checkHost = async (
  * Plans an operation. Every host is checked against the current state of the cluster, because the VMs of each host
  * return before the next host is drained.
  *
- * @throws AppError `NOT_FOUND`, or `INVALID_INPUT` if the host is missing.
+ * @throws AppError `NOT_FOUND`, or `INVALID_INPUT` if the host is missing or an upgrade names one.
  */
 export const planOperation = async (
   deps: OperationsDeps,
   { kind, name }: PlanHostOperationInput,
   signal: AbortSignal,
 ): Promise<HostOperationPlan> => {
-  if (name === undefined && kind !== 'update')
+  if (name !== undefined && kind === 'upgrade')
+    throw new AppError('INVALID_INPUT', { message: 'an upgrade applies to all hosts, so it must not name a host' });
+  if (name === undefined && kind !== 'update' && kind !== 'upgrade')
     throw new AppError('INVALID_INPUT', { message: `a ${kind} requires the name of a host` });
   const all = await deps.listHosts(signal);
   const selected = name === undefined ? all.toSorted((a, b) => getRank(a) - getRank(b)) : [findHost(all, name)];
   const records = await deps.inventory.readRecords(signal);
-  const hosts: PlannedHost[] = [];
-  for (const host of selected) {
+  const observe = async (host: ClusterHost) => {
     const stored = records.get(host.name);
     // A host that has just joined or recovered has no current report.
     const needsReport = kind !== 'maintenance' && host.isOnline && stored?.problem !== null;
-    const observed = needsReport ? await deps.inventory.refresh(host.name, signal) : stored;
+    return needsReport ? deps.inventory.refresh(host.name, signal) : stored;
+  };
+  if (kind === 'upgrade') {
+    const describe = async (host: ClusterHost) => {
+      const observed = await observe(host);
+      return { ...host, problem: findProblem(host, observed, false), updates: observed?.report?.updates ?? null };
+    };
+    return planHostUpgrade(await Promise.all(selected.map(describe)), await readRollingPlan(deps, signal));
+  }
+  const hosts: PlannedHost[] = [];
+  for (const host of selected) {
+    const observed = await observe(host);
     const updates = observed?.report?.updates ?? null;
     const problem = kind === 'maintenance' ? null : findProblem(host, observed, kind === 'update');
     const warnings = observed?.report ? findHostWarnings(observed.report.disks) : [];

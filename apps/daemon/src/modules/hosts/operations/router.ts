@@ -1,4 +1,4 @@
-// The routes for the maintenance, the reboot and the update of hosts.
+// The routes for the maintenance, the reboot, the update and the upgrade of hosts.
 
 import {
   CheckHostUpdatesInputSchema,
@@ -26,20 +26,30 @@ const post = { method: 'POST', status: 202, tag: 'hosts' } as const;
 export const hostOperationsRouter = t.router({
   plan: adminProcedure
     .meta({
-      rest: { ...get, path: '/v1/host-operation/plan', summary: 'Preview the maintenance, reboot or update of hosts' },
+      rest: {
+        ...get,
+        path: '/v1/host-operation/plan',
+        summary: 'Preview the maintenance, reboot, update or upgrade of hosts',
+      },
     })
     .input(PlanHostOperationInputSchema)
     .output(HostOperationPlanSchema)
     .query(({ ctx, input, signal }) => ctx.services.hostOperations.plan(input, signal ?? ctx.closing)),
 
   get: adminProcedure
-    .meta({ rest: { ...get, path: '/v1/host-operation', summary: 'Get the latest maintenance, reboot or update' } })
+    .meta({
+      rest: { ...get, path: '/v1/host-operation', summary: 'Get the latest maintenance, reboot, update or upgrade' },
+    })
     .output(HostOperationOutputSchema)
     .query(({ ctx, signal }) => ctx.services.hostOperations.get(signal ?? ctx.closing)),
 
   start: adminProcedure
     .meta({
-      rest: { ...post, path: '/v1/host-operation', summary: 'Start the maintenance, reboot or update of hosts' },
+      rest: {
+        ...post,
+        path: '/v1/host-operation',
+        summary: 'Start the maintenance, reboot, update or upgrade of hosts',
+      },
     })
     .input(StartHostOperationInputSchema.strict())
     .output(HostOperationOutputSchema)

@@ -78,10 +78,11 @@ export const startHostOperations = (deps: OperationsDeps) => {
       const found = await store.get('', { signal });
       return { operation: found && describeOperation(found.value) };
     },
-    /** Throws like `plan`, and `HOST_BUSY`, `NOT_SAFE`, `DOWNTIME_NOT_ALLOWED` or `HOST_NOT_MANAGED`. */
+    /** Throws like `plan`, and `HOST_BUSY`, `NOT_SAFE`, `CONFIRMATION_REQUIRED`, `DOWNTIME_NOT_ALLOWED` or `HOST_NOT_MANAGED`. */
     start: async (input: StartHostOperationInput, mutation: AuditedMutationContext): Output => {
       const operation = describeOperation(await startOperation(deps, input, mutation));
-      mutation.audit.change({ target: nameHostOperation(operation) });
+      const { version } = input;
+      mutation.audit.change({ target: nameHostOperation(operation), ...(version && { after: { version } }) });
       return { operation };
     },
     /** Ends a maintenance: the host is verified, and its VMs return. Throws `CONFLICT` before the host is drained. */
@@ -140,13 +141,14 @@ const startOperation = async (
     const hosts = plan.hosts.map(({ name, skipReason }) =>
       skipReason === null
         ? { name, state: 'pending' as const, notes: [] }
-        : { name, state: 'skipped' as const, notes: [`Quorate cannot update the host: ${skipReason}.`] },
+        : { name, state: 'skipped' as const, notes: [`Quorate cannot ${kind} the host: ${skipReason}.`] },
     );
     const nowMs = deps.clock.now();
     const initial = { v: 1, id, kind, visit: null, attempt: 1, failure: null, isCanceled: false } as const;
     const record = toNextHost(
       {
         ...initial,
+        ...(plan.version && { version: plan.version }),
         hosts,
         confirmed,
         allowQuorumLoss,
@@ -170,15 +172,21 @@ const startOperation = async (
   }
 };
 
-const requireStartable = ({ hosts }: HostOperationPlan, { confirmed, allowQuorumLoss }: StartHostOperationInput) => {
+const requireStartable = ({ kind, version, hosts }: HostOperationPlan, input: StartHostOperationInput) => {
+  const { confirmed, allowQuorumLoss } = input;
   if (hosts.every(({ skipReason }) => skipReason !== null))
     throw new AppError('HOST_NOT_MANAGED', { message: `no host can be updated: ${hosts[0]?.skipReason}` });
   const blocked = hosts.find(({ blockers }) => blockers.length > 0);
   if (blocked !== undefined)
     throw new AppError('NOT_SAFE', {
-      message: `${blocked.name} cannot be taken out of service. ${blocked.blockers.join(' ')}`,
+      message: `${kind === 'upgrade' ? 'the upgrade cannot start' : `${blocked.name} cannot be taken out of service`}. ${blocked.blockers.join(' ')}`,
       hint: 'Fix the cause, and retry. Nothing was changed.',
       data: { reasons: blocked.blockers },
+    });
+  if (input.version !== version)
+    throw new AppError('CONFIRMATION_REQUIRED', {
+      message: `the request names ${input.version ?? 'no version'}, but the plan installs ${version ?? 'no version'}`,
+      hint: 'Review the plan, and send its "version".',
     });
   const unconfirmed = listUnconfirmed(
     hosts.flatMap(({ vms }) => vms),

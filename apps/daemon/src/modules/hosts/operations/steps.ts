@@ -4,7 +4,6 @@ import { isUp } from '@quorate/core/cluster/member';
 import { downtimeError, listUnconfirmed } from '@quorate/core/compute/downtime';
 import { poolCalls } from '@quorate/core/compute/pool-calls';
 import { toAppError } from '@quorate/core/errors/app-error';
-import type { UpdateAction } from '@quorate/core/hosts/updates';
 import { withTimeout } from '@quorate/kit/abort';
 import type { ClusterHost } from '../definitions/cluster-hosts';
 import { actAs, type OperationsDeps } from './deps';
@@ -12,6 +11,7 @@ import { checkHost } from './plan';
 import type { Step, StepInput, StepOutcome } from './step';
 import { extendDuringRecovery, findMissingDaemons, observeCeph, recover } from './storage-steps';
 import type { OperationRecord } from './store';
+import { restartReplicas } from './upgrade';
 import { drain, returnVms } from './vm-steps';
 
 const MINUTE_MS = 60_000;
@@ -33,12 +33,15 @@ export const getHaHolder = ({ id }: OperationRecord): string => `host-operation/
 const runApt = async (
   { calls }: OperationsDeps,
   { record, host, signal }: StepInput,
-  action: UpdateAction,
+  action: 'download' | 'install' | 'install-quorate',
 ): Promise<StepOutcome | null> => {
   const id = `${record.id}-${record.attempt}-${action}`;
-  const { state, log } = await calls(host.name).call('runUpdate', { id, action }, signal);
+  const { version = '' } = record;
+  const request = action === 'install-quorate' ? { id, action, version } : { id, action };
+  const { state, log } = await calls(host.name).call('runUpdate', request, signal);
   if (state === 'succeeded') return null;
-  if (state === 'failed') return { kind: 'fail', message: `apt failed to ${action} the updates`, log };
+  const task = action === 'install-quorate' ? `install Quorate ${version}` : `${action} the updates`;
+  if (state === 'failed') return { kind: 'fail', message: `apt failed to ${task}`, log };
   const lastLine = log.trim().split('\n').at(-1)?.slice(0, MAX_DETAIL_LENGTH);
   return { kind: 'wait', detail: state === 'waiting' ? 'waiting for another run of apt' : lastLine || 'starting apt' };
 };
@@ -48,10 +51,11 @@ const download: Step = async (deps, input) => {
   if (unfinished !== null) return unfinished;
   const { report, problem } = await deps.inventory.refresh(input.host.name, input.signal);
   if (report === null) return { kind: 'wait', detail: problem?.message ?? '' };
-  const { pending, rebootReason, readOnlyReason } = report.updates;
+  const { pending, rebootReason, readOnlyReason, checkError } = report.updates;
   if (readOnlyReason !== null) return { kind: 'fail', message: readOnlyReason };
-  if (pending > 0 || rebootReason !== null) return { kind: 'continue', step: 'check' };
-  return { kind: 'finish', state: 'skipped', notes: ['The host is up to date.'] };
+  const notes = checkError === null ? [] : [`Updates may be missing, because a package source failed: ${checkError}`];
+  if (pending > 0 || rebootReason !== null) return { kind: 'continue', step: 'check', notes };
+  return { kind: 'finish', state: 'skipped', notes: checkError === null ? ['The host is up to date.'] : notes };
 };
 
 /** Returns the outcome for a host that must not go down now, or null if it may. */
@@ -157,6 +161,9 @@ const hold: Step = async (deps, input) => {
 
 const install: Step = async (deps, input) => (await runApt(deps, input, 'install')) ?? toReboot(deps, input);
 
+const installQuorate: Step = async (deps, input) =>
+  (await runApt(deps, input, 'install-quorate')) ?? { kind: 'continue', step: 'verify' };
+
 const reboot: Step = async (deps, input) => {
   const { visit, host, signal } = input;
   const { call } = deps.calls(host.name);
@@ -176,11 +183,14 @@ const reboot: Step = async (deps, input) => {
 const findMissingState = (
   deps: OperationsDeps,
   { name, member, node }: ClusterHost,
-  { visit }: StepInput,
+  { record, visit }: StepInput,
 ): string | null => {
   if (member !== null && !isUp(member)) return `the replica is ${member.phase}`;
   if (node === null) return null;
   if (!node.isAlive || !deps.compute.forHosts.links.connectedNodes().includes(name)) return 'the node is not connected';
+  // The package restarts the agent of a node. The agent of a replica restarts with the replica.
+  if (record.kind === 'upgrade' && member === null && node.quorateVersion !== record.version)
+    return `the agent runs Quorate ${node.quorateVersion}`;
   const accel = visit.before?.accel ?? null;
   if (accel !== null && !node.qemuVersion) return 'QEMU does not work on the node';
   if (accel === 'kvm' && (node.accel !== 'kvm' || node.kvmFailure)) return 'KVM does not work on the node';
@@ -194,7 +204,10 @@ const verify: Step = async (deps, input) => {
   const broken = pools.find((pool) => pool.problem !== null && input.visit.before?.workingPools.includes(pool.name));
   if (broken) return { kind: 'wait', detail: `storage pool ${broken.name} does not work: ${broken.problem}` };
   await deps.inventory.refresh(input.host.name, input.signal);
-  return { kind: 'continue', step: 'return', changes: { isVerified: true } };
+  const changes = { isVerified: true };
+  if (input.record.kind !== 'upgrade') return { kind: 'continue', step: 'return', changes };
+  const isLast = input.record.hosts.every(({ state }) => state !== 'pending');
+  return isLast ? { kind: 'continue', step: 'restart-replicas' } : { kind: 'finish', state: 'done', changes };
 };
 
 /** An installation can still be running after its step has failed, for example with a timeout. */
@@ -256,8 +269,10 @@ export const STEPS: Readonly<Record<HostStep, { readonly run: Step; readonly tim
   prepare: { run: prepare, timeoutMs: 10 * MINUTE_MS },
   hold: { run: hold, timeoutMs: Number.POSITIVE_INFINITY },
   install: { run: install, timeoutMs: 2 * HOUR_MS },
+  'install-quorate': { run: installQuorate, timeoutMs: 2 * HOUR_MS },
   reboot: { run: reboot, timeoutMs: 30 * MINUTE_MS },
   verify: { run: verify, timeoutMs: 10 * MINUTE_MS },
   return: { run: returnHost, timeoutMs: 24 * HOUR_MS },
   recover: { run: recover, timeoutMs: Number.POSITIVE_INFINITY },
+  'restart-replicas': { run: restartReplicas, timeoutMs: Number.POSITIVE_INFINITY },
 };

@@ -53,6 +53,8 @@ export const OperationRecordSchema = z.object({
   v: z.literal(1),
   id: z.string(),
   kind: HostOperationKindSchema,
+  /** The version of Quorate that an upgrade installs. */
+  version: z.string().optional(),
   hosts: z.array(HostProgressSchema),
   /** Null once the operation has ended. */
   visit: VisitSchema.nullable(),
@@ -69,6 +71,8 @@ export const OperationRecordSchema = z.object({
 });
 export type OperationRecord = z.infer<typeof OperationRecordSchema>;
 
+const FIRST_STEPS = { maintenance: 'check', reboot: 'check', update: 'download', upgrade: 'install-quorate' } as const;
+
 export const createOperationStore = (etcd: RecordsEtcd) =>
   createRecords(etcd, { schema: OperationRecordSchema, prefix: keys.hostOperation, getKey: () => keys.hostOperation });
 
@@ -84,7 +88,7 @@ export const toNextHost = (record: OperationRecord, nowMs: number): OperationRec
     return record.isCanceled && host.state === 'pending' ? { ...host, state: 'canceled' as const } : host;
   });
   if (next === undefined) return { ...record, hosts, visit: null, endedAtMs: nowMs };
-  const step = record.kind === 'update' ? 'download' : 'check';
+  const step = FIRST_STEPS[record.kind];
   const initial = { detail: null, before: null, vms: [], drainRounds: 0, bootId: null, isVerified: false };
   return { ...record, hosts, visit: { ...initial, step, stepAtMs: nowMs } };
 };

@@ -1,0 +1,102 @@
+/** Upgrades a replica and a node to the next release with apt, from a repository that the test builds. */
+import { mkdirSync, rmSync } from 'node:fs';
+import path from 'node:path';
+import { QUORATE_VERSION } from '@quorate/core/version';
+import { expect, it, onTestFinished } from 'vitest';
+import etcdVersions from '../../../scripts/lib/etcd-versions.json' with { type: 'json' };
+import { repackDebs } from '../harness/packages';
+import { repoRoot, testDir } from '../harness/paths';
+import type { SystemdHost } from '../harness/systemd-hosts';
+import { INSTALLATION, PUBLISH, startHosts, step, usePackages } from './test-hosts';
+import { REPLICA_NODE, setUpNodes } from './vms-under-systemd';
+
+type Hosts = readonly [replica: SystemdHost, node: SystemdHost];
+
+const WAIT = { timeoutMs: 600_000 };
+const NEXT_VERSION = '90.0.0';
+const NEXT_ETCD = etcdVersions['3.7'];
+const LIST_VERSIONS = "dpkg-query -W 'quorate*' | cut -f 2 | sort -u";
+const VM_PID = "systemctl show --property MainPID --value 'quorate-vm-*' | grep '^[1-9]'";
+
+const getPackages = usePackages();
+const onAll = (hosts: Hosts, command: string) =>
+  Promise.all(hosts.map(async (host) => (await host.runOrThrow(command, WAIT)).trim()));
+
+const checkFailedSource = async (hosts: Hosts): Promise<string> => {
+  const [replica, node] = hosts;
+  await node.write('/etc/apt/sources.list.d/down.list', 'deb http://127.0.0.1:9/ stable main\n');
+  const stdout = await replica.runOrThrow(`quorate host install-updates ${node.name} --yes`, WAIT);
+  expect(stdout).toMatch(/Updates may be missing.*127\.0\.0\.1:9/);
+  await replica.runOrThrow('sh /repo/publish demo 2 true');
+  await replica.runOrThrow(`quorate host install-updates ${node.name} --yes --no-wait`, WAIT);
+  await expect.poll(() => node.isOn(), { timeout: WAIT.timeoutMs, interval: 2_000 }).toBe(false);
+  await node.boot();
+  const readStatus = () => replica.runOrThrow('quorate host status');
+  await expect.poll(readStatus, { timeout: WAIT.timeoutMs, interval: 2_000 }).toMatch(/is complete.*may be missing/s);
+  expect(await node.runOrThrow('dpkg-query -W demo | cut -f 2')).toBe('2\n');
+  expect(await onAll(hosts, LIST_VERSIONS)).toEqual([QUORATE_VERSION, QUORATE_VERSION]);
+  await node.runOrThrow('rm /etc/apt/sources.list.d/down.list');
+  return readStatus();
+};
+
+const checkUpgrade = async (hosts: Hosts): Promise<string> => {
+  const [replica, node] = hosts;
+  const offers = await replica.runOrThrow('quorate host check-updates', WAIT);
+  expect(offers.split(`Quorate ${NEXT_VERSION} available`)).toHaveLength(3);
+  for (const host of [REPLICA_NODE, node.name])
+    await replica.runOrThrow(`quorate vm create on-${host} --image tiny --memory 16M --node ${host}`, WAIT);
+  const pids = await onAll(hosts, VM_PID);
+
+  await node.runOrThrow('touch /broken');
+  const failed = await replica.run('quorate host upgrade --yes', WAIT);
+  expect(failed).toMatchObject({
+    code: 69,
+    stdout: expect.stringContaining('error processing package quorate-appliance'),
+  });
+  expect((await replica.runOrThrow(LIST_VERSIONS)).trim()).toBe(QUORATE_VERSION);
+  await node.runOrThrow('rm /broken');
+  await replica.runOrThrow('quorate host cancel', WAIT);
+  const output = await replica.runOrThrow('quorate host upgrade --yes', WAIT);
+
+  expect(await onAll(hosts, `dpkg --audit; ${LIST_VERSIONS}`)).toEqual([NEXT_VERSION, NEXT_VERSION]);
+  expect(JSON.parse(await replica.runOrThrow('quorate upgrade status --json')).upgrade).toMatchObject({
+    state: 'done',
+    snapshot: expect.any(String),
+    replicas: [{ quorate: NEXT_VERSION, etcd: NEXT_ETCD }],
+  });
+  const listAgents = async () =>
+    (await replica.runOrThrow('quorate node list --json')).match(/(?<="quorateVersion": ?")[^"]+/g);
+  await expect.poll(listAgents, { timeout: 60_000, interval: 2_000 }).toEqual([NEXT_VERSION, NEXT_VERSION]);
+  expect(await onAll(hosts, VM_PID)).toEqual(pids);
+  expect((await replica.run('quorate host upgrade --yes', WAIT)).stderr).toContain('No release newer');
+  return output;
+};
+
+it('upgrades Quorate, etcd and the nodes with apt while the VMs keep running', INSTALLATION, async () => {
+  const repository = testDir('apt-upgrade');
+  const remove = () => rmSync(repository, { recursive: true, force: true });
+  remove();
+  onTestFinished(remove);
+  mkdirSync(repository, { recursive: true });
+  const packages = getPackages();
+  const hosts = (await startHosts(2, {
+    suite: 'trixie',
+    areNodes: true,
+    packages,
+    volumes: [`${repository}:/repo`],
+  })) as Hosts;
+  const [replica, node] = hosts;
+  await setUpNodes(hosts);
+  await replica.write('/repo/publish', PUBLISH);
+  await replica.runOrThrow(
+    `sh /repo/publish demo 1 true && sh /repo/publish quorate-appliance ${QUORATE_VERSION} true`,
+  );
+  await node.runOrThrow('dpkg -i /repo/*.deb');
+  await onAll(hosts, "echo 'deb [trusted=yes] file:/repo ./' > /etc/apt/sources.list");
+  const etcdDir = path.join(repoRoot(), '.quorate/tools/etcd-versions', NEXT_ETCD);
+  await repackDebs(packages, { version: NEXT_VERSION, to: repository, etcdDir });
+  await replica.runOrThrow(`sh /repo/publish quorate-appliance ${NEXT_VERSION} '[ ! -e /broken ]'`, WAIT);
+
+  await step('an unreachable source does not block other updates, which omit Quorate', () => checkFailedSource(hosts));
+  await step('an upgrade that failed halfway is completed by repeating it', () => checkUpgrade(hosts));
+});
