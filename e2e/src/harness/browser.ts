@@ -1,7 +1,7 @@
 // Finds and configures Chromium. Screenshots and benchmarks launch it from here, and Playwright's runner launches it for
 // tests with the same options.
 
-import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import {
@@ -89,6 +89,19 @@ export const launchBrowser = async (executablePath: string): Promise<Browser> =>
       rmSync(home, { recursive: true, force: true, maxRetries: 5 });
     },
   };
+};
+
+/**
+ * Launches a Chromium in a network namespace. It continues after certificate warnings.
+ *
+ * @param enter - The command prefix that enters the namespace.
+ * @param dir - The directory for the script that starts the browser.
+ */
+export const launchBrowserOnLan = (enter: readonly string[], dir: string): Promise<Browser> => {
+  const wrapper = path.join(dir, 'chromium');
+  const script = `#!/bin/sh\nexec ${enter.join(' ')} ${chromiumPath()} --ignore-certificate-errors "$@"\n`;
+  writeFileSync(wrapper, script, { mode: 0o755 });
+  return launchBrowser(wrapper);
 };
 
 /** Opens a page in a new browser context. In a test, the options default to those of the configuration and `test.use`. */

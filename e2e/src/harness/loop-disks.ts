@@ -48,12 +48,15 @@ export const createLoopDisks = (dir: string) => {
 
 /**
  * Returns a replacement for `lsblk` that shows only these devices, because a container's /sys also lists the real host's
- * disks. Quorate ignores loop devices, so with `--json --paths` they appear as disks with serial numbers.
+ * disks. Quorate ignores loop devices, so with `--json --paths` they appear as disks with serial numbers. That
+ * requires the package quorate-runtime.
  */
 export const renderLsblk = (disks: readonly LoopDisk[]): string => `#!/bin/sh
 case "$*" in *' /dev/'*) ;; *) set -- "$@" ${disks.map(({ device }) => device).join(' ')} ;; esac
 case "$*" in *--json*) ;; *) exec /usr/bin/lsblk "$@" ;; esac
 listing=$(/usr/bin/lsblk "$@") || exit
-printf '%s' "$listing" | jq --argjson ids '${JSON.stringify(Object.fromEntries(disks.map(({ device, id }) => [device, id])))}' \\
-  '.blockdevices |= map(select($ids[.kname]) | . + { type: "disk", model: "Test disk", serial: $ids[.kname] })'
+printf '%s' "$listing" | /usr/lib/quorate-runtime/bin/node --print '
+const ids = ${JSON.stringify(Object.fromEntries(disks.map(({ device, id }) => [device, id])))};
+const devices = JSON.parse(fs.readFileSync(0, "utf8")).blockdevices.filter(({ kname }) => kname in ids);
+JSON.stringify({ blockdevices: devices.map((it) => ({ ...it, type: "disk", model: "Test disk", serial: ids[it.kname] })) })'
 `;

@@ -3,13 +3,14 @@
  * failures. Requires root, podman, runc and debootstrap. The packages built from this checkout are mounted at /packages
  * on each host.
  */
-import { createHash, randomBytes } from 'node:crypto';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { randomBytes } from 'node:crypto';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { createLoopDisks, type LoopDisk, renderLsblk } from './loop-disks';
 import { buildPackages } from './packages';
-import { childEnv, testDir } from './paths';
-import { type CommandOptions, type CommandResult, expectSuccess, runCommand } from './run-command';
+import { testDir } from './paths';
+import { type CommandOptions, type CommandResult, expectSuccess } from './run-command';
+import { command, type ImageOptions, LIMITS, podman, provideHostImage, runOrThrow } from './systemd-images';
 import { waitFor } from './wait-for';
 
 export type SystemdHost = {
@@ -43,44 +44,14 @@ export type SystemdHost = {
   readonly isOn: () => Promise<boolean>;
 };
 
-export type SystemdHosts = { readonly hosts: readonly SystemdHost[]; readonly close: () => Promise<void> };
-
-/** `install` is a shell command that adds packages to a host image. The image is cached by `name`. */
-type Layer = { readonly name: string; readonly install: string };
+export type SystemdHosts = {
+  readonly hosts: readonly SystemdHost[];
+  /** The path of the network namespace with the bridge `br0`, which connects the hosts and has no address. */
+  readonly bridgeNamespace: string;
+  readonly close: () => Promise<void>;
+};
 
 const TOOLS = ['podman', 'runc', 'debootstrap', 'ip'];
-const PACKAGES =
-  'ca-certificates,curl,iproute2,jq,libstdc++6,netcat-openbsd,openssh-server,procps,sudo,systemd,systemd-sysv';
-const LIMITS = ['--ulimit', 'nofile=20000:20000', '--ulimit', 'nproc=10000:10000'];
-const NETWORK_PACKAGES = 'conntrack dnsmasq-base haproxy iputils-ping nftables wireguard-go wireguard-tools';
-const CEPH_PACKAGES = 'ceph-common ceph-mgr ceph-mon ceph-osd nftables python3-rados qemu-block-extra';
-const APT_INSTALL = 'apt-get install -y -q --no-install-recommends';
-/** The hosts have no mirror, so `quorated node enable` installs the network programs from apt's cache. */
-const QEMU_LAYER: Layer = {
-  name: 'qemu-restic-networks',
-  install:
-    `${APT_INSTALL} qemu-system-x86 qemu-utils restic && apt-get clean && ` +
-    `${APT_INSTALL} --download-only ${NETWORK_PACKAGES}`,
-};
-/** No initramfs is built, because supermin needs none and the root file system of a container has no device. */
-const LIBGUESTFS_LAYER: Layer = {
-  name: 'libguestfs',
-  install:
-    'for file in /usr/sbin/update-tirfs /usr/sbin/mktirfs; do ' +
-    'dpkg-divert --local --no-rename --add $file && ln -s /bin/true $file; done && ' +
-    `${APT_INSTALL} libguestfs0 linux-image-amd64 tiny-initramfs`,
-};
-const NUT_LAYER: Layer = { name: 'nut', install: `${APT_INSTALL} nut-client nut-server` };
-/** systemd-networkd is installed with systemd, but `networkctl` requires D-Bus. */
-const NETWORKD_LAYER: Layer = {
-  name: 'networkd',
-  install: `${APT_INSTALL} dbus iputils-ping systemd-resolved && systemctl enable systemd-networkd`,
-};
-/** Quorate installs Ceph itself, from apt's cache. */
-const CEPH_LAYER: Layer = {
-  name: 'ceph-cache',
-  install: `${APT_INSTALL} --download-only ${CEPH_PACKAGES}`,
-};
 /**
  * Only the network settings become writable, because the other kernel settings are shared with the real host. systemd 258
  * requires cgroup v2, so where both versions are mounted, it gets only the container's own part of the v2 hierarchy.
@@ -95,14 +66,6 @@ fi
 exec /sbin/init`;
 const BOOT_TIMEOUT_MS = 120_000;
 
-const command = (args: readonly string[], options: { readonly timeoutMs?: number; readonly stdin?: string } = {}) =>
-  runCommand(args, { env: childEnv(), timeoutMs: 60_000, ...options });
-const runOrThrow = async (
-  args: readonly string[],
-  options: { readonly timeoutMs?: number; readonly stdin?: string } = {},
-): Promise<string> => expectSuccess(args.join(' '), await command(args, options)).stdout;
-const podman = (...args: readonly string[]) => ['podman', '--runtime', 'runc', '--cgroup-manager', 'cgroupfs', ...args];
-
 /** Returns the reason why systemd hosts cannot run on this host, or null if they can. */
 export const checkSystemdHostsSupport = async (): Promise<string | null> => {
   if (process.platform !== 'linux' || process.getuid?.() !== 0) return 'it needs root';
@@ -115,27 +78,22 @@ export const checkSystemdHostsSupport = async (): Promise<string | null> => {
     : `it needs ${missing.join(', ')}: apt-get install podman runc debootstrap iproute2`;
 };
 
-/**
- * `suite` is the Debian release, such as "bookworm", and defaults to this host's release. `packages` is the directory
- * to mount at /packages. `volumes` lists additional mounts as "SOURCE:TARGET".
- */
-export type HostsOptions = {
-  readonly suite?: string;
+/** A system that already has Quorate, and configures its own network. */
+export type InstalledSystem = {
+  readonly image: string;
+  /** Returns the files that a host gets before its first boot, by their absolute paths. */
+  readonly renderFiles: (host: {
+    readonly name: string;
+    readonly address: string;
+    readonly macAddress: string;
+  }) => Record<string, { readonly text: string; readonly mode: number }>;
+};
+
+/** `packages` is the directory to mount at /packages. `volumes` lists additional mounts as "SOURCE:TARGET". */
+export type HostsOptions = ImageOptions & {
+  readonly installed?: InstalledSystem;
   readonly packages?: string;
   readonly volumes?: readonly string[];
-  /**
-   * Installs QEMU and allows systemd to mount file systems. Without that permission, systemd skips the file system part
-   * of a unit's sandbox.
-   */
-  readonly areNodes?: boolean;
-  /** Installs what file restore requires: libguestfs and a kernel package. */
-  readonly hasLibguestfs?: boolean;
-  /** Installs Network UPS Tools. */
-  readonly hasNut?: boolean;
-  /** Runs systemd-networkd and systemd-resolved. No file configures eth0, which still gets its address from outside. */
-  readonly hasNetworkd?: boolean;
-  /** Downloads Ceph's packages into apt's cache, and installs none of them. */
-  readonly hasCephPackages?: boolean;
   /** The size in bytes of each empty disk that every host gets. A host cannot open any other block device. */
   readonly diskSizes?: readonly number[];
 };
@@ -146,13 +104,8 @@ export const createSystemdHosts = async (
   log: (line: string) => void,
   options: HostsOptions = {},
 ): Promise<SystemdHosts> => {
-  const { areNodes = false } = options;
-  const baseImage = await buildHostImage(log, options.suite);
-  const qemuImage = areNodes ? await addLayer(log, baseImage, QEMU_LAYER) : baseImage;
-  const nodeImage = options.hasNut ? await addLayer(log, qemuImage, NUT_LAYER) : qemuImage;
-  const networkImage = options.hasNetworkd ? await addLayer(log, nodeImage, NETWORKD_LAYER) : nodeImage;
-  const cephImage = options.hasCephPackages ? await addLayer(log, networkImage, CEPH_LAYER) : networkImage;
-  const image = options.hasLibguestfs ? await addLayer(log, cephImage, LIBGUESTFS_LAYER) : cephImage;
+  const { areNodes = false, installed } = options;
+  const image = installed?.image ?? (await provideHostImage(log, options));
   const packages = options.packages ?? (await buildPackages(log));
   const prefix = `qs${randomBytes(2).toString('hex')}`;
   const bridgeNamespace = `${prefix}w`;
@@ -177,9 +130,10 @@ export const createSystemdHosts = async (
       for (const sizeBytes of options.diskSizes ?? [])
         disks.push(await loopDisks.add(`host-${number}-disk-${disks.length}`, sizeBytes));
       // Use the same addresses as the documentation.
-      specs.push({ name, bridgeNamespace, image, address: `10.0.0.${number + 10}`, volumes, disks, number, areNodes });
+      const address = `10.0.0.${number + 10}`;
+      specs.push({ name, bridgeNamespace, image, address, volumes, disks, number, areNodes, installed });
     }
-    return { hosts: await Promise.all(specs.map(createHost)), close };
+    return { hosts: await Promise.all(specs.map(createHost)), bridgeNamespace: `/run/netns/${bridgeNamespace}`, close };
   } catch (error) {
     await close();
     throw error;
@@ -195,6 +149,7 @@ type HostSpec = {
   readonly disks: readonly LoopDisk[];
   readonly number: number;
   readonly areNodes: boolean;
+  readonly installed: InstalledSystem | undefined;
 };
 
 /** Creates the host's network namespace, and connects it to the bridge. */
@@ -219,8 +174,20 @@ const allowAsyncIo = (): string => {
   return `seccomp=${file}`;
 };
 
+/** Copies the files into a container that has not started. */
+const addFiles = async ({ name, number, address, installed }: HostSpec): Promise<void> => {
+  const macAddress = (await runOrThrow(['ip', 'netns', 'exec', name, 'cat', '/sys/class/net/eth0/address'])).trim();
+  const root = (await runOrThrow(podman('mount', name))).trim();
+  const files = installed?.renderFiles({ name: `host-${number}`, address, macAddress }) ?? {};
+  for (const [file, { text, mode }] of Object.entries(files)) {
+    mkdirSync(path.dirname(path.join(root, file)), { recursive: true });
+    writeFileSync(path.join(root, file), text, { mode });
+  }
+  await runOrThrow(podman('unmount', name));
+};
+
 const createHost = async (spec: HostSpec): Promise<SystemdHost> => {
-  const { name, bridgeNamespace, image, address, volumes, disks, number, areNodes } = spec;
+  const { name, bridgeNamespace, image, address, volumes, disks, number, areNodes, installed } = spec;
   let initPid = '';
   const runOnHost = (text: string, options = {}) => command(podman('exec', '-i', name, 'sh', '-c', text), options);
   const plugIn = async () => {
@@ -241,13 +208,13 @@ const createHost = async (spec: HostSpec): Promise<SystemdHost> => {
     });
   };
   await connectHost(spec);
-  await plugIn();
+  if (installed === undefined) await plugIn();
   const capabilities = areNodes ? ['--cap-add', 'SYS_ADMIN,SYS_PTRACE,NET_RAW', '--device', '/dev/net/tun'] : [];
   await runOrThrow(
     podman(
       ...[
-        'run',
-        '-d',
+        'create',
+        ...(installed === undefined ? [] : ['--no-hosts', '--dns=none']),
         '--systemd=always',
         ...LIMITS,
         ...capabilities,
@@ -262,6 +229,8 @@ const createHost = async (spec: HostSpec): Promise<SystemdHost> => {
       ...(areNodes ? ['sh', '-c', NODE_INIT] : []),
     ),
   );
+  if (installed !== undefined) await addFiles(spec);
+  await runOrThrow(podman('start', name));
   await waitForBoot();
   // No host reaches a mirror, and apt would wait seven seconds between its attempts for each package.
   await write('/etc/apt/apt.conf.d/90no-retries', 'Acquire::Retries "0";\n');
@@ -309,57 +278,3 @@ const createHost = async (spec: HostSpec): Promise<SystemdHost> => {
 
 /** The installation command from the installation guide. */
 export const INSTALL = 'dpkg -i /packages/quorate*.deb';
-
-/** Builds the Debian host image unless it is cached, which takes less than a minute. Returns the image name. */
-export const buildHostImage = async (log: (line: string) => void, requestedSuite?: string): Promise<string> => {
-  const localSuite = /^VERSION_CODENAME=(\w+)/m.exec(readFileSync('/etc/os-release', 'utf8'))?.[1] ?? 'bookworm';
-  const suite = requestedSuite ?? localSuite;
-  const image = `localhost/quorate-host:${suite}-${createHash('sha256').update(PACKAGES).digest('hex').slice(0, 8)}`;
-  if ((await command(podman('image', 'exists', image))).code === 0) return image;
-  log(`building a host image with Debian ${suite} and systemd (once)`);
-  const mirror = /^'(http\S*?\/)dists\//m.exec(await runOrThrow(['apt-get', 'update', '--print-uris']))?.[1];
-  if (mirror === undefined) throw new Error('apt has no mirror from which to install a host');
-  const root = testDir('systemd-root');
-  // An interrupted debootstrap leaves /proc mounted there.
-  const remove = () => runOrThrow(['rm', '-rf', '--one-file-system', root]).catch(() => undefined);
-  await remove();
-  try {
-    // All Debian releases share the script "sid". Naming it lets debootstrap install a release that it does not know.
-    await runOrThrow(['debootstrap', '--variant=minbase', `--include=${PACKAGES}`, suite, root, mirror, 'sid'], {
-      timeoutMs: 600_000,
-    });
-    for (const unit of ['systemd-udevd.service', 'dev-hugepages.mount', 'sys-kernel-debug.mount']) {
-      const file = path.join(root, 'etc/systemd/system', unit);
-      writeFileSync(file, '');
-    }
-    await runOrThrow(
-      ['sh', '-c', `tar -C "$0" -c . | podman import -q --change 'CMD ["/sbin/init"]' - ${image}`, root],
-      {
-        timeoutMs: 300_000,
-      },
-    );
-  } finally {
-    await remove();
-  }
-  return image;
-};
-
-/** Builds a variant of a host image unless it is cached. Returns the image name. */
-const addLayer = async (log: (line: string) => void, baseImage: string, layer: Layer): Promise<string> => {
-  const image = `${baseImage}-${layer.name}`;
-  if ((await command(podman('image', 'exists', image))).code === 0) return image;
-  log(`adding ${layer.name} to the host image (once)`);
-  const name = `qs${randomBytes(2).toString('hex')}`;
-  // The index of Debian testing expires after a week, and a caching mirror can be older. Its signature is still checked.
-  const update = 'apt-get update -q -o Acquire::Check-Valid-Until=false';
-  const install = `export DEBIAN_FRONTEND=noninteractive && ${update} && ${layer.install}`;
-  try {
-    await runOrThrow(podman('run', ...LIMITS, '--network', 'host', '--name', name, baseImage, 'sh', '-c', install), {
-      timeoutMs: 600_000,
-    });
-    await runOrThrow(podman('commit', '-q', '--change', 'CMD ["/sbin/init"]', name, image), { timeoutMs: 300_000 });
-  } finally {
-    await command(podman('rm', '-f', '-t', '0', name));
-  }
-  return image;
-};

@@ -2,7 +2,7 @@
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { it, onTestFinished } from 'vitest';
 import { startContainerEngine } from '../harness/container-engine';
-import { buildHostImage } from '../harness/systemd-hosts';
+import { buildHostImage } from '../harness/systemd-images';
 import { waitFor } from '../harness/wait-for';
 import { firstLine, WAIT_MS } from './install-steps';
 import { INSTALLATION, log, step, usePackages } from './test-hosts';

@@ -1,10 +1,10 @@
 /** The surroundings of the servers in the installer's test: the image, a LAN with DHCP and an apt repository, and SSH. */
-import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { buildAptRepository } from '../../../scripts/lib/apt-repository.mjs';
 import { createTemporaryKey } from '../../../scripts/lib/signing-key.mjs';
-import { chromiumPath, launchBrowser } from '../harness/browser';
+import { launchBrowserOnLan } from '../harness/browser';
 import { createNamespaces } from '../harness/namespaces';
 import { childEnv, repoRoot, testDir } from '../harness/paths';
 import { createProcessGroup } from '../harness/processes';
@@ -12,6 +12,7 @@ import { createBlankServer, SERVER_TIMEOUT_MS, type ServerSpec } from '../harnes
 import { expectSuccess, runCommand } from '../harness/run-command';
 
 export type InstallerSite = Awaited<ReturnType<typeof createInstallerSite>>;
+type RunOptions = { readonly enter?: readonly string[]; readonly timeoutMs?: number };
 
 const BLOCK = 241;
 export const SUBNET = `10.99.${BLOCK}`;
@@ -19,43 +20,53 @@ export const SUBNET = `10.99.${BLOCK}`;
 export const GATEWAY = `${SUBNET}.200`;
 export const DHCP_LEASE = { macAddress: '52:54:00:77:00:02', address: `${SUBNET}.12` };
 const BUILD_TIMEOUT_MS = 3_600_000;
+const KEY_FILE = 'secret.asc';
 
-const dir = testDir('installer');
-/** `TEST_ISO_DIR` keeps the image and its signing key between runs. The image is built only if it is not there. */
-const imageDir = process.env['TEST_ISO_DIR'] ?? path.join(dir, 'image');
+/** Runs a script in a directory, after the command prefix `enter`. Returns its trimmed output. */
+export const runIn = async (
+  dir: string,
+  script: string,
+  { enter = [], timeoutMs = SERVER_TIMEOUT_MS }: RunOptions = {},
+) => {
+  const command = [...enter, 'sh', '-ec', `cd "$0"; ${script}`, dir];
+  return expectSuccess(script, await runCommand(command, { env: childEnv(), timeoutMs })).stdout.trim();
+};
 
-/** Builds the image, unless `TEST_ISO_DIR` has it, and a repository with its packages. */
-const provideImage = async (run: (script: string, timeoutMs: number) => Promise<string>): Promise<string> => {
-  const name = `quorate-${QUORATE_VERSION}-amd64.iso`;
-  const keyFile = path.join(imageDir, 'secret.asc');
+/**
+ * Builds the image in `dir/image`, with its packages and the secret key of its apt source. `TEST_ISO_DIR` keeps them
+ * between runs, and the image is then built only if it is not there. Returns the path of the image.
+ */
+export const provideImage = async (dir: string): Promise<string> => {
+  const imageDir = process.env['TEST_ISO_DIR'] ?? path.join(dir, 'image');
+  const iso = path.join(imageDir, `quorate-${QUORATE_VERSION}-amd64.iso`);
+  if (existsSync(iso)) return iso;
   mkdirSync(imageDir, { recursive: true });
-  if (!readdirSync(imageDir).includes(name)) {
-    const { secretKey, publicKey } = await createTemporaryKey();
-    writeFileSync(keyFile, secretKey);
-    writeFileSync(path.join(dir, 'public.asc'), publicKey);
-    const repository = `--repository-url http://${GATEWAY}/ --repository-key public.asc`;
-    const script = path.join(repoRoot(), 'scripts/package.mjs');
-    await run(`${process.execPath} ${script} --out ${imageDir} --iso ${repository}`, BUILD_TIMEOUT_MS);
-  }
+  const { secretKey, publicKey } = await createTemporaryKey();
+  writeFileSync(path.join(imageDir, KEY_FILE), secretKey);
+  writeFileSync(path.join(dir, 'public.asc'), publicKey);
+  const script = path.join(repoRoot(), 'scripts/package.mjs');
+  const options = `--out ${imageDir} --iso --repository-url http://${GATEWAY}/ --repository-key public.asc`;
+  await runIn(dir, `${process.execPath} ${script} ${options}`, { timeoutMs: BUILD_TIMEOUT_MS });
+  return iso;
+};
+
+const buildRepository = async (imageDir: string, dir: string): Promise<void> => {
   const debs = readdirSync(imageDir).flatMap((file) => (file.endsWith('.deb') ? path.join(imageDir, file) : []));
-  await buildAptRepository({ debs, dir: path.join(dir, 'apt'), key: { secretKey: readFileSync(keyFile, 'utf8') } });
-  return path.join(imageDir, name);
+  await buildAptRepository({ debs, dir, key: { secretKey: readFileSync(path.join(imageDir, KEY_FILE), 'utf8') } });
 };
 
 /** The directory keeps the consoles' logs until the next run. The caller must call `close`. */
 export const createInstallerSite = async () => {
+  const dir = testDir('installer');
   rmSync(dir, { recursive: true, force: true });
   mkdirSync(dir, { recursive: true });
-  const runWith = async (prefix: readonly string[], script: string, timeoutMs = SERVER_TIMEOUT_MS) => {
-    const command = [...prefix, 'sh', '-ec', `cd "$0"; ${script}`, dir];
-    return expectSuccess(script, await runCommand(command, { env: childEnv(), timeoutMs })).stdout.trim();
-  };
-  const iso = await provideImage((script, timeoutMs) => runWith([], script, timeoutMs));
+  const iso = await provideImage(dir);
+  await buildRepository(path.dirname(iso), path.join(dir, 'apt'));
   const group = createProcessGroup();
   const namespaces = await createNamespaces(group, { dir, count: 0, block: BLOCK });
   const enterLan = namespaces.enterOperator;
   /** Runs a script on the LAN, in the test's directory. */
-  const run = (script: string) => runWith(enterLan, script);
+  const run = (script: string) => runIn(dir, script, { enter: enterLan });
   const start = (program: string, args: readonly string[]) =>
     group.start({
       command: [...enterLan, program, ...args],
@@ -92,17 +103,11 @@ export const createInstallerSite = async () => {
       await run('xorriso -as mkisofs -V QUORATE_CFG -R -o settings.iso quorate-install.yaml');
       return path.join(dir, 'settings.iso');
     },
-    /** Launches a browser on the LAN that continues after certificate warnings. */
-    launchBrowser: () => {
-      const wrapper = path.join(dir, 'chromium');
-      const script = `#!/bin/sh\nexec ${enterLan.join(' ')} ${chromiumPath()} --ignore-certificate-errors "$@"\n`;
-      writeFileSync(wrapper, script, { mode: 0o755 });
-      return launchBrowser(wrapper);
-    },
+    launchBrowser: () => launchBrowserOnLan(enterLan, dir),
     close: async (): Promise<void> => {
       await group.killAll();
       await namespaces.close();
-      await runWith([], 'rm -rf image apt */*.raw');
+      await runIn(dir, 'rm -rf image apt */*.raw');
     },
   };
 };

@@ -127,6 +127,7 @@ const filesByNeed = {
   seaweedFs: /object-lock\.e2e/,
   chromium: /installation\/host-updates|release\/installer/,
   iso: /release\/installer/,
+  podman: /release\/installer-journey/,
   docker: /installation\/compose/,
   etcdVersions:
     /(etcd-upgrade|etcd-versions|snapshot-version|\/upgrades?|standbys?|multiple-learners|drills\/restore|documents)\.(e2e|drill)/,
