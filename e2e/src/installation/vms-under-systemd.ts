@@ -143,6 +143,8 @@ export const checkVmsUnderSystemd = async ([replica, agent]: readonly [SystemdHo
   await step('live-migrate a VM to the other host, restart that agent, and migrate the VM back', async () => {
     await quorate(`vm migrate web --node ${agent.name}`);
     const before = await pids();
+    // Starting the replica's unit by mistake must not create a cluster on the node.
+    await agent.runOrThrow('systemctl start quorated && test ! -e /var/lib/quorate/identity.json', WAIT);
     await agent.runOrThrow('systemctl restart quorate-agent', WAIT);
     assertTrue((await pids()) === before, 'the PID of a VM changed');
     await quorate(`vm migrate web --node ${REPLICA_NODE}`);

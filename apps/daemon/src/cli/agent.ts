@@ -31,6 +31,7 @@ import { parseProxySettings } from '@quorate/kit/proxy-settings';
 import { resolvePaths } from '../config/paths';
 import { createConsoleBanner } from '../main/console-banner';
 import { checkFilePermissions } from '../main/file-permissions';
+import { markAsNode } from '../main/node-handover';
 import { readLog } from '../modules/cluster/diagnostics/read-log';
 import { guessDashboardUrl } from '../modules/cluster/supervisor/urls';
 import { enableNetworkService } from './install-network';
@@ -88,6 +89,7 @@ export const runAgent = async (options: AgentOptions): Promise<void> => {
       await ensureDataDir(dataDir);
       await lockAgentDir(context);
       await clearAgentStatus(dir);
+      if (invitation !== null) await markAsNode(resolvePaths(config));
       if (invitation !== null && unit !== 'absent') process.stdout.write(`joining the cluster as node ${name}\n`);
       const joined: NodeIdentity | null =
         invitation === null

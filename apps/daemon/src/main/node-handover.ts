@@ -24,8 +24,11 @@ import { toRestorePaths } from './restore-fresh';
 
 const JOIN_TIMEOUT_MS = 45_000;
 
-/** The file contains the ID of the empty cluster that the host has left. */
+/** The file contains the ID of the empty cluster that the host has left, if it had one. */
 const handoverFile = ({ dataDir }: ReplicaPaths): string => join(dataDir, 'node-handover');
+
+/** Keeps `quorated serve` from creating a cluster on a host that joins as a node and has no replica's data. */
+export const markAsNode = (paths: ReplicaPaths): Promise<void> => writeFileAtomic(handoverFile(paths), '');
 
 /** Obtains the node's identity. Throws the errors of `joinAsNode`, after which this host remains a replica. */
 export const joinReplicaAsNode = async (
