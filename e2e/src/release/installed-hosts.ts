@@ -64,7 +64,9 @@ export const createInstalledHosts = async (count: number) => {
     const printLogs = async (pageText: string): Promise<void> => {
       log(`===== browser\n${pageText}`);
       for (const host of hosts)
-        log(`===== ${host.name}\n${(await host.run("journalctl --unit 'quorate*' --lines 60 --output cat")).stdout}`);
+        log(
+          `===== ${host.name}\n${(await host.run('journalctl -u quorated -u quorate-agent -n 60 --output cat')).stdout}`,
+        );
     };
     return { hosts, browser, printLogs, close };
   } catch (error) {
