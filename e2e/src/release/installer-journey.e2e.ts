@@ -185,13 +185,13 @@ describe('servers that were installed from the image', { timeout: 3 * TIMEOUT_MS
     await waitForNodes(3);
 
     await open('/storage');
+    const oldDisk = page.getByRole('row', { name: getHost(2).disks[0]?.id ?? '' });
+    await oldDisk.waitFor();
     await saveScreenshot(page, 'journey-degraded');
     await press('Add disks…');
     await eraseDisks([blank], 'Erase and add');
     await waitForText(getStorage(), 'All data has three copies.');
-    await getStorage()
-      .getByText(getHost(2).disks[0]?.id ?? '')
-      .waitFor({ state: 'hidden' });
+    await oldDisk.waitFor({ state: 'hidden' });
     await saveScreenshot(page, 'journey-healthy');
     await waitForRedundancy();
     await saveScreenshot(page, 'journey-overview');

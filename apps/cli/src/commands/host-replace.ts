@@ -68,7 +68,7 @@ const formatVms = (vms: readonly ReplacedVm[], { terminal }: Session): string =>
 
 const formatPlan = (plan: HostReplacementPlan, session: Session): string =>
   [
-    `A new host takes over the name ${plan.name} and the role of ${describeReplacedRoles(plan)}.\n`,
+    `A new host takes over the name ${plan.name} and its role as ${describeReplacedRoles(plan)}.\n`,
     plan.isInProgress ? 'This continues an earlier replacement, whose invitation is revoked.\n' : '',
     'The old host is removed now, and can never rejoin. It must be off, and must stay off.\n',
     formatVms(plan.vms, session),

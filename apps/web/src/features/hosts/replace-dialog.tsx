@@ -93,8 +93,8 @@ const PlanDialog = ({ name, ...props }: Props & { readonly onDone: (started: Sta
       {plan && (
         <>
           <p>
-            A new host takes over the name and the role of {describeReplacedRoles(plan)}. The old host is removed now,
-            and can never rejoin.{plan.isInProgress && ' The earlier invitation is revoked.'}
+            A new host takes over the name {name} and its role as {describeReplacedRoles(plan)}. The old host is removed
+            now, and can never rejoin.{plan.isInProgress && ' The earlier invitation is revoked.'}
           </p>
           <ReplacedVms vms={plan.vms} />
           {plan.warnings.map((warning) => (

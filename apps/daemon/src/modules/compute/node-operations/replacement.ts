@@ -158,8 +158,8 @@ const listWarnings = async (deps: Deps, name: string, signal: AbortSignal): Prom
   if (backups.length > 0)
     warnings.push(`The host stores ${pluralize(backups.length, 'VM backup')} of ${backedUp}, which will be unlisted.`);
   if (images.length > 0) warnings.push(`The host may have the only copy of these images: ${formatNames(images)}.`);
-  if (own.length > 0)
-    warnings.push(`The new host needs the storage of these pools: ${formatNames(own.map(({ place }) => place.name))}.`);
+  const mounted = own.flatMap(({ place }) => (place.type === 'dir' ? place.name : []));
+  if (mounted.length > 0) warnings.push(`The new host needs the storage of these pools: ${formatNames(mounted)}.`);
   if (own.some(({ isShared }) => isShared)) warnings.push(REVOKE_EXPORT_NOTICE);
   return warnings;
 };

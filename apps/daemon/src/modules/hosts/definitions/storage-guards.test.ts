@@ -105,6 +105,6 @@ it('rejects the wipe of a disk of Ceph unless all data is available without it',
 
 it('names the remaining step of a replacement only for a storage host', async () => {
   const { listReplacementWarnings } = createGuards(withoutN3);
-  expect(await listReplacementWarnings('n3', signal)).toEqual([expect.stringContaining('replace-disk')]);
+  expect(await listReplacementWarnings('n3', signal)).toEqual([expect.stringContaining('add-disk')]);
   expect(await listReplacementWarnings('n4', signal)).toEqual([]);
 });

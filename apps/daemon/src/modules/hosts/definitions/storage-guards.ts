@@ -110,7 +110,7 @@ export const createStorageGuards = (deps: GuardsDeps) => ({
       : found?.record.hosts.includes(name);
     return hasLostDisks
       ? [
-          `The old host had disks of replicated storage, and the replacement does not restore them. When the new host has joined, run "quorate storage replace-disk" for each of them. "quorate storage status" lists the disks.`,
+          `The old host had disks of replicated storage, and the replacement does not restore them. Afterward, add the new host's disks on the Storage page, or with "quorate storage add-disk".`,
         ]
       : [];
   },
