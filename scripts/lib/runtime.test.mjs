@@ -171,3 +171,9 @@ describe('the preinst script of quorate-runtime', () => {
     ).toBe(status);
   });
 });
+
+// In one transaction, a unit stays down until the units that are ordered before it have restarted.
+it.each(['debian/quorate.postinst', 'install.sh'])('%s restarts one unit at a time', (file) => {
+  const commands = readFileSync(join(root, 'deploy', file), 'utf8').match(/systemctl (try-)?restart .*/g);
+  expect(commands.filter((command) => command.match(/quorate/g).length > 1)).toEqual([]);
+});

@@ -11,9 +11,13 @@ import {
 /** The timeout of a test, which may have to build images first. Each step has its own timeout. */
 export const INSTALLATION = { timeout: 3_600_000 };
 
-/** A script that adds a package to the repository /repo. Its arguments are the name, version and `postinst` command. */
+/**
+ * A script that adds a package to the repository /repo. Its arguments are the name, the version, the `postinst` command
+ * and optionally the dependencies.
+ */
 export const PUBLISH = `set -e; cd /repo; mkdir -p build/DEBIAN; chmod 755 build build/DEBIAN
 printf 'Package: %s\\nVersion: %s\\nArchitecture: all\\nMaintainer: Test <test@example.org>\\nDescription: test\\n' $1 $2 > build/DEBIAN/control
+[ -z "$4" ] || echo "Depends: $4" >> build/DEBIAN/control
 printf '#!/bin/sh\\n%s\\n' "$3" > build/DEBIAN/postinst; chmod 755 build/DEBIAN/postinst
 dpkg-deb --build build $1.deb > /dev/null
 for file in *.deb; do

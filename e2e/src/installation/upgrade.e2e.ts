@@ -21,11 +21,16 @@ const VM_PID = "systemctl show --property MainPID --value 'quorate-vm-*' | grep 
 const getPackages = usePackages();
 const onAll = (hosts: Hosts, command: string) =>
   Promise.all(hosts.map(async (host) => (await host.runOrThrow(command, WAIT)).trim()));
+const expectFailure = (result: unknown, text: string): void =>
+  expect(result).toMatchObject({ code: 69, stdout: expect.stringContaining(text) });
 
 const checkFailedSource = async (hosts: Hosts): Promise<string> => {
   const [replica, node] = hosts;
   await node.write('/etc/apt/sources.list.d/down.list', 'deb http://127.0.0.1:9/ stable main\n');
-  const stdout = await replica.runOrThrow(`quorate host install-updates ${node.name} --yes`, WAIT);
+  await node.runOrThrow('mv /etc/apt/sources.list /root');
+  expectFailure(await replica.run(`quorate host install-updates ${node.name} --yes`, WAIT), 'No package source');
+  await node.runOrThrow('mv /root/sources.list /etc/apt');
+  const stdout = await replica.runOrThrow('quorate host resume', WAIT);
   expect(stdout).toMatch(/Updates may be missing.*127\.0\.0\.1:9/);
   await replica.runOrThrow('sh /repo/publish demo 2 true');
   await replica.runOrThrow(`quorate host install-updates ${node.name} --yes --no-wait`, WAIT);
@@ -41,20 +46,20 @@ const checkFailedSource = async (hosts: Hosts): Promise<string> => {
 
 const checkUpgrade = async (hosts: Hosts): Promise<string> => {
   const [replica, node] = hosts;
+  await replica.runOrThrow('sh /repo/publish demo 3 true');
   const offers = await replica.runOrThrow('quorate host check-updates', WAIT);
   expect(offers.split(`Quorate ${NEXT_VERSION} available`)).toHaveLength(3);
   for (const host of [REPLICA_NODE, node.name])
     await replica.runOrThrow(`quorate vm create on-${host} --image tiny --memory 16M --node ${host}`, WAIT);
   const pids = await onAll(hosts, VM_PID);
 
-  await node.runOrThrow('touch /broken');
-  const failed = await replica.run('quorate host upgrade --yes', WAIT);
-  expect(failed).toMatchObject({
-    code: 69,
-    stdout: expect.stringContaining('error processing package quorate-appliance'),
-  });
+  expectFailure(await replica.run('quorate host upgrade --yes', WAIT), 'would upgrade or remove other packages: demo.');
+  await node.runOrThrow('dpkg -i /repo/demo.deb && touch /broken');
+  expectFailure(await replica.run('quorate host resume', WAIT), 'error processing package quorate-appliance');
+  await node.runOrThrow('dpkg --unpack /repo/demo.deb');
+  expectFailure(await replica.run('quorate host resume', WAIT), 'other packages has not finished: demo.');
   expect((await replica.runOrThrow(LIST_VERSIONS)).trim()).toBe(QUORATE_VERSION);
-  await node.runOrThrow('rm /broken');
+  await node.runOrThrow('dpkg --configure demo && rm /broken');
   await replica.runOrThrow('quorate host cancel', WAIT);
   const output = await replica.runOrThrow('quorate host upgrade --yes', WAIT);
 
@@ -95,7 +100,7 @@ it('upgrades Quorate, etcd and the nodes with apt while the VMs keep running', I
   await onAll(hosts, "echo 'deb [trusted=yes] file:/repo ./' > /etc/apt/sources.list");
   const etcdDir = path.join(repoRoot(), '.quorate/tools/etcd-versions', NEXT_ETCD);
   await repackDebs(packages, { version: NEXT_VERSION, to: repository, etcdDir });
-  await replica.runOrThrow(`sh /repo/publish quorate-appliance ${NEXT_VERSION} '[ ! -e /broken ]'`, WAIT);
+  await replica.runOrThrow(`sh /repo/publish quorate-appliance ${NEXT_VERSION} '[ ! -e /broken ]' 'demo (>= 3)'`, WAIT);
 
   await step('an unreachable source does not block other updates, which omit Quorate', () => checkFailedSource(hosts));
   await step('an upgrade that failed halfway is completed by repeating it', () => checkUpgrade(hosts));

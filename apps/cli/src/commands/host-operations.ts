@@ -276,7 +276,8 @@ const checkUpdates = async (session: Session, _: object, [name]: readonly string
       continue;
     }
     const lines = items.map(
-      (host) => `${host.name}: ${host.problem ?? (host.report && describeUpdates(host.report.updates))}`,
+      (host) =>
+        `${host.name}: ${host.problem ?? (host.report && describeUpdates(host.report.updates, host.quorateVersion))}`,
     );
     printResult(session, { ...list, items }, () => `${lines.map(sanitizeLine).join('\n')}\n`);
     const failed = items.find(({ report }) => report?.updates.checkError);

@@ -20,7 +20,7 @@ const formatPlannedHost = (host: PlannedHost, { kind }: HostOperationPlan, displ
     `${name}: ${blockers.length === 0 ? 'the safety check passed' : 'not safe'}`,
     ...blockers.map((blocker) => `  ${blocker}`),
     ...warnings.map((warning) => `  Warning: ${warning}`),
-    ...(kind === 'update' && updates ? [`  Updates at the last check: ${describeUpdates(updates)}`] : []),
+    ...(kind === 'update' && updates ? [`  Updates at the last check: ${describeUpdates(updates, null)}`] : []),
     ...(losesQuorum
       ? ['  The cluster has no quorum while this host is down. The API is unavailable until it is back.']
       : []),

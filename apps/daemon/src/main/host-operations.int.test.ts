@@ -117,6 +117,7 @@ describe.skipIf(installedQemu === null)('host operations', { timeout: 120_000 },
     for (const name of ['r0', 'n1'])
       expect(await query(HostSchema, 'hosts.get', { name })).toMatchObject({
         problem: null,
+        quorateVersion: QUORATE_VERSION,
         report: { system: { hostname: name } },
       });
   });

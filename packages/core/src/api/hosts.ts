@@ -11,6 +11,7 @@ export const HostSchema = z.object({
   isReplica: z.boolean(),
   isNode: z.boolean(),
   isOnline: z.boolean(),
+  quorateVersion: z.string().nullable().describe("The version that the host's replica or agent runs, if it is known."),
   problem: z.string().nullable().describe('Why Quorate cannot manage the host now, or null if it can.'),
   report: HostReportSchema.nullable().describe('The last report of the host. It is outdated if `problem` is set.'),
 });

@@ -1,5 +1,6 @@
 /** The pending updates of a host's operating system, and the operations that install them. */
 import { z } from 'zod';
+import { compareNatural } from '../text/natural-order';
 import { HostTextSchema, hostCall } from './call';
 
 export const MAX_LISTED_PACKAGES = 2_000;
@@ -71,28 +72,34 @@ export const updateCalls = {
   runUpdate: hostCall(UpdateRequestSchema, UpdateRunSchema),
 };
 
-/** Summarizes a host's updates for a table, such as "12 pending (3 security), reboot required". */
-export const describeUpdates = (updates: HostUpdates): string => {
+/** Returns true if the host has not installed the release that apt offers, or still runs an older version. */
+export const hasPendingRelease = ({ release }: HostUpdates, runningVersion: string | null): boolean =>
+  release !== undefined &&
+  (!release.isInstalled || (runningVersion !== null && compareNatural(runningVersion, release.version) < 0));
+
+/**
+ * Summarizes a host's updates for a table, such as "12 pending (3 security), reboot required".
+ *
+ * @param runningVersion - The version of Quorate that runs on the host, or null if it is unknown.
+ */
+export const describeUpdates = (updates: HostUpdates, runningVersion: string | null): string => {
   const { checkError, isBusy, rebootReason, release } = updates;
   if (isBusy) return 'apt is running';
+  const runsOtherVersion = release?.isInstalled && runningVersion !== null && runningVersion !== release.version;
   return [
-    describePending(updates),
+    describePending(updates, runningVersion),
     ...(checkError ? ['last check failed'] : []),
     ...(rebootReason ? ['reboot required'] : []),
     ...(release?.isInstalled === false ? [`Quorate ${release.version} available`] : []),
+    ...(runsOtherVersion ? [`Quorate ${release.version} installed but ${runningVersion} running`] : []),
   ].join(', ');
 };
 
-const describePending = ({
-  pending,
-  security,
-  readOnlyReason,
-  checkError,
-  checkedAt,
-  release,
-}: HostUpdates): string => {
+const describePending = (updates: HostUpdates, runningVersion: string | null): string => {
+  const { pending, security, readOnlyReason, checkError, checkedAt, release } = updates;
   if (pending > 0) return `${pending} pending${security > 0 ? ` (${security} security)` : ''}`;
   if (readOnlyReason !== null || checkError !== null) return 'unknown';
   if (checkedAt === null) return 'not checked yet';
-  return release?.isInstalled === false ? 'no system updates' : 'up to date';
+  const runsRelease = release === undefined || (release.isInstalled && runningVersion === release.version);
+  return runsRelease ? 'up to date' : 'no system updates';
 };

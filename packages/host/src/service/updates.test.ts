@@ -1,7 +1,11 @@
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { updateCalls } from '@quorate/core/hosts/updates';
 import type { ExecResult } from '@quorate/kit/exec';
-import { describe, expect, it } from 'vitest';
-import { findNewerKernel, parseSimulation, readOfferedRelease } from './updates';
+import { silentLogger } from '@quorate/kit/logger';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { findNewerKernel, parseSimulation, readOfferedRelease, startUpdates } from './updates';
 
 describe('parseSimulation', () => {
   it('lists upgraded and new packages, and marks those of a security repository', () => {
@@ -51,6 +55,29 @@ it('accepts only a version number for the installation of Quorate', () => {
   for (const version of [undefined, '0.6.0 netcat', '0.6.0-', '0.6.*', '0.6.0\n'])
     expect(isValid({ version })).toBe(false);
   expect(isValid({ version: '0.6.0', packages: ['netcat'] })).toBe(false);
+});
+
+it('does not report the previous error for a refresh that finishes during an observation', async () => {
+  const stateDir = await mkdtemp(join(tmpdir(), 'quorate-updates-'));
+  const stop = new AbortController();
+  onTestFinished(() => {
+    stop.abort();
+    return rm(stateDir, { recursive: true });
+  });
+  const errorsFile = join(stateDir, 'updates/refresh-errors');
+  const run = async (file: string) => {
+    if (file === 'systemctl') await rm(errorsFile);
+    return { code: 0, stdout: file === 'systemctl' ? 'ActiveState=inactive' : '' } as ExecResult;
+  };
+  const { observe } = await startUpdates({
+    stateDir,
+    runDir: stateDir,
+    run,
+    logger: silentLogger,
+    signal: stop.signal,
+  });
+  await writeFile(errorsFile, 'E: Failed to fetch');
+  expect(await observe()).toMatchObject({ isBusy: false, checkError: null });
 });
 
 describe('findNewerKernel', () => {

@@ -29,6 +29,7 @@ const QUORATE_PACKAGES = ['quorate', 'quorate-runtime', 'quorate-appliance'];
 export const APT_PREFERENCES = `Package: ${QUORATE_PACKAGES.join(' ')}\nPin: version *\nPin-Priority: -1\n\n`;
 const DPKG_FORMAT = `\${db:Status-Status} \${Package} \${Version}\\n`;
 const ABSENT_PACKAGE = /^(not-installed|config-files) /;
+const QUORATE_PACKAGE = new RegExp(`^(${QUORATE_PACKAGES.join('|')})$`);
 /** What apt offers changes only if one of these paths does. */
 const APT_STATE = ['/var/lib/dpkg/status', '/var/lib/apt/lists', '/etc/apt/preferences', '/etc/apt/preferences.d'];
 const CEPH_CLIENT_PACKAGES = ['ceph-common', 'qemu-block-extra'];
@@ -42,7 +43,7 @@ const KEEP_LOGS_MS = 90 * 24 * HOUR_MS;
  * `install-quorate`. `upgrade` never removes a package, and `--with-new-pkgs` lets it install a new kernel. Changed
  * configuration files are kept.
  */
-const SCRIPT = `export DEBIAN_FRONTEND=noninteractive NEEDRESTART_MODE=l LC_ALL=C.UTF-8
+export const APT_SCRIPT = `export DEBIAN_FRONTEND=noninteractive NEEDRESTART_MODE=l LC_ALL=C.UTF-8
 dir=$(dirname "$2")
 apt() { apt-get -q -y -o DPkg::Lock::Timeout=600 -o DPkg::Use-Pty=0 -o "Dir::Etc::Preferences=$dir/preferences" "$@"; }
 refresh() {
@@ -62,14 +63,41 @@ add() {
   refresh '' "$base"
   apt install --no-install-recommends --no-remove --no-upgrade -o Dpkg::Options::=--force-confold "$@"
 }
+# apt also prints "Hit" or "Get" for a source that it then rejects, for example because of its signature.
+has_fetched_source() {
+  for uri in $(awk '/^(Hit|Get):/ { print $2 }' "$1.log"); do
+    grep '^E:' "$dir/refresh-errors" | grep -qF -e "$uri/" -e "$uri " || return 0
+  done
+  return 1
+}
+# A failed source must not block the updates from the others, but it must not hide missing security updates either.
+download() {
+  if ! refresh "$@"; then
+    has_fetched_source "$2" || { echo 'No package source could be fetched.'; return 1; }
+    if grep -qi '^E:.*security' "$dir/refresh-errors" && ! upgrade --simulate | grep -qE '^(Inst|Conf) '; then
+      echo 'The source of security updates could not be fetched.'; return 1
+    fi
+  fi
+  if is_clean; then upgrade --download-only; fi
+}
+# The host is not drained, so no other installed package may be configured, upgraded or removed.
 # An explicit version overrides the pin. apt rejects a downgrade, a held package and a package that it cannot verify.
 install_quorate() {
-  if ! is_clean && [ -z "$(dpkg --audit ${QUORATE_PACKAGES.join(' ')} 2> /dev/null)" ]; then
-    dpkg --audit; echo 'The installation of other packages has not finished. Update this host first.'; return 1
+  others=$(dpkg-query -W -f '${DPKG_FORMAT}' |
+    awk '!/^installed / && !${ABSENT_PACKAGE} && $2 !~ ${QUORATE_PACKAGE} { printf " %s", $2 }')
+  if [ -n "$others" ]; then
+    echo "The installation of other packages has not finished:$others."
+    echo 'Cancel the upgrade. Then update this host, or run "dpkg --configure -a" during a maintenance.'; return 1
   fi
   dpkg --force-confdef --force-confold --configure -a
   packages=$(dpkg-query -W -f '${DPKG_FORMAT}' ${QUORATE_PACKAGES.join(' ')} 2> /dev/null |
     awk -v version="$1" '!${ABSENT_PACKAGE} { print $2 "=" version }')
+  plan=$(apt install --simulate $packages) || { echo "$plan"; return 1; }
+  others=$(echo "$plan" | awk '/^(Remv |Inst [^ ]+ \\[)/ && $2 !~ ${QUORATE_PACKAGE} { printf " %s", $2 }')
+  if [ -n "$others" ]; then
+    echo "Quorate $1 would upgrade or remove other packages:$others."
+    echo 'Cancel the upgrade, and install the updates of this host first.'; return 1
+  fi
   apt install --no-remove -o Dpkg::Options::=--force-confdef -o Dpkg::Options::=--force-confold $packages
 }
 case "$1" in
@@ -77,8 +105,7 @@ case "$1" in
   install-ceph) add "$2" ${CEPH_PACKAGES.join(' ')} ;;
   install-ceph-client) add "$2" ${CEPH_CLIENT_PACKAGES.join(' ')} ;;
   refresh) refresh "$@" ;;
-  # One unreachable source must not block the updates from the others. The host reports the failed refresh.
-  download) refresh "$@"; if is_clean; then upgrade --download-only; fi ;;
+  download) download "$@" ;;
   install) is_clean || dpkg --force-confdef --force-confold --configure -a; upgrade ;;
 esac >> "$2.log" 2>&1
 echo $? > "$2.new" && sync "$2.new" && mv "$2.new" "$2.exit"
@@ -113,6 +140,8 @@ export const startUpdates = async (context: HostContext) => {
     runUpdate,
   };
   const observe = async (): Promise<HostUpdates> => {
+    // The unit is queried first, so that a report that is not busy has the results of the last run.
+    const { isBusy } = await readUnit(context);
     const errors = await readFileIfExists(join(dir, 'refresh-errors'));
     // If apt fails, the simulation below reports the reason.
     const offered = await findRelease().catch(() => null);
@@ -120,7 +149,7 @@ export const startUpdates = async (context: HostContext) => {
       ...(offered && { release: offered }),
       checkedAt: (await readRefreshedAt())?.toISOString() ?? null,
       checkError: errors === null ? null : (/^E: (.+)/m.exec(errors)?.[1] ?? 'apt-get update failed').slice(0, 256),
-      isBusy: (await readUnit(context)).isBusy,
+      isBusy,
       rebootReason: await findRebootReason(),
     };
     try {
@@ -253,7 +282,7 @@ const advanceRun = async (context: HostContext, dir: string, run: UpdateRequest)
   if (isBusy) return { state: 'waiting', log: '' };
   await removeOldRuns(dir);
   await writePreferences(dir);
-  await writeFileAtomic(join(dir, 'run.sh'), SCRIPT);
+  await writeFileAtomic(join(dir, 'run.sh'), APT_SCRIPT);
   await writeFileAtomic(`${base}.log`, '');
   context.logger.info(run, 'starting apt');
   const args = [action, base, ...(run.action === 'install-quorate' ? [run.version] : [])];

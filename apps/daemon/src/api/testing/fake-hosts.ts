@@ -25,7 +25,7 @@ const getHost = (name: string): Host => {
   const report = exampleHostReport(name);
   if (name !== 'quorate-2') Object.assign(report.updates, { pending: PACKAGES.length, security: 1 });
   if (name !== 'quorate-2') report.updates.release = RELEASE;
-  return { name, isReplica: true, isNode: false, isOnline: true, problem: null, report };
+  return { name, isReplica: true, isNode: false, isOnline: true, quorateVersion: '0.5.0', problem: null, report };
 };
 
 /** An operation stays at its first host. A maintenance holds immediately, and an update of quorate-1 alone fails. */

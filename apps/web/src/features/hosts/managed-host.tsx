@@ -17,7 +17,7 @@ const POLL_MS = 10_000;
 type ManagedHostProps = {
   readonly name: string;
   /** `problem` says why the host cannot be changed now, and is null if it can. */
-  readonly children: (report: HostReport, problem: string | null) => ReactNode;
+  readonly children: (report: HostReport, problem: string | null, quorateVersion: string | null) => ReactNode;
 };
 
 /** Polls the report of a host for one of its tabs, and shows why the report is missing or outdated. */
@@ -39,7 +39,7 @@ export const ManagedHost = ({ name, children }: ManagedHostProps) => {
           {problem}
         </Notice>
       )}
-      {data?.report && children(data.report, problem)}
+      {data?.report && children(data.report, problem, data.quorateVersion)}
     </>
   );
 };

@@ -88,7 +88,7 @@ const HostPlan = ({ host, kind }: { readonly host: PlannedHost; readonly kind: H
     ...(skipReason === null ? [...blockers, ...warnings] : [capitalizeSentence(skipReason)]),
     ...(losesQuorum ? ['The cluster has no quorum while this host is down.'] : []),
     ...(kind === 'update' && updates && skipReason === null
-      ? [`Updates at the last check: ${describeUpdates(updates)}.`]
+      ? [`Updates at the last check: ${describeUpdates(updates, null)}.`]
       : []),
     ...(kind !== 'upgrade' && skipReason === null && blockers.length === 0 && vms.length === 0
       ? ['No VMs run on this host.']

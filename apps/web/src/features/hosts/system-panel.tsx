@@ -1,5 +1,6 @@
 'use client';
 
+import type { Host } from '@quorate/core/api/hosts';
 import type { HostReport } from '@quorate/core/hosts/protocol';
 import { describeUpdates, type PackageUpdate } from '@quorate/core/hosts/updates';
 import { useQuery } from '@tanstack/react-query';
@@ -29,16 +30,16 @@ const COLUMNS: Column<PackageUpdate>[] = [
 /** The tab of a host that shows its operating system and its pending updates. */
 export const SystemPanel = ({ name }: { readonly name: string }) => (
   <ManagedHost name={name}>
-    {(report, problem) => (
+    {(report, problem, quorateVersion) => (
       <>
-        <SystemFacts {...report} />
+        <SystemFacts {...report} quorateVersion={quorateVersion} />
         {problem === null && report.updates.pending > 0 && <PendingUpdates name={name} />}
       </>
     )}
   </ManagedHost>
 );
 
-const SystemFacts = ({ system, updates }: HostReport) => (
+const SystemFacts = ({ system, updates, quorateVersion }: HostReport & Pick<Host, 'quorateVersion'>) => (
   <Panel title="Operating system">
     <dl className="grid grid-cols-2 gap-4 wrap-anywhere md:grid-cols-4">
       <Fact name="System">{system.operatingSystem}</Fact>
@@ -48,7 +49,9 @@ const SystemFacts = ({ system, updates }: HostReport) => (
         <TimeText at={system.bootedAt} />
       </Fact>
       <Fact name="Updates">
-        {updates.readOnlyReason ? capitalizeSentence(updates.readOnlyReason) : capitalize(describeUpdates(updates))}
+        {updates.readOnlyReason
+          ? capitalizeSentence(updates.readOnlyReason)
+          : capitalize(describeUpdates(updates, quorateVersion))}
         {updates.checkError && <span className="block text-xs text-soft">{updates.checkError}</span>}
         {updates.rebootReason && (
           <span className="block text-xs text-soft">{capitalizeSentence(updates.rebootReason)}</span>

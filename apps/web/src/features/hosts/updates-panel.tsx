@@ -1,7 +1,7 @@
 'use client';
 
 import type { Host } from '@quorate/core/api/hosts';
-import { describeUpdates } from '@quorate/core/hosts/updates';
+import { describeUpdates, hasPendingRelease } from '@quorate/core/hosts/updates';
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { useState } from 'react';
 import { LINK_CLASSES } from '../../components/compute-components';
@@ -22,7 +22,7 @@ import { StartOperationDialog } from './operation-dialogs';
 
 const POLL_MS = { busy: 2_000, idle: 10_000 };
 
-const UpdateState = ({ problem, report }: Host) => {
+const UpdateState = ({ problem, report, quorateVersion }: Host) => {
   if (problem !== null || report === null)
     return <span className="text-soft">{capitalizeSentence(problem ?? '')}</span>;
   const { updates } = report;
@@ -30,14 +30,16 @@ const UpdateState = ({ problem, report }: Host) => {
   const needsAction = updates.security > 0 || updates.rebootReason !== null || updates.checkError !== null;
   const isCurrent =
     updates.pending === 0 &&
-    updates.release?.isInstalled !== false &&
+    !hasPendingRelease(updates, quorateVersion) &&
     updates.checkedAt !== null &&
     error === null &&
     !updates.isBusy;
   const calmTone = isCurrent ? 'ok' : 'neutral';
   return (
     <>
-      <StatusLabel tone={needsAction ? 'warning' : calmTone}>{capitalize(describeUpdates(updates))}</StatusLabel>
+      <StatusLabel tone={needsAction ? 'warning' : calmTone}>
+        {capitalize(describeUpdates(updates, quorateVersion))}
+      </StatusLabel>
       {error && <span className="block text-xs text-soft wrap-anywhere">{capitalizeSentence(error)}</span>}
     </>
   );
@@ -96,7 +98,9 @@ export const UpdatesPanel = () => {
       </Panel>
     );
   const lockedReason = disabledReason ?? (data.lock && `The ${data.lock.purpose} has not ended.`);
-  const hasRelease = data.items.some(({ report }) => report?.updates.release?.isInstalled === false);
+  const hasRelease = data.items.some(
+    ({ report, quorateVersion }) => report && hasPendingRelease(report.updates, quorateVersion),
+  );
   const buttons = (
     <>
       <Button size="small" disabledReason={disabledReason} busy={check.isPending} onClick={() => check.mutate({})}>

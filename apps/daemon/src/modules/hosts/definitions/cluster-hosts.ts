@@ -26,6 +26,12 @@ export const joinHosts = (allMembers: readonly Member[], allNodes: readonly Node
   });
 };
 
+/** Returns the version of Quorate that the host's replica or agent runs, or null if it is unknown. */
+export const getRunningVersion = (host: {
+  readonly member: Pick<Member, 'quorateVersion'> | null;
+  readonly node: Pick<NodeInfo, 'quorateVersion'> | null;
+}): string | null => host.member?.quorateVersion ?? host.node?.quorateVersion ?? null;
+
 /** Returns the named host. Throws `NOT_FOUND`. */
 export const findHost = (hosts: readonly ClusterHost[], name: string): ClusterHost => {
   const host = hosts.find((candidate) => candidate.name === name);

@@ -11,7 +11,7 @@ import { createMirror } from '../../../platform/store/mirror';
 import { type Stored, tryDecode } from '../../../platform/store/records';
 import { commit } from '../../../platform/store/txn';
 import type { HostCalls } from '../definitions/calls';
-import { type ClusterHost, findHost, type ListClusterHosts } from '../definitions/cluster-hosts';
+import { type ClusterHost, findHost, getRunningVersion, type ListClusterHosts } from '../definitions/cluster-hosts';
 import type { HostLockStore } from '../definitions/lock';
 import { createReportsStore, type HostRecord } from '../definitions/reports';
 import { findHostProblems } from './problems';
@@ -96,13 +96,15 @@ export const startInventory = (context: InventoryContext, deps: InventoryDeps) =
 };
 export type Inventory = ReturnType<typeof startInventory>;
 
-const describeHost = ({ name, member, node, isOnline }: ClusterHost, observed: Observation | undefined): Host => {
+const describeHost = (host: ClusterHost, observed: Observation | undefined): Host => {
+  const { name, member, node, isOnline } = host;
   const problem = observed === undefined ? NO_SERVICE : (observed.problem?.message ?? null);
   return {
     name,
     isReplica: member !== null,
     isNode: node !== null,
     isOnline,
+    quorateVersion: getRunningVersion(host),
     problem: isOnline ? problem : 'the host is offline',
     report: observed?.report ?? null,
   };

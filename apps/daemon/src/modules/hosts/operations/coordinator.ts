@@ -17,6 +17,7 @@ import {
   createOperationStore,
   describeOperation,
   getCurrentHost,
+  isAtLastHost,
   type OperationRecord,
   toNextHost,
   type Visit,
@@ -25,16 +26,8 @@ import {
 const ACTIVE_INTERVAL_MS = 1_000;
 const IDLE_INTERVAL_MS = 10_000;
 const MAX_MESSAGE_LENGTH = 2_000;
-/** A cancellation takes effect immediately in these steps. In the others, the host must first complete its reboot. */
-const CANCELABLE_STEPS: readonly HostStep[] = [
-  'download',
-  'check',
-  'drain',
-  'prepare',
-  'hold',
-  'install-quorate',
-  'restart-replicas',
-];
+/** A cancellation takes effect immediately in these steps. In the others, the host must first finish. */
+const CANCELABLE_STEPS: readonly HostStep[] = ['download', 'check', 'drain', 'prepare', 'hold', 'restart-replicas'];
 
 type Change = { readonly record: OperationRecord; readonly event?: NewEvent | undefined; readonly also?: Txn };
 
@@ -90,7 +83,7 @@ export const startCoordinator = (deps: OperationsDeps, onRecord: (record: Operat
  * Runs the current step once, and stores its outcome. The write wakes the loop again. `resumedAtMs` is the end of the
  * last cluster shutdown in Unix milliseconds, or 0.
  */
-const advance = async (
+export const advance = async (
   deps: OperationsDeps,
   { found, resumedAtMs }: { readonly found: Stored<OperationRecord>; readonly resumedAtMs: number },
   signal: AbortSignal,
@@ -102,9 +95,7 @@ const advance = async (
   const name = getCurrentHost(record);
   const host = (await deps.listHosts(signal)).find((candidate) => candidate.name === name);
   if (host === undefined) await deps.compute.haSuspension.resume({ holder: getHaHolder(record) }, { signal });
-  const outcome: StepOutcome = host
-    ? await runStep(deps, { record, visit, host, signal })
-    : { kind: 'finish', state: 'skipped', notes: ['The host has left the cluster.'] };
+  const outcome = host ? await runStep(deps, { record, visit, host, signal }) : decideWithoutHost(record);
   const change = applyOutcome(record, { visit, outcome, nowMs: deps.clock.now() });
   if (isDeepStrictEqual(change.record, record)) return;
   await writeOperation(deps, { ...change, expected }, signal);
@@ -112,12 +103,23 @@ const advance = async (
   if (outcome.kind === 'wait') await deps.clock.sleep(ACTIVE_INTERVAL_MS / 2, signal);
 };
 
+/** Skips a host that has left the cluster. An upgrade cannot skip its last host, whose steps restart the replicas. */
+const decideWithoutHost = (record: OperationRecord): StepOutcome => {
+  if (record.kind !== 'upgrade' || record.isCanceled || !isAtLastHost(record))
+    return { kind: 'finish', state: 'skipped', notes: ['The host has left the cluster.'] };
+  const message = 'the host has left the cluster before the replicas were upgraded. Cancel, and upgrade again.';
+  return { kind: 'fail', message };
+};
+
+const isCancelable = ({ record, visit: { step }, host }: StepInput): boolean =>
+  CANCELABLE_STEPS.includes(step) ||
+  (record.kind === 'maintenance' && step === 'verify') ||
+  (record.kind === 'upgrade' && !host.isOnline && step !== 'return');
+
 const runStep = async (deps: OperationsDeps, input: StepInput): Promise<StepOutcome> => {
   const { record, visit, signal } = input;
-  const isWaitingForHost = visit.step === 'verify' && (record.kind === 'maintenance' || record.kind === 'upgrade');
-  if (record.isCanceled && (CANCELABLE_STEPS.includes(visit.step) || isWaitingForHost))
-    return { kind: 'continue', step: 'return' };
-  const { run, timeoutMs } = STEPS[visit.step];
+  if (record.isCanceled && isCancelable(input)) return { kind: 'continue', step: 'return' };
+  const { run, timeoutMs, timeoutHint } = STEPS[visit.step];
   const outcome = await run(deps, input).catch((error: unknown): StepOutcome => {
     signal.throwIfAborted();
     const { message } = toAppError(error);
@@ -126,7 +128,8 @@ const runStep = async (deps: OperationsDeps, input: StepInput): Promise<StepOutc
   });
   const stepAtMs = outcome.changes?.stepAtMs ?? visit.stepAtMs;
   if (outcome.kind !== 'wait' || deps.clock.now() - stepAtMs < timeoutMs) return outcome;
-  return { ...outcome, kind: 'fail', message: `no result after ${formatDuration(timeoutMs)}: ${outcome.detail}` };
+  const message = `no result after ${formatDuration(timeoutMs)}: ${outcome.detail}`;
+  return { ...outcome, kind: 'fail', message: timeoutHint ? `${message}. ${timeoutHint}` : message };
 };
 
 const applyOutcome = (
@@ -158,7 +161,7 @@ const applyOutcome = (
       };
     }
     case 'finish': {
-      // A cancellation during the reboot lets the host finish.
+      // A cancellation during an installation or a reboot lets the host finish.
       const state = record.isCanceled && !visit.isVerified ? ('canceled' as const) : outcome.state;
       const next = toNextHost(
         { ...record, hosts: hosts.map((host) => (host.name === subject ? { ...host, state } : host)) },

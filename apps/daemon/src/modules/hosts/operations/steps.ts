@@ -4,15 +4,19 @@ import { isUp } from '@quorate/core/cluster/member';
 import { downtimeError, listUnconfirmed } from '@quorate/core/compute/downtime';
 import { poolCalls } from '@quorate/core/compute/pool-calls';
 import { toAppError } from '@quorate/core/errors/app-error';
+import { hasPendingRelease } from '@quorate/core/hosts/updates';
 import { withTimeout } from '@quorate/kit/abort';
-import type { ClusterHost } from '../definitions/cluster-hosts';
+import { type ClusterHost, getRunningVersion } from '../definitions/cluster-hosts';
 import { actAs, type OperationsDeps } from './deps';
 import { checkHost } from './plan';
 import type { Step, StepInput, StepOutcome } from './step';
 import { extendDuringRecovery, findMissingDaemons, observeCeph, recover } from './storage-steps';
-import type { OperationRecord } from './store';
+import { isAtLastHost, type OperationRecord } from './store';
 import { restartReplicas } from './upgrade';
 import { drain, returnVms } from './vm-steps';
+
+/** `timeoutHint` is added to the message of a timeout. */
+type StepDefinition = { readonly run: Step; readonly timeoutMs: number; readonly timeoutHint?: string };
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
@@ -55,7 +59,9 @@ const download: Step = async (deps, input) => {
   if (readOnlyReason !== null) return { kind: 'fail', message: readOnlyReason };
   const notes = checkError === null ? [] : [`Updates may be missing, because a package source failed: ${checkError}`];
   if (pending > 0 || rebootReason !== null) return { kind: 'continue', step: 'check', notes };
-  return { kind: 'finish', state: 'skipped', notes: checkError === null ? ['The host is up to date.'] : notes };
+  const isBehind = hasPendingRelease(report.updates, getRunningVersion(input.host));
+  const result = isBehind ? 'The host has no system updates.' : 'The host is up to date.';
+  return { kind: 'finish', state: 'skipped', notes: checkError === null ? [result] : notes };
 };
 
 /** Returns the outcome for a host that must not go down now, or null if it may. */
@@ -206,13 +212,14 @@ const verify: Step = async (deps, input) => {
   await deps.inventory.refresh(input.host.name, input.signal);
   const changes = { isVerified: true };
   if (input.record.kind !== 'upgrade') return { kind: 'continue', step: 'return', changes };
-  const isLast = input.record.hosts.every(({ state }) => state !== 'pending');
-  return isLast ? { kind: 'continue', step: 'restart-replicas' } : { kind: 'finish', state: 'done', changes };
+  if (isAtLastHost(input.record)) return { kind: 'continue', step: 'restart-replicas', changes };
+  return { kind: 'finish', state: 'done', changes };
 };
 
 /** An installation can still be running after its step has failed, for example with a timeout. */
 const isStillInstalling = async ({ calls, clock }: OperationsDeps, { record, visit, host, signal }: StepInput) => {
-  if (record.kind !== 'update' || visit.isVerified || clock.now() - visit.stepAtMs > APT_GRACE_MS) return false;
+  const mayHaveStarted = record.kind === 'upgrade' || (record.kind === 'update' && visit.before !== null);
+  if (!mayHaveStarted || visit.isVerified || clock.now() - visit.stepAtMs > APT_GRACE_MS) return false;
   const report = await calls(host.name)
     .call('observe', {}, signal)
     .catch(() => null);
@@ -239,10 +246,10 @@ const returnHost: Step = async (deps, input) => {
     before?.cephDaemons?.length || before?.isCephUnknown
       ? ({ kind: 'continue', step: 'recover' } as const)
       : ({ kind: 'finish', state: 'done' } as const);
+  if (await isStillInstalling(deps, input)) return APT_IS_RUNNING;
   if (before === null) return done;
   const { nodes } = deps.compute.services;
   const context = actAs(record.startedBy, signal);
-  if (await isStillInstalling(deps, input)) return APT_IS_RUNNING;
   await deps.compute.haSuspension.resume({ holder: getHaHolder(record) }, context);
   await unmarkReplica(deps, input);
   if (host.node === null) return done;
@@ -262,7 +269,7 @@ const returnHost: Step = async (deps, input) => {
 };
 
 /** The steps with the time after which each one fails. A migration of large local disks can take hours. */
-export const STEPS: Readonly<Record<HostStep, { readonly run: Step; readonly timeoutMs: number }>> = {
+export const STEPS: Readonly<Record<HostStep, StepDefinition>> = {
   download: { run: download, timeoutMs: 2 * HOUR_MS },
   check: { run: check, timeoutMs: 10 * MINUTE_MS },
   drain: { run: drain, timeoutMs: 24 * HOUR_MS },
@@ -274,5 +281,10 @@ export const STEPS: Readonly<Record<HostStep, { readonly run: Step; readonly tim
   verify: { run: verify, timeoutMs: 10 * MINUTE_MS },
   return: { run: returnHost, timeoutMs: 24 * HOUR_MS },
   recover: { run: recover, timeoutMs: Number.POSITIVE_INFINITY },
-  'restart-replicas': { run: restartReplicas, timeoutMs: Number.POSITIVE_INFINITY },
+  'restart-replicas': {
+    run: restartReplicas,
+    timeoutMs: 30 * MINUTE_MS,
+    timeoutHint:
+      'If a replica does not start, read its log with "journalctl -u quorated". Do not restart or reboot the other replicas, because they would start the same release and the cluster could lose its quorum.',
+  },
 };

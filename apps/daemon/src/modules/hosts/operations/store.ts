@@ -45,6 +45,8 @@ const VisitSchema = z.object({
   /** The boot that the step `reboot` ends. */
   bootId: z.string().nullable(),
   isVerified: z.boolean(),
+  /** The most steps of the rolling upgrade that `restart-replicas` has seen completed. */
+  restartProgress: z.number().int().optional(),
 });
 export type Visit = z.infer<typeof VisitSchema>;
 
@@ -79,6 +81,8 @@ export const createOperationStore = (etcd: RecordsEtcd) =>
 /** Returns the name of the host that the operation is working on, or an empty string after its end. */
 export const getCurrentHost = ({ hosts }: OperationRecord): string =>
   hosts.find(({ state }) => state === 'current')?.name ?? '';
+
+export const isAtLastHost = ({ hosts }: OperationRecord): boolean => hosts.every(({ state }) => state !== 'pending');
 
 /** Moves the operation to its next pending host, or ends it. The current host must have got another state. */
 export const toNextHost = (record: OperationRecord, nowMs: number): OperationRecord => {

@@ -38,16 +38,22 @@ const listBlockers = (
 
 /** Fakes the rolling upgrade. A test changes `state`. */
 const createDeps = (plan: UpgradePlan) => {
-  const state = { plan, starts: 0, upgrade: null as { id: string; state: string; now: string } | null };
+  const state = { plan, starts: 0, upgrade: null as object | null };
   const start = async (_: unknown, { idempotency }: { idempotency: { seed: () => Buffer } }) => {
     state.starts += 1;
-    state.upgrade = { id: idempotency.seed().toString('hex', 0, 8), state: 'running', now: 'restarting' };
+    const id = idempotency.seed().toString('hex', 0, 8);
+    state.upgrade = { id, state: 'running', now: 'restarting', snapshot: null, rounds: [], replicas: [] };
   };
   const deps = {
+    clock: { now: () => 0 },
     upgrade: { plan: async () => state.plan, status: async () => state, start },
   } as unknown as OperationsDeps;
   const runStep = (attempt = 1) =>
-    restartReplicas(deps, { record: { id: 'a', attempt, version: '0.7.0', startedBy: 'ada' }, signal } as StepInput);
+    restartReplicas(deps, {
+      record: { id: 'a', attempt, version: '0.7.0', startedBy: 'ada' },
+      visit: {},
+      signal,
+    } as StepInput);
   return { deps, state, runStep };
 };
 
@@ -108,6 +114,17 @@ describe('restartReplicas', () => {
     state.plan = createRollingPlan({ quorate: '0.7.0' });
     expect(await runStep(2)).toMatchObject({ kind: 'finish', state: 'done' });
     expect(state.starts).toBe(2);
+  });
+
+  it('finishes after its rolling upgrade, even if a check fails now', async () => {
+    const { state, runStep } = createDeps({ ...createRollingPlan(), rounds: [ROUND], confirm: 'Quorate 0.7.0' });
+    await runStep();
+    Object.assign(state.upgrade ?? {}, { state: 'done' });
+    state.plan = createRollingPlan({ quorate: '0.7.0' });
+    state.plan.replicas.push({ memberId: '2', name: 'replica-2', isLeader: false, programs: null });
+    state.plan.gates.push({ gate: 'members', outcome: 'failed', detail: 'replica-2 is unreachable' });
+    expect(await runStep()).toMatchObject({ kind: 'finish', state: 'done' });
+    expect(await runStep(2)).toEqual({ kind: 'wait', detail: 'replica-2 is unreachable' });
   });
 
   it('starts no upgrade to another version', async () => {

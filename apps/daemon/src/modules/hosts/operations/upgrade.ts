@@ -4,14 +4,16 @@
  */
 import { createHash } from 'node:crypto';
 import type { HostOperationPlan, PlannedHost } from '@quorate/core/api/host-operations';
-import type { UpgradeOptions, UpgradePlan } from '@quorate/core/api/upgrade';
+import type { UpgradeOptions, UpgradePlan, UpgradeStatus } from '@quorate/core/api/upgrade';
 import { toMinorVersion } from '@quorate/core/cluster/etcd-change';
 import { findGateFailure } from '@quorate/core/cluster/upgrade';
 import type { HostUpdates, OfferedRelease } from '@quorate/core/hosts/updates';
 import { compareNatural } from '@quorate/core/text/natural-order';
 import { planRounds } from '@quorate/core/versions/upgrade-rounds';
+import { getRunningVersion } from '../definitions/cluster-hosts';
 import { actAs, type OperationsDeps } from './deps';
-import type { Step } from './step';
+import type { Step, StepOutcome } from './step';
+import type { Visit } from './store';
 
 /** `problem` says why the host's service cannot be used. */
 export type UpgradeCandidate = {
@@ -24,6 +26,8 @@ export type UpgradeCandidate = {
 type RollingPlan = Pick<UpgradePlan, 'gates' | 'replicas' | 'rounds'>;
 
 const ROLLING_UPGRADE_OPTIONS: UpgradeOptions = { etcd: [], downgrade: false, snapshot: true };
+/** Restarting the step's timeout is a write to etcd. */
+const RENEW_MS = 60_000;
 const RUNTIME_ETCD = '/usr/lib/quorate-runtime/bin/etcd';
 const NO_RELEASE = "apt does not offer one release for all of Quorate's packages, or the host does not use them";
 
@@ -74,30 +78,49 @@ export const planHostUpgrade = (candidates: readonly UpgradeCandidate[], rolling
 };
 
 /** Starts the rolling upgrade to the installed release, and waits for its end. Each attempt starts at most one. */
-export const restartReplicas: Step = async (deps, { record, signal }) => {
+export const restartReplicas: Step = async (deps, { record, visit, signal }) => {
   const seed = createHash('sha256').update(`${record.id}-${record.attempt}`).digest();
   const { upgrade } = await deps.upgrade.status(signal);
   const isOwn = upgrade !== null && seed.toString('hex').startsWith(upgrade.id);
-  if (upgrade?.state === 'running' || upgrade?.state === 'paused') return { kind: 'wait', detail: upgrade.now ?? '' };
+  if (upgrade?.state === 'running' || upgrade?.state === 'paused')
+    return waitForUpgrade(upgrade, visit, deps.clock.now());
   if (upgrade?.state === 'stopped' && isOwn)
     return { kind: 'fail', message: `the rolling upgrade stopped: ${upgrade.now}` };
   const { confirm, gates, missing, replicas, rounds } = await deps.upgrade.plan(ROLLING_UPGRADE_OPTIONS, signal);
-  const failure = findGateFailure(gates);
-  if (failure !== null) return { kind: 'wait', detail: failure };
   // A package that was uploaded earlier can add a round to another version.
   const isRequested = rounds.every(({ program, version }) => program === 'etcd' || version === record.version);
-  if (confirm !== null && isRequested && !isOwn) {
+  const needsUpgrade = rounds.length > 0 && isRequested && !isOwn;
+  // A replica that does not respond now has completed the rounds of this attempt's upgrade.
+  const other = replicas.find(({ programs }) => (programs ? programs.quorate.running !== record.version : !isOwn));
+  if (other === undefined && !needsUpgrade) return { kind: 'finish', state: 'done', notes: missing };
+  const failure = findGateFailure(gates);
+  if (failure !== null) return { kind: 'wait', detail: failure };
+  if (confirm !== null && needsUpgrade) {
     const context = { ...actAs(record.startedBy, signal), idempotency: { seed: () => seed, isRetry: false } };
     await deps.upgrade.start({ ...ROLLING_UPGRADE_OPTIONS, confirm }, context);
-    return { kind: 'wait', detail: 'starting the rolling upgrade' };
+    const changes = { restartProgress: 0, stepAtMs: deps.clock.now() };
+    return { kind: 'wait', detail: 'starting the rolling upgrade', changes };
   }
-  const other = replicas.find(({ programs }) => programs?.quorate.running !== record.version);
-  if (other === undefined) return { kind: 'finish', state: 'done', notes: missing };
-  return { kind: 'fail', message: [`${other.name} does not run Quorate ${record.version}.`, ...missing].join(' ') };
+  return { kind: 'fail', message: [`${other?.name} does not run Quorate ${record.version}.`, ...missing].join(' ') };
 };
 
-const getRunningVersion = ({ member, node }: UpgradeCandidate): string | null =>
-  member?.quorateVersion ?? node?.quorateVersion ?? null;
+/**
+ * Restarts the step's timeout while the upgrade is paused, and when it gets further than before. A replica that crashes
+ * repeatedly completes the same step each time, which is no progress.
+ */
+const waitForUpgrade = (upgrade: UpgradeStatus, visit: Visit, nowMs: number): StepOutcome => {
+  const { state, snapshot, rounds, replicas, now } = upgrade;
+  const waiting = { kind: 'wait', detail: now ?? '' } as const;
+  const restartProgress =
+    Number(snapshot !== null) +
+    rounds.filter((round) => round.state === 'done').length * replicas.length +
+    replicas.filter(({ isStepComplete }) => isStepComplete).length;
+  if (restartProgress > (visit.restartProgress ?? 0))
+    return { ...waiting, changes: { restartProgress, stepAtMs: nowMs } };
+  return state === 'paused' && nowMs - visit.stepAtMs >= RENEW_MS
+    ? { ...waiting, changes: { stepAtMs: nowMs } }
+    : waiting;
+};
 
 const findVersionBlocker = (host: UpgradeCandidate, { version, upgradesFrom }: OfferedRelease): string | null => {
   const running = getRunningVersion(host);

@@ -1,0 +1,105 @@
+// Advances an upgrade of one replica against a fake host, a fake rolling upgrade and a clock that the test sets.
+import type { HostStep } from '@quorate/core/api/host-operations';
+import { describe, expect, it } from 'vitest';
+import { advance } from './coordinator';
+import type { OperationsDeps } from './deps';
+import { describeOperation, type OperationRecord } from './store';
+
+const { signal } = new AbortController();
+const MINUTE_MS = 60_000;
+
+const createUpgrade = (step: HostStep, { isCanceled = false } = {}) => {
+  const host = { name: 'r0', member: { phase: 'ready' }, node: null, isOnline: true };
+  const replica = { isStepComplete: false };
+  const rolling = {
+    id: 'a',
+    state: 'running',
+    now: 'r0 is restarting',
+    snapshot: null,
+    rounds: [],
+    replicas: [replica],
+  };
+  const world = { hosts: [host], apt: 'running', nowMs: 0 };
+  let record: OperationRecord = {
+    ...{ v: 1, id: 'a', kind: 'upgrade', version: '0.6.0', attempt: 1, failure: null, isCanceled },
+    ...{ confirmed: [], allowQuorumLoss: false, reason: null, startedBy: 'ada', startedAtMs: 0, endedAtMs: null },
+    hosts: [{ name: 'r0', state: 'current', notes: [] }],
+    visit: { step, stepAtMs: 0, detail: null, before: null, vms: [], drainRounds: 0, bootId: null, isVerified: false },
+  };
+  const txn = async ({ then: [put] }: { readonly then: readonly { readonly value: Buffer }[] }) => {
+    record = JSON.parse(String(put?.value));
+    return { succeeded: true, revision: 1n, gets: [] };
+  };
+  const call = async (name: string) =>
+    name === 'observe' ? { updates: { isBusy: world.apt === 'running' } } : { state: world.apt, log: '' };
+  const deps = {
+    calls: () => ({ call }),
+    clock: { now: () => world.nowMs, sleep: async () => undefined },
+    compute: { forHosts: { listPools: async () => [] }, haSuspension: { resume: async () => undefined } },
+    etcd: { txn, status: async () => ({}) },
+    events: { toPut: async () => ({}) },
+    inventory: { refresh: async () => undefined },
+    listHosts: async () => world.hosts,
+    lock: { planRelease: async () => undefined },
+    upgrade: { status: async () => ({ upgrade: rolling }) },
+  } as unknown as OperationsDeps;
+  /** Runs enough steps for the operation to wait or to end. */
+  const runAt = async (minutes: number) => {
+    world.nowMs = minutes * MINUTE_MS;
+    for (let count = 0; count < 5 && record.failure === null; count += 1)
+      await advance(deps, { found: { value: record, modRevision: 1n } as never, resumedAtMs: 0 }, signal);
+    return describeOperation(record);
+  };
+  return { host, replica, rolling, world, runAt };
+};
+
+describe('a canceled upgrade', () => {
+  it('lets the current host finish its installation, and reports that host as done', async () => {
+    const { world, runAt } = createUpgrade('install-quorate', { isCanceled: true });
+    expect(await runAt(1)).toMatchObject({ state: 'running', isCanceling: true });
+    world.apt = 'succeeded';
+    expect(await runAt(2)).toMatchObject({ state: 'canceled', hosts: [{ state: 'done' }] });
+  });
+
+  it('waits for apt after its step has failed', async () => {
+    const { world, runAt } = createUpgrade('return', { isCanceled: true });
+    expect(await runAt(1)).toMatchObject({ state: 'running', detail: 'waiting for apt to finish' });
+    world.apt = 'failed';
+    expect(await runAt(2)).toMatchObject({ state: 'canceled', hosts: [{ state: 'canceled' }] });
+  });
+
+  it('does not wait for an offline host', async () => {
+    const { host, world, runAt } = createUpgrade('install-quorate', { isCanceled: true });
+    host.isOnline = false;
+    world.apt = 'waiting';
+    expect(await runAt(1)).toMatchObject({ state: 'canceled' });
+  });
+});
+
+it('fails an upgrade whose last host leaves the cluster, until it is canceled', async () => {
+  for (const isCanceled of [false, true]) {
+    const { world, runAt } = createUpgrade('install-quorate', { isCanceled });
+    world.hosts = [];
+    expect(await runAt(1)).toMatchObject({ state: isCanceled ? 'canceled' : 'failed' });
+  }
+});
+
+describe('the restart of the replicas', () => {
+  it('fails 30 minutes after its last progress, even if a replica keeps crashing', async () => {
+    const { replica, runAt } = createUpgrade('restart-replicas');
+    for (const minutes of [20, 30, 40, 49]) {
+      replica.isStepComplete = !replica.isStepComplete;
+      expect(await runAt(minutes)).toMatchObject({ state: 'running' });
+    }
+    expect((await runAt(50)).failure?.message).toMatch(/r0 is restarting.*Do not restart or reboot the other replicas/);
+  });
+
+  it('does not count the time of a pause', async () => {
+    const { rolling, runAt } = createUpgrade('restart-replicas');
+    rolling.state = 'paused';
+    expect(await runAt(100)).toMatchObject({ state: 'running' });
+    rolling.state = 'running';
+    expect(await runAt(129)).toMatchObject({ state: 'running' });
+    expect(await runAt(130)).toMatchObject({ state: 'failed' });
+  });
+});
