@@ -10,6 +10,7 @@ import { runLoop } from '@quorate/kit/loop';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
 import type { StorageReader } from '../definitions/storage';
 import { attachStorage } from './attach';
+import { createConfirmation } from './confirmation';
 import {
   isJobRunning,
   isLeader,
@@ -95,6 +96,7 @@ const startLoops = (deps: StorageDeps, observer: CephObserver) => {
   let hasRecord = false;
   let isObserving = false;
   let failures = 0;
+  const isConfirmed = createConfirmation();
   const publish = async (signal: AbortSignal): Promise<void> => {
     await deps.untilServing(signal);
     const isOpen = gate.isOpen();
@@ -113,7 +115,8 @@ const startLoops = (deps: StorageDeps, observer: CephObserver) => {
     )
       return publishProblems({ ...NO_STORAGE_PROBLEMS, ...poolProblems });
     const view = toCephView(deps, observation, await listNodes(deps, signal));
-    publishProblems({ ...findStorageProblems(view), ...poolProblems });
+    const facts = findStorageProblems(view);
+    if (isConfirmed(facts, deps.clock.monotonic())) publishProblems({ ...facts, ...poolProblems });
   };
   const reconcile = createReconciler(deps, observer);
   // Ceph changes without a write to etcd, so the loops can skip ticks only while there is no record.
