@@ -10,11 +10,12 @@ const keyringDir = '/usr/share/keyrings';
 /**
  * Downloads packages of a Debian suite into `dir` and unpacks them into `target`.
  *
- * @param {{ suite: string, packages: string[], dir: string, target: string, withDependencies?: boolean }} options `dir`
- *   is a scratch directory.
+ * @param {{ suite: string, packages: string[], dir: string, target: string, withDependencies?: boolean,
+ *   mayBeExpired?: boolean }} options `dir` is a scratch directory. `mayBeExpired` accepts a signed index after its
+ *   Valid-Until date, for a caller that checks the version itself.
  * @throws {SetupProblem} if a tool, the keyring or a mirror is missing, or if the download fails
  */
-export async function unpackDebianPackages({ suite, packages, dir, target, withDependencies = false }) {
+export async function unpackDebianPackages({ suite, packages, dir, target, withDependencies, mayBeExpired }) {
   for (const tool of ['apt-get', 'dpkg-deb']) {
     if (which(tool) === undefined) throw new SetupProblem(`${tool} was not found on this system`);
   }
@@ -23,7 +24,8 @@ export async function unpackDebianPackages({ suite, packages, dir, target, withD
   let lastError = '';
   for (const mirror of mirrors) {
     const config = writePrivateState({ dir, mirror, suite, keyring });
-    const update = await capture('apt-get', ['-c', config, '-q', 'update', '-o', 'APT::Update::Error-Mode=any'], {
+    const options = ['APT::Update::Error-Mode=any', ...(mayBeExpired ? ['Acquire::Check-Valid-Until=false'] : [])];
+    const update = await capture('apt-get', ['-c', config, '-q', 'update', ...options.flatMap((it) => ['-o', it])], {
       cwd: dir,
     });
     if (update.status !== 0) {

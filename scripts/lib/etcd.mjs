@@ -72,7 +72,8 @@ export async function findEtcdOnPath({ searchPath = process.env.PATH ?? '', mini
 async function fetchCopy({ log, pinned }) {
   const fromDebian = (dir, target) => {
     log(`downloading etcd from Debian ${suite} into the project directory`);
-    return unpackDebianPackages({ suite, packages: ['etcd-server', 'etcd-client'], dir, target });
+    // The index of Debian testing expires after a week, and a caching mirror can be older.
+    return unpackDebianPackages({ suite, packages: ['etcd-server', 'etcd-client'], dir, target, mayBeExpired: true });
   };
   const fromRelease = async (_dir, target) =>
     cpSync((await pinned({ log })).bin, join(target, 'usr', 'bin'), { recursive: true });
