@@ -15,7 +15,7 @@ beforeAll(async () => {
 
 describe('createClusterCa', () => {
   it('creates a P-256 CA that is valid for ten years and may sign one level of CAs', async () => {
-    const text = await openssl(['x509', '-noout', '-text', '-in', '@ca'], { ca: ca.certPem });
+    const text = await openssl(['x509', '-noout', '-text', '-nameopt', 'oneline', '-in', '@ca'], { ca: ca.certPem });
     expect(text).toContain('ASN1 OID: prime256v1');
     expect(text).toContain('ecdsa-with-SHA256');
     expect(text).toMatch(/Basic Constraints: critical\s+CA:TRUE, pathlen:1/);

@@ -16,9 +16,9 @@ describe('a certificate signing request', () => {
   it('contains the public key and a valid signature', async () => {
     const key = await generateKey();
     const csr = await createCsr(key.keyPem, 'n2');
-    expect(await openssl(['req', '-verify', '-noout', '-subject', '-in', '@csr'], { csr })).toMatch(
-      /verify OK[\s\S]*CN = n2|CN = n2[\s\S]*verify OK/,
-    );
+    expect(
+      await openssl(['req', '-verify', '-noout', '-subject', '-nameopt', 'oneline', '-in', '@csr'], { csr }),
+    ).toMatch(/verify OK[\s\S]*CN = n2|CN = n2[\s\S]*verify OK/);
     expect(await readCsr(csr)).toEqual({
       publicKeyPem: key.publicKeyPem,
       publicKeySha256: publicKeySha256(key.keyPem),

@@ -42,7 +42,7 @@ describe('a leaf from issueLeaf', () => {
 
   it('uses the cluster and generation as the CN of a peer, and the member name otherwise', async () => {
     const subject = async (kind: CertKind) =>
-      openssl(['x509', '-noout', '-subject', '-in', '@leaf'], { leaf: await issue(kind) });
+      openssl(['x509', '-noout', '-subject', '-nameopt', 'oneline', '-in', '@leaf'], { leaf: await issue(kind) });
     expect(await subject('peer')).toContain(
       `CN = quorate-${ca.clusterId}-g3, O = quorate-${ca.clusterId}, OU = peer-g3, UID = n1`,
     );
