@@ -2,9 +2,11 @@
  * The compute side of the replacement of a dead host. The node's record passes to a host that has none of its data. See
  * `../../hosts/replacement/DESIGN.md`.
  */
+
 import type { NodeLinks } from '@quorate/agent/client/links';
 import type { ReplacedVm } from '@quorate/core/api/host-replacements';
 import { VmBackupScanResultSchema } from '@quorate/core/api/vm-backups';
+import { POOL_TYPES } from '@quorate/core/compute/pool-types';
 import { getOwnedVolumes } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
@@ -158,7 +160,7 @@ const listWarnings = async (deps: Deps, name: string, signal: AbortSignal): Prom
   if (backups.length > 0)
     warnings.push(`The host stores ${pluralize(backups.length, 'VM backup')} of ${backedUp}, which will be unlisted.`);
   if (images.length > 0) warnings.push(`The host may have the only copy of these images: ${formatNames(images)}.`);
-  const mounted = own.flatMap(({ place }) => (place.type === 'dir' ? place.name : []));
+  const mounted = own.flatMap(({ place }) => (POOL_TYPES[place.type].capabilities.storesFiles ? place.name : []));
   if (mounted.length > 0) warnings.push(`The new host needs the storage of these pools: ${formatNames(mounted)}.`);
   if (own.some(({ isShared }) => isShared)) warnings.push(REVOKE_EXPORT_NOTICE);
   return warnings;
