@@ -18,12 +18,14 @@ export const networkPrograms = {
   'wireguard-go': 'wireguard-go',
 };
 
-/** The programs that only a few VM tests of `npm test` need. */
+/** The programs that only a few tests of VMs and disks in `npm test` need. */
 export const vmTestPrograms = {
   '/usr/share/OVMF': 'ovmf',
   bindfs: 'bindfs',
   bwrap: 'bubblewrap',
   fusermount: 'fuse3',
+  mke2fs: 'e2fsprogs',
+  python3: 'python3',
   'qemu-ga': 'qemu-guest-agent',
   restic: 'restic',
   swtpm: 'swtpm',
@@ -48,7 +50,6 @@ export const extendedPrograms = {
   keepalived: 'keepalived',
   lzop: 'lzop',
   nginx: 'nginx',
-  python3: 'python3',
   'qemu-system-aarch64': 'qemu-system-arm',
   strace: 'strace',
   xz: 'xz-utils',

@@ -1,3 +1,4 @@
+import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -39,7 +40,8 @@ describe('the choice of disk I/O', () => {
     expect(findIoThreadFailure({ version: '7.2.22' })).toContain('has QEMU 7.2.22');
   });
 
-  it.skipIf(installedQemu === null)('reports that the sandbox of a VM forbids io_uring', async () => {
+  it.skipIf(installedQemu === null)('reports that the sandbox of a VM forbids io_uring', async ({ skip }) => {
+    skip(spawnSync('python3', ['--version']).status !== 0, 'python3 is not installed');
     const parentDir = mkdtempSync(join(tmpdir(), 'quorate-disk-io-'));
     onTestFinished(() => rmSync(parentDir, { recursive: true, force: true }));
     const plain = await createTestLauncher();
