@@ -18,7 +18,7 @@ export const networkPrograms = {
   'wireguard-go': 'wireguard-go',
 };
 
-/** The programs that only a few tests of VMs and disks in `npm test` need. */
+/** The programs that only a few tests of VMs, disks and networks in `npm test` need. */
 export const vmTestPrograms = {
   '/usr/share/OVMF': 'ovmf',
   bindfs: 'bindfs',
@@ -29,6 +29,7 @@ export const vmTestPrograms = {
   'qemu-ga': 'qemu-guest-agent',
   restic: 'restic',
   swtpm: 'swtpm',
+  sysctl: 'procps',
 };
 
 /** The server that the benchmark `peers` compares with Quorate. */
@@ -45,8 +46,10 @@ export const extendedPrograms = {
   '/usr/share/AAVMF': 'qemu-efi-aarch64',
   as: 'binutils',
   caddy: 'caddy',
+  curl: 'curl',
   dhcpcd: 'dhcpcd-base',
   faketime: 'faketime',
+  jq: 'jq',
   keepalived: 'keepalived',
   lzop: 'lzop',
   nginx: 'nginx',
