@@ -1,5 +1,6 @@
 // Tests trials with real files and a simulated kernel. e2e/src/installation/host-network.e2e.ts tests the real one.
 
+import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { type AddressInfo, connect, createServer } from 'node:net';
@@ -113,7 +114,8 @@ it('does not verify a trial that loses a storage server, unless the server was a
   expect((await trials.verify('second')).problems).toEqual([]);
 });
 
-it.runIf(process.platform === 'linux')('finds each server to which the host is connected once', async () => {
+it('finds each server to which the host is connected once', async ({ skip }) => {
+  skip(spawnSync('ss', ['--version']).status !== 0, 'ss is not installed');
   const server = createServer().listen(0, '127.0.0.1');
   await once(server, 'listening');
   const { port } = server.address() as AddressInfo;
