@@ -98,7 +98,7 @@ it('reports crashed VMs in one health check and one alert, and clears the check 
   await expect.poll(() => findCheck('VM_FAILED'), POLL_OPTIONS).toBeUndefined();
 });
 
-it('reports an HA VM of a lost node that no other node can run', async () => {
+it.runIf(installedQemu)('reports an HA VM of a lost node that no other node can run', async () => {
   await putVm('huge', { ha: true, memoryBytes: 2 ** 40 });
   await expect
     .poll(() => findCheck('VM_HA_RESTART_FAILED'), POLL_OPTIONS)

@@ -3,7 +3,7 @@ import { chmodSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createLatch, raceAbort } from '@quorate/kit/abort';
-import { expect, it, onTestFinished } from 'vitest';
+import { beforeEach, expect, it, onTestFinished } from 'vitest';
 import { FILES } from '../arguments';
 import { hasRestoreBacking, RESTORE_BACKING, validateDiskHeader } from '../disk-header';
 import { createDiskTool } from '../disk-tool';
@@ -52,6 +52,8 @@ const createRestore = async () => {
   };
   return { dir, path, content, diskArgs, serve, withDisk, stream, readDisk };
 };
+
+beforeEach(({ skip }) => skip(installedQemu === null, 'QEMU is not installed'));
 
 it('keeps the writes and discards of the guest, and stores a thin disk before QEMU exits', async () => {
   const { path, content, serve, withDisk, stream, readDisk } = await createRestore();
