@@ -71,7 +71,8 @@ const uninstall = async (options: UninstallOptions): Promise<void> => {
   if (existsSync(NETWORK_SERVICE_DIRS.run)) await run('quorated', ['network-service', '--teardown']);
   // Leave the runtime to dpkg if a package installed it.
   const runtime = (await isPackageInstalled('quorate-runtime')) ? [] : [`${PROGRAM_DIR}-runtime`];
-  const pathsToRemove = [...FILES, PROGRAM_DIR, UPGRADES_DIR, NETWORK_SERVICE_DIRS.run, ...runtime];
+  const runDirs = [NETWORK_SERVICE_DIRS.run, HOST_SERVICE_DIRS.run, '/run/quorate-network-wait'];
+  const pathsToRemove = [...FILES, PROGRAM_DIR, UPGRADES_DIR, ...runDirs, ...runtime];
   for (const file of pathsToRemove) await rm(file, { recursive: true, force: true });
   if (options.purge === true) await purge();
   await systemctl('daemon-reload');
