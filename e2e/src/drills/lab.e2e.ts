@@ -139,11 +139,11 @@ describe('the lab', () => {
 
   it('accepts the format of every example in the API reference', { timeout: 180_000 }, async () => {
     const responses = await sendApiExamples(getCluster());
-    // The examples use fake IDs and secrets, so many are rejected. Only two are rejected as malformed: one requires a
-    // browser, and the other has a truncated archive.
+    // The examples use fake IDs and secrets, so many are rejected. Only three are rejected as malformed: one requires a
+    // browser, one requires TLS, and one has a truncated archive.
     const malformed = responses.filter(({ status }) => [0, 400, 405, 415, 500].includes(status));
     expect(malformed).toMatchObject(
-      ['only in a browser', 'not a valid Quorate package'].map((message) => ({
+      ['only in a browser', 'listeners.public.tls is off', 'not a valid Quorate package'].map((message) => ({
         body: expect.stringContaining(message),
       })),
     );

@@ -23,3 +23,17 @@ it('has a valid example for each request that creates or changes a resource', ()
     expect(input?.safeParse({ ...JSON.parse(body), ...(name && { name }) }).error, procedure).toBeUndefined();
   }
 });
+
+it('names every required field in the example of each request', () => {
+  const sections = renderApiReference().split('\n### ');
+  const missing = restOperations().flatMap(({ procedure, rest, input }) => {
+    const section = sections.find((text) => text.startsWith(`${rest.method} ${rest.path}\n`)) ?? '';
+    const example = /^curl .*/m.exec(section)?.[0];
+    if (example === undefined) return [];
+    const required = input?.safeParse({}).error?.issues.flatMap(({ path }) => path.slice(0, 1).map(String)) ?? [];
+    const isNamed = (field: string): boolean =>
+      rest.path.includes(`{${field}}`) || example.includes(`"${field}":`) || example.includes(`${field}=`);
+    return required.filter((field) => !isNamed(field)).map((field) => `${procedure}: ${field}`);
+  });
+  expect(missing).toEqual([]);
+});

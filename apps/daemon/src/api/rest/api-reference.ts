@@ -174,6 +174,8 @@ const VM_ID = '0b5e7c1a-3d2f-4a6b-8c9d-1e2f3a4b5c6d';
 const DISK_SELECTION = '{"id":"S4EWNX0R1","fingerprint":"6d0c1f4b9a2e47d3b85f0c7e1a9d2b64"}';
 const STORAGE_DISK = `{"host":"n1",${DISK_SELECTION.slice(1)}`;
 const HEX_ID = '8e9e05c52164694d';
+const HOST_NETWORK =
+  '{"config":{"interfaces":[{"type":"bridge","name":"br0","ports":["eno1"],"dhcp":true}]},"baseRevision":"4711"}';
 
 /** Example request bodies by procedure, except those that `buildResourceBody` derives. */
 const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
@@ -182,6 +184,17 @@ const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
   'hostDisks.wipe': `{"disks":[${DISK_SELECTION}],"destroy":["lvm"]}`,
   'hostDisks.replace': `{"pool":"fast","disk":${DISK_SELECTION}}`,
   'hostDisks.mountNfs': '{"pool":"nas","source":"nas:/srv/vms"}',
+  'hostNetworks.plan': HOST_NETWORK,
+  'hostNetworks.change': HOST_NETWORK,
+  'hostNetworks.confirm': `{"id":"${HEX_ID}"}`,
+  'hostNetworks.revert': `{"id":"${HEX_ID}"}`,
+  'hostOperations.start': '{"kind":"reboot","name":"n1"}',
+  'hostReplacements.finish': '{"restoreVms":true}',
+  'clusterShutdown.cancel': `{"id":"${HEX_ID}"}`,
+  'setup.status': '{"secret":"qrt_setup_…"}',
+  'setup.join': '{"secret":"qrt_setup_…","invitation":"qri_…"}',
+  'setup.recover':
+    '{"secret":"qrt_setup_…","s3":{"endpoint":"https://s3.example.com","bucket":"acme-quorate","access_key_id":"AKIA…","secret_access_key":"…"},"kit":"…","passphrase":"…","confirm":"old-hosts-are-off"}',
   'storage.plan': '{"disks":[{"host":"n1","id":"S4EWNX0R1"}]}',
   'storage.enable': `{"disks":[${['n1', 'n2', 'n3'].map((host) => STORAGE_DISK.replace('n1', host))}]}`,
   'storage.addDisks': `{"disks":[${STORAGE_DISK}]}`,
@@ -288,6 +301,7 @@ const EXAMPLE_QUERIES: Readonly<Record<string, string>> = {
   [`unmanaged-vms/${VM_ID}`]: `confirm=${VM_ID}`,
   'v1/network-explain': 'from=web1&to=db1&port=5432',
   'disk-pools/fast': `uuid=${VM_ID}`,
+  'host-operation/plan': 'kind=reboot&name=n1',
   'ca/successor': 'of=sha256:…',
   'records/value': 'path=schedules/nightly',
   'records/last-seen': 'path=schedules/nightly',
