@@ -108,14 +108,13 @@ const startLoops = (deps: StorageDeps, observer: CephObserver) => {
     if (failures === 1) return;
     const poolProblems = isOpen ? await findPoolProblems(deps, observation, signal) : {};
     // A running set-up passes through states that would raise alerts.
-    if (
+    const isSilent =
       !observation ||
       !isObserving ||
-      (observation.record.setUp && (await isJobRunning(deps, observation.record, signal)))
-    )
-      return publishProblems({ ...NO_STORAGE_PROBLEMS, ...poolProblems });
-    const view = toCephView(deps, observation, await listNodes(deps, signal));
-    const facts = findStorageProblems(view);
+      (observation.record.setUp && (await isJobRunning(deps, observation.record, signal)));
+    const facts = isSilent
+      ? NO_STORAGE_PROBLEMS
+      : findStorageProblems(toCephView(deps, observation, await listNodes(deps, signal)));
     if (isConfirmed(facts, deps.clock.monotonic())) publishProblems({ ...facts, ...poolProblems });
   };
   const reconcile = createReconciler(deps, observer);
