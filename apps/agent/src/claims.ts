@@ -24,7 +24,7 @@ import type { Launcher } from '@quorate/qemu/launcher';
 import { isAlive } from '@quorate/qemu/process';
 import { type ClaimFiles, NO_DEADLINE_MS, openClaimFiles } from './claim-files';
 import type { AgentContext } from './context';
-import { createArming, getTimeLeftMs, type HeldClaim, isDisarmed, noteFailure } from './held-claim';
+import { awaitsRenewal, createArming, getTimeLeftMs, type HeldClaim, isDisarmed, noteFailure } from './held-claim';
 import type { ClaimedProcess, Claims } from './vms/deps';
 import { sinceBootMs, startWatchdog } from './watchdog';
 
@@ -147,7 +147,13 @@ export const createClaimService = (
     },
   } satisfies Claims;
   const isHeld = (id: string, run: string): boolean => findHeld(id, run) !== undefined;
-  return { ...service, holdWith, isHeld, ...createArming(context.logger, claims, files) };
+  return {
+    ...service,
+    holdWith,
+    isHeld,
+    awaitsRenewal: () => [...claims.values()].some(awaitsRenewal),
+    ...createArming(context.logger, claims, files),
+  };
 };
 export type ClaimService = ReturnType<typeof createClaimService>;
 

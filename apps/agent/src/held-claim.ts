@@ -88,6 +88,10 @@ export const createArming = (logger: Logger, claims: ReadonlyMap<string, HeldCla
 
 export const isDisarmed = ({ deadlineMs }: Pick<ClaimFile, 'deadlineMs'>): boolean => deadlineMs === NO_DEADLINE_MS;
 
+/** Returns true if the process still runs toward the deadline that an earlier agent has set. */
+export const awaitsRenewal = (claim: HeldClaim): boolean =>
+  claim.requestedAtMs === 0 && !isDisarmed(claim) && claim.deadlineMs > sinceBootMs();
+
 /** Returns how long an operation for the claim may take, in milliseconds. */
 export const getTimeLeftMs = (claim: HeldClaim, nowMs: number): number =>
   isDisarmed(claim) ? DISARMED_TIMEOUT_MS : claim.deadlineMs - nowMs;

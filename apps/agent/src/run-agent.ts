@@ -13,6 +13,7 @@ import { QUORATE_VERSION } from '@quorate/core/version';
 import { freeBytes } from '@quorate/host/disk';
 import { localIpv4Networks } from '@quorate/host/local-addresses';
 import { callHostService } from '@quorate/host/service/socket';
+import { lazy } from '@quorate/kit/lazy';
 import { runLoop } from '@quorate/kit/loop';
 import { DIRECT, type ProxySettings } from '@quorate/kit/proxy-settings';
 import type { AgentStatus } from './agent-status';
@@ -25,6 +26,8 @@ import { startServices } from './services';
 import { watchStorageMemory } from './storage-memory';
 
 type BaseContext = Omit<AgentContext, 'callReplica' | 'channels' | 'getHost' | 'handle' | 'isRemoved' | 'serve'>;
+
+const RENEWAL_POLL_MS = 100;
 
 /** Returns the facts about this host that are known before QEMU is probed. */
 export const getHostFacts = (): NodeFacts => ({
@@ -47,6 +50,8 @@ type AgentOptions = {
   readonly readLog?: (query: LogQuery) => ReadLogOutput;
   /** Called after every heartbeat, whether it succeeded or not. */
   readonly onHeartbeat?: (status: AgentStatus) => Promise<void>;
+  /** Called once, when a replica has accepted a heartbeat and the leases of the running HA VMs have been renewed. */
+  readonly onReady?: () => void;
 };
 
 /**
@@ -57,7 +62,7 @@ type AgentOptions = {
  */
 export const startAgent = async (
   context: BaseContext,
-  { config, membership, hostServiceDir = null, proxySettings = DIRECT, readLog, onHeartbeat }: AgentOptions,
+  { config, membership, hostServiceDir = null, proxySettings = DIRECT, readLog, onHeartbeat, onReady }: AgentOptions,
 ): Promise<(urls: readonly string[]) => void> => {
   const { clock, dir, logger, signal } = context;
   const { handle, serve, dispatch } = createDispatcher(context);
@@ -71,18 +76,22 @@ export const startAgent = async (
     output: await callHostService(hostServiceDir, request, call.signal),
   }));
   const hostFacts = getHostFacts();
-  const getServiceFacts = await startServices(
+  const services = await startServices(
     { ...context, handle, serve, callReplica, channels, getHost, isRemoved },
     config,
     { proxySettings, hostServiceDir },
   );
   const getStorageFacts = await watchStorageMemory(context, hostServiceDir);
+  const reportReady = lazy(async () => {
+    while (services.awaitsRenewal()) await clock.sleep(RENEWAL_POLL_MS, signal);
+    onReady?.();
+  });
   let everyMs = config.heartbeat;
   const sendHeartbeat = async (loopSignal: AbortSignal): Promise<void> => {
     const addresses = (await localIpv4Networks()).slice(0, MAX_NODE_ADDRESSES);
     const facts = {
       ...hostFacts,
-      ...getServiceFacts(),
+      ...services.getFacts(),
       ...getStorageFacts(),
       addresses,
       ...(await getForwardingFacts(config)),
@@ -93,6 +102,7 @@ export const startAgent = async (
       await onHeartbeat?.({ qemuVersion: facts.qemuVersion, heartbeatError: toAppError(error).message });
       throw error;
     }
+    reportReady().catch(() => undefined);
     await onHeartbeat?.({ qemuVersion: facts.qemuVersion, heartbeatError: null });
   };
   runLoop({

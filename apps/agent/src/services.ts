@@ -38,14 +38,16 @@ import { registerMigrationLimits } from './vms/migration-slots';
 import { startVmService, type VmService } from './vms/service';
 
 /**
- * Starts the services in dependency order, and returns a function that reads their current facts for a heartbeat. The
- * agent connects to no replica until this has finished.
+ * Starts the services in dependency order. The agent connects to no replica until this has finished.
+ *
+ * @returns `getFacts` reads the current facts for a heartbeat. `awaitsRenewal` says whether the lease of an HA VM has not
+ *   been renewed since the agent started.
  */
 export const startServices = async (
   context: AgentContext,
   config: Config['node'],
   { proxySettings, hostServiceDir }: { readonly proxySettings: ProxySettings; readonly hostServiceDir: string | null },
-): Promise<() => Partial<NodeFacts>> => {
+): Promise<{ readonly getFacts: () => Partial<NodeFacts>; readonly awaitsRenewal: () => boolean }> => {
   const installed = await probeQemu(context.searchPath, context.signal);
   const { qemu, getFailure: getKvmFailure } = await startAccelerator(context, { installed, setting: config.accel });
   if (qemu !== null) await requestServiceInstallation(context, config);
@@ -69,8 +71,9 @@ export const startServices = async (
   });
   const seeds = await startSeedService(context, { img: qemu?.img ?? null, pools });
   const hostWatchdog = await startHostWatchdog(context, { launcher, device: config.watchdog_device });
+  const claimService = createClaimService(context, launcher, hostWatchdog.ensure);
   const { agentId, ...claims } = await startHaSuspension(context, {
-    claims: createClaimService(context, launcher, hostWatchdog.ensure),
+    claims: claimService,
     isDeviceArmed: hostWatchdog.isArmed,
   });
   const recorder = startMetricsRecorder(context);
@@ -106,7 +109,7 @@ export const startServices = async (
   registerMigrationLimits(context, config);
   const hasUnexpectedSharedUser = qemu !== null && launcher.users === null && !config.allow_shared_user;
   const getQemuCapabilities = watchQemuCapabilities(qemu);
-  return () => ({
+  const getFacts = (): Partial<NodeFacts> => ({
     agentId,
     capabilities: [
       ...getQemuCapabilities(),
@@ -127,6 +130,7 @@ export const startServices = async (
     haUnsafePools: pools.watch.listUnsafeForHa(),
     watchdogFailure: hostWatchdog.getFailure(),
   });
+  return { getFacts, awaitsRenewal: claimService.awaitsRenewal };
 };
 
 /** The mount table is read without accessing any mounted file system, so a hung server cannot block this call. */

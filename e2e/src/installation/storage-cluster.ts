@@ -27,6 +27,8 @@ const RBD = `rbd --conf ${CLIENT_CONFIG} --id $(sed -n 's/^\\[client\\.\\(.*\\)]
 /** A replica, node and storage host. `disk` is the ID of its disk in use, and `writer` is the VM that it usually runs. */
 export type Member = { readonly name: string; readonly writer: string; host: SystemdHost; disk: string };
 
+type NamedHost = Pick<Member, 'host' | 'name'>;
+
 /** Calls a tRPC query on a host's admin socket, which costs much less than a command in the container. */
 const query = async (host: SystemdHost, procedure: string, input?: object): Promise<unknown> => {
   const response = await sendHttpRequest(
@@ -49,7 +51,8 @@ export const createApi = (host: SystemdHost) => ({
   readVm: async (name: string) => vmKind.resourceSchema.parse(await query(host, 'vms.get', { name })),
 });
 
-const install = async (members: readonly [Member, ...Member[]]): Promise<void> => {
+/** Installs the packages, and makes each host a voter and a node. */
+export const installCluster = async (members: readonly [NamedHost, ...NamedHost[]]): Promise<void> => {
   const [{ host: first }, ...others] = members;
   await Promise.all(members.map(({ host }) => host.runOrThrow(INSTALL_NODE, WAIT)));
   await first.runOrThrow('systemctl enable --now quorated && quorated node enable', WAIT);
@@ -127,7 +130,7 @@ export const createStorageCluster = async (packages: string, { suite = 'trixie',
     readBlocks,
     waitForWrites,
     waitUntilHealthy,
-    install: () => install(members),
+    install: () => installCluster(members),
     /** Waits for three copies and running guests, and checks every acknowledged write. Returns a summary. */
     verify: async (): Promise<string> => {
       await waitForVoters(members[0].host, 3);

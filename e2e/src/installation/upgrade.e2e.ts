@@ -1,4 +1,4 @@
-/** Upgrades a replica and a node to the next release with apt, from a repository that the test builds. */
+/** Upgrades replicas and nodes to the next release with apt, from a repository that the test builds. */
 import { mkdirSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { QUORATE_VERSION } from '@quorate/core/version';
@@ -7,6 +7,7 @@ import etcdVersions from '../../../scripts/lib/etcd-versions.json' with { type: 
 import { repackDebs } from '../harness/packages';
 import { repoRoot, testDir } from '../harness/paths';
 import type { SystemdHost } from '../harness/systemd-hosts';
+import { createApi, installCluster } from './storage-cluster';
 import { INSTALLATION, PUBLISH, startHosts, step, usePackages } from './test-hosts';
 import { REPLICA_NODE, setUpNodes } from './vms-under-systemd';
 
@@ -19,7 +20,7 @@ const LIST_VERSIONS = "dpkg-query -W 'quorate*' | cut -f 2 | sort -u";
 const VM_PID = "systemctl show --property MainPID --value 'quorate-vm-*' | grep '^[1-9]'";
 
 const getPackages = usePackages();
-const onAll = (hosts: Hosts, command: string) =>
+const onAll = (hosts: readonly SystemdHost[], command: string) =>
   Promise.all(hosts.map(async (host) => (await host.runOrThrow(command, WAIT)).trim()));
 const expectFailure = (result: unknown, text: string): void =>
   expect(result).toMatchObject({ code: 69, stdout: expect.stringContaining(text) });
@@ -77,12 +78,24 @@ const checkUpgrade = async (hosts: Hosts): Promise<string> => {
   return output;
 };
 
-it('upgrades Quorate, etcd and the nodes with apt while the VMs keep running', INSTALLATION, async () => {
-  const repository = testDir('apt-upgrade');
-  const remove = () => rmSync(repository, { recursive: true, force: true });
+/** Creates an empty directory that exists until the test ends. */
+const createDirectory = (name: string): string => {
+  const dir = testDir(name);
+  const remove = () => rmSync(dir, { recursive: true, force: true });
   remove();
   onTestFinished(remove);
-  mkdirSync(repository, { recursive: true });
+  mkdirSync(dir, { recursive: true });
+  return dir;
+};
+
+const addNextRelease = async (hosts: readonly SystemdHost[], repository: string): Promise<void> => {
+  await onAll(hosts, "echo 'deb [trusted=yes] file:/repo ./' > /etc/apt/sources.list");
+  const etcdDir = path.join(repoRoot(), '.quorate/tools/etcd-versions', NEXT_ETCD);
+  await repackDebs(getPackages(), { version: NEXT_VERSION, to: repository, etcdDir });
+};
+
+it('upgrades Quorate, etcd and the nodes with apt while the VMs keep running', INSTALLATION, async () => {
+  const repository = createDirectory('apt-upgrade');
   const packages = getPackages();
   const hosts = (await startHosts(2, {
     suite: 'trixie',
@@ -97,11 +110,40 @@ it('upgrades Quorate, etcd and the nodes with apt while the VMs keep running', I
     `sh /repo/publish demo 1 true && sh /repo/publish quorate-appliance ${QUORATE_VERSION} true`,
   );
   await node.runOrThrow('dpkg -i /repo/*.deb');
-  await onAll(hosts, "echo 'deb [trusted=yes] file:/repo ./' > /etc/apt/sources.list");
-  const etcdDir = path.join(repoRoot(), '.quorate/tools/etcd-versions', NEXT_ETCD);
-  await repackDebs(packages, { version: NEXT_VERSION, to: repository, etcdDir });
+  await addNextRelease(hosts, repository);
   await replica.runOrThrow(`sh /repo/publish quorate-appliance ${NEXT_VERSION} '[ ! -e /broken ]' 'demo (>= 3)'`, WAIT);
 
   await step('an unreachable source does not block other updates, which omit Quorate', () => checkFailedSource(hosts));
   await step('an upgrade that failed halfway is completed by repeating it', () => checkUpgrade(hosts));
+});
+
+it('upgrades three replicas in two rounds while their HA VMs keep running', INSTALLATION, async () => {
+  const repository = createDirectory('apt-upgrade');
+  const volumes = [`${repository}:/repo`, `${createDirectory('apt-upgrade-pool')}:/srv/shared`];
+  const hosts = await startHosts(3, { suite: 'trixie', areNodes: true, packages: getPackages(), volumes });
+  // The founder leads and has the first name, so it ends the first round and starts the second one.
+  const toMember = (index: number) => ({ name: `quorate-${index}`, host: hosts[index] as SystemdHost });
+  const members = [toMember(0), toMember(1), toMember(2)] as const;
+  const { host: first } = members[0];
+  const { quorate, readVm } = createApi(first);
+  await installCluster(members);
+  await quorate(
+    `pool create shared --path /srv/shared --shared ${members.map(({ name }) => `--node ${name}`).join(' ')}`,
+  );
+  for (const { name } of members)
+    await quorate(`vm create on-${name} --image tiny --memory 16M --node ${name} --pool shared --ha`);
+  const pids = await onAll(hosts, VM_PID);
+  await addNextRelease(hosts, repository);
+  await first.write('/repo/publish', PUBLISH);
+  await first.runOrThrow('sh /repo/publish demo 1 true', WAIT);
+  await quorate('host check-updates');
+
+  await step('upgrade', () => quorate('host upgrade --yes'));
+  expect(await quorate('host status')).toMatch(/The cluster backup \S+ was created first/);
+  expect(JSON.parse(await quorate('upgrade status --json')).upgrade).toMatchObject({
+    state: 'done',
+    replicas: Array(3).fill({ quorate: NEXT_VERSION, etcd: NEXT_ETCD }),
+  });
+  expect(await onAll(hosts, VM_PID)).toEqual(pids);
+  for (const { name } of members) expect((await readVm(`on-${name}`)).status.state).toBe('running');
 });

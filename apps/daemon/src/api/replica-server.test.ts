@@ -144,7 +144,7 @@ const fakePort = (overrides: Partial<ReplicaPort> = {}): ReplicaPort => ({
     reclaim: null,
     disks: [],
     etcdData: null,
-    programs: { isServing: true, isQuorateNew: false, restarts: 'exec', failed: null },
+    programs: { isServing: true, awaitsAgent: false, isQuorateNew: false, restarts: 'exec', failed: null },
     time: '2026-01-02T03:04:05Z',
     clusterTime: null,
   }),

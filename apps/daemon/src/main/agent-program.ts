@@ -25,7 +25,7 @@ const startRun = (settings: AgentSettings, { proxyVariables, logOutput }: AgentT
   const stop = new AbortController();
   const replica = createFeed<ReplicaInfo | null>(null);
   runLocalAgent(
-    { settings, replica, signal: stop.signal },
+    { settings, replica, signal: stop.signal, onReady: () => report({ kind: 'ready' }) },
     { logger, proxySettings: parseProxySettings(proxyVariables) },
   ).then(
     () => report({ kind: 'stopped', error: null }),

@@ -34,6 +34,7 @@ export type AgentCommand =
 
 export type AgentReport =
   | { readonly kind: 'log'; readonly line: string; readonly isSevere: boolean }
+  | { readonly kind: 'ready' }
   | { readonly kind: 'serving-repositories' }
   | { readonly kind: 'stopped'; readonly error: PlainError | null };
 
@@ -55,6 +56,7 @@ const REPOSITORY_THREAD_GRACE_MS = 10_000;
 export const createAgentThread = (workerData: AgentThreadData, logTail?: Pick<LogTail, 'add'>): AgentThread => {
   let worker: Worker | null = null;
   let finishRun: (error: AppError | null) => void = () => undefined;
+  let reportReady = (): void => undefined;
   const send = (command: AgentCommand): void => worker?.postMessage(command);
 
   const startWorker = (program: string): Worker => {
@@ -63,6 +65,7 @@ export const createAgentThread = (workerData: AgentThreadData, logTail?: Pick<Lo
     let cause: unknown;
     started.on('message', (report: AgentReport) => {
       if (report.kind === 'log') logTail?.add(report.line, report.isSevere);
+      else if (report.kind === 'ready') reportReady();
       else if (report.kind === 'stopped') finishRun(report.error && fromPlainError(report.error));
     });
     started.on('error', (error) => {
@@ -75,12 +78,13 @@ export const createAgentThread = (workerData: AgentThreadData, logTail?: Pick<Lo
     return started;
   };
 
-  const runAgent: RunAgent = async ({ settings, replica, signal }) => {
+  const runAgent: RunAgent = async ({ settings, replica, signal, onReady }) => {
     // The program is embedded, so a thread that is restarted after an upgrade still runs this version.
     const { program } = await import('./agent-program.ts?program');
     signal.throwIfAborted();
     worker ??= startWorker(program);
     worker.ref();
+    reportReady = onReady;
     const finished = new AbortController();
     const result = new Promise<AppError | null>((resolve) => {
       finishRun = resolve;

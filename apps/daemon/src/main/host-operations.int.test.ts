@@ -233,7 +233,14 @@ describe.skipIf(installedQemu === null)('host operations', { timeout: 120_000 },
       failure: { message: `apt failed to install Quorate ${version}`, log: '' },
     });
     await mutate('hostOperations.resume', { id });
-    await waitForOperation({ state: 'done' });
+    const notes = [expect.stringMatching(/^The cluster backup \S+ was created first/)];
+    await waitForOperation({
+      state: 'done',
+      hosts: [
+        { name: 'n1', state: 'done', notes },
+        { name: 'r0', state: 'done', notes: [] },
+      ],
+    });
     expect(actions.splice(0)).toEqual(['n1', 'r0', 'r0'].map((name) => `install ${version} on ${name}`));
   });
 

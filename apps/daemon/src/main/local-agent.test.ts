@@ -21,7 +21,7 @@ it("gives the agent the replica's new URL after an address change", async () => 
     for await (const info of replica.watch(signal)) urls = info?.replicaUrls;
   };
   const settings = { config: {}, paths: { dataDir }, searchPath: '' } as AgentSettings;
-  const connect = startLocalAgent({ ...settings, logger: silentLogger, runAgent }, { closer, signal: stop.signal });
+  const { connect } = startLocalAgent({ ...settings, logger: silentLogger, runAgent }, { closer, signal: stop.signal });
   const host = { urls: { replica: 'https://192.0.2.1:8443' } };
   const changes = createFeed(0);
   const other = 'https://192.0.2.2:8443';

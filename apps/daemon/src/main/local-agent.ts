@@ -30,6 +30,8 @@ export type AgentRun = {
   readonly settings: AgentSettings;
   readonly replica: Pick<Feed<ReplicaInfo | null>, 'watch'>;
   readonly signal: AbortSignal;
+  /** Called when the agent has connected, and has renewed the leases of its HA VMs. */
+  readonly onReady: () => void;
 };
 
 /** Runs the agent until the signal aborts and the agent has cleaned up. Rejects if the agent fails. */
@@ -45,6 +47,9 @@ type ConnectAgent = (
   changes: AsyncIterable<unknown>,
 ) => Promise<void>;
 
+/** `isReady` is true from `onReady` until that run of the agent ends. */
+export type LocalAgent = { readonly connect: ConnectAgent; readonly isReady: () => boolean };
+
 const RETRY_INTERVAL_MS = 5_000;
 const SHUTDOWN_TIMEOUT_MS = 55_000;
 
@@ -54,7 +59,7 @@ const SHUTDOWN_TIMEOUT_MS = 55_000;
 export const startLocalAgent = (
   options: AgentSettings & { readonly logger: Logger; readonly runAgent: RunAgent },
   run: { readonly closer: Closer; readonly signal: AbortSignal },
-): ConnectAgent => {
+): LocalAgent => {
   const { config, paths, searchPath } = options;
   const logger = options.logger.child({ component: 'agent' });
   const replica = createFeed<ReplicaInfo | null>(null);
@@ -63,13 +68,18 @@ export const startLocalAgent = (
     paths: { caCertFile: paths.caCertFile, dataDir: paths.dataDir, etcdDataDir: paths.etcdDataDir },
     searchPath,
   };
+  let isReady = false;
+  const onReady = (): void => {
+    isReady = true;
+  };
   const runLocked = async (signal: AbortSignal): Promise<void> => {
     const closer = createCloser();
     try {
       // The lock names this process, so a lock that a crashed thread had left behind would never count as stale.
       await lockAgentDir({ dir: getAgentDir(paths.dataDir), closer });
-      await options.runAgent({ settings, replica, signal });
+      await options.runAgent({ settings, replica, signal, onReady });
     } finally {
+      isReady = false;
       for (const { name, error } of await closer.close())
         logger.warn({ step: name, chain: errorChain(error) }, 'a shutdown step failed');
     }
@@ -77,7 +87,7 @@ export const startLocalAgent = (
   const loop = runLoop({ name: 'agent', everyMs: RETRY_INTERVAL_MS, signal: run.signal, logger, run: runLocked });
   run.closer.push('agent', () => loop.done, { deadlineMs: SHUTDOWN_TIMEOUT_MS });
   // The agent learns the replicas' URLs over its connections, so it has none if all replicas get new addresses.
-  return async (info, host, changes) => {
+  const connect: ConnectAgent = async (info, host, changes) => {
     let ownUrl = host.urls.replica;
     replica.set({ ...info, replicaUrls: [ownUrl, ...info.replicaUrls] });
     for await (const _ of changes) {
@@ -86,4 +96,5 @@ export const startLocalAgent = (
       replica.set({ ...info, replicaUrls: [ownUrl, ...info.replicaUrls] });
     }
   };
+  return { connect, isReady: () => isReady };
 };

@@ -150,6 +150,7 @@ type ReplicaContextDeps = {
   readonly unreviewedUndos: UnreviewedUndos;
   readonly closer: Closer;
   readonly runLog: RunLog;
+  readonly awaitsAgent: ServiceContext['awaitsAgent'];
   readonly restart: ServiceContext['restart'];
   readonly beforeStop: ServiceContext['beforeStop'];
   readonly supervisorState: () => SupervisorState | null;
@@ -209,6 +210,7 @@ const createBaseContext = (options: RunOptions, deps: ReplicaContextDeps, source
     generation,
     generationSinceMs,
     isServing: () => runLog.stage() === 'serving',
+    awaitsAgent: deps.awaitsAgent,
     restart: deps.restart,
     beforeStop: deps.beforeStop,
     self: () => ({

@@ -32,7 +32,7 @@ export const runLocalAgent = async (
     const { dataDir, etcdDataDir: etcdDir } = paths;
     const dial = await startAgent(
       { dir: getAgentDir(dataDir), dataDir, etcdDir, searchPath, logger, clock, closer, signal: controller.signal },
-      { config: config.node, membership: createReplicaMembership(run), proxySettings },
+      { config: config.node, membership: createReplicaMembership(run), proxySettings, onReady: run.onReady },
     );
     for await (const replica of run.replica.watch(run.signal)) dial(replica?.replicaUrls ?? []);
   } finally {

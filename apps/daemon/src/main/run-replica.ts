@@ -52,7 +52,7 @@ import { requireDataVolumeMounted } from './data-volume';
 import { isUnchangedSinceCleanShutdown, recordCleanShutdown } from './etcd-data-stamp';
 import { type Host, resolveHost, toInstallPaths, toJoinRequest } from './host';
 import { arePortsFree, type ListenerHandlers, openAdminSocket, openListeners } from './listeners';
-import { startLocalAgent } from './local-agent';
+import { type LocalAgent, startLocalAgent } from './local-agent';
 import { createLocalPort } from './local-endpoints';
 import { prepareBoot } from './prepare-boot';
 import { applyPushedJoin } from './pushed-join-options';
@@ -169,7 +169,7 @@ const startAndServe = async (baseOptions: RunOptions, run: RunContext): Promise<
     { options: baseOptions, handlers, closer },
     { ...createLocalPort(baseOptions, run), addresses: () => handlers.addresses },
   );
-  const notifyAgent = baseOptions.config.node.enabled ? startLocalAgent(baseOptions, run) : null;
+  const agent = baseOptions.config.node.enabled ? startLocalAgent(baseOptions, run) : null;
   // An etcd process left by a killed run still holds the ports and the data, so stop it before anything uses them.
   const orphan = await reapOrphan(paths.etcdDataDir);
   if (orphan.kind === 'ended') baseOptions.logger.warn({ etcdPid: orphan.pid }, 'stopped a leftover etcd process');
@@ -212,7 +212,7 @@ const startAndServe = async (baseOptions: RunOptions, run: RunContext): Promise<
     journal,
     recoveryJournal,
     joinFailureHandler,
-    notifyAgent,
+    agent,
     permissionProblems,
     supervisor: null,
     fence: null,
@@ -234,7 +234,7 @@ type RunState = {
   readonly journal: Journal;
   readonly recoveryJournal: RecoveryJournal;
   readonly joinFailureHandler: JoinFailureHandler;
-  readonly notifyAgent: ReturnType<typeof startLocalAgent> | null;
+  readonly agent: LocalAgent | null;
   readonly permissionProblems: Awaited<ReturnType<typeof watchFilePermissions>>;
   supervisor: EtcdSupervisor | null;
   /** Set if this replica's data was found to differ from the majority's. etcd is then not started. */
@@ -281,7 +281,7 @@ const joinAndServe = async (options: RunOptions, run: RunContext, runState: RunS
   const replicaUrls = cachedMembers.flatMap(({ replicaUrl }) => replicaUrl ?? []);
   const replica = { pkiDir: prepared.pkiDir, generation: prepared.identity.generation, replicaUrls };
   const changes = context.observer.feed.watch(signal);
-  context.undoGate.afterFiltersHeld(() => void runState.notifyAgent?.(replica, host, changes));
+  context.undoGate.afterFiltersHeld(() => void runState.agent?.connect(replica, host, changes));
   // Both checks contact the other replicas. They run concurrently, so that a replica that is down costs only one
   // timeout.
   let staleDataCheck: Promise<void> | null = staleData.check(signal);
@@ -366,6 +366,7 @@ const createContext = async (
     ...run,
     supervisorState: () => runState.supervisor?.state.get() ?? null,
     fence: () => runState.fence,
+    awaitsAgent: () => runState.agent?.isReady() === false,
     lineage: () => ({
       recovered: findRecoveryOfGeneration(runState.recoveryJournal, prepared.identity.generation),
       competingReplicas: generations?.competingReplicas() ?? [],

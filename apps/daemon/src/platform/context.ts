@@ -121,6 +121,11 @@ export type ServiceContext = {
   /** Returns true from the end of startup until the replica stops. */
   readonly isServing: () => boolean;
   /**
+   * Returns true if the replica is also a node, and its agent has not yet connected and renewed the leases of its HA VMs.
+   * Another restart would then use up the same leases.
+   */
+  readonly awaitsAgent: () => boolean;
+  /**
    * Resolves when `isServing` becomes true. After a cluster restore, it resolves earlier, while the restored data is
    * still being reviewed. Rejects with the signal's reason if the signal aborts first.
    */

@@ -20,6 +20,7 @@ export const HOST_STEPS = {
   prepare: 'preparing the replica',
   hold: 'in maintenance',
   install: 'installing updates',
+  'back-up': 'creating a cluster backup',
   'install-quorate': 'installing Quorate',
   reboot: 'rebooting',
   verify: 'verifying the host',

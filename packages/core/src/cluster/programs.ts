@@ -20,6 +20,8 @@ const RESTART_METHODS = ['exec', 'supervisor', 'manual'] as const;
 export const ProgramStatusSchema = z.object({
   /** Whether the replica has finished starting and accepts credentials. */
   isServing: z.boolean(),
+  /** Whether the replica is also a node, whose agent has not connected and renewed its HA leases since it started. */
+  awaitsAgent: z.boolean(),
   /** Whether the installed Quorate release differs from the running release. */
   isQuorateNew: z.boolean(),
   /** How the replica switches to the installed release. */

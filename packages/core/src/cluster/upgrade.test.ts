@@ -60,6 +60,15 @@ describe('planUpgrade', () => {
     });
   });
 
+  it('restarts no replica and ends no round until the agent of the restarted replica has connected', () => {
+    const restarted = member('n2', '3.6.17', { awaitsAgent: true });
+    for (const etcd of ['3.5.36', '3.6.17'])
+      expect(plan([member('n1', etcd), restarted, member('n3', etcd)], { restartingId: '6e32' })).toEqual({
+        kind: 'wait',
+        reason: 'the node agent has not connected on n2; restarts are paused',
+      });
+  });
+
   it('waits until the restarting replica is ready again', () => {
     const restarting = [
       member('n1', '3.5.36'),

@@ -63,6 +63,8 @@ export type UpgradingMember = {
   readonly isReady: boolean;
   /** The member is up, but is not ready because it responds slowly. */
   readonly isSlow?: boolean;
+  /** See `ProgramStatus`. A release whose agent does not work must not reach the other replicas. */
+  readonly awaitsAgent?: boolean;
   readonly isLeader: boolean;
   /** The number of log entries behind the leader, or null if unknown. */
   readonly lagEntries: number | null;
@@ -157,6 +159,8 @@ const findMembershipProblem = (members: readonly UpgradingMember[]): string | nu
   const notReady = members.filter(({ isReady }) => !isReady);
   if (members.length === 0) return 'the member list is not available yet';
   if (notReady.length > 0) return describeNotReady(notReady);
+  const withoutAgent = members.filter(({ awaitsAgent }) => awaitsAgent);
+  if (withoutAgent.length > 0) return `the node agent has not connected on ${formatNames(withoutAgent)}`;
   return learners.length > 0 ? `${formatNames(learners)} ${learners.length === 1 ? 'is' : 'are'} joining` : null;
 };
 

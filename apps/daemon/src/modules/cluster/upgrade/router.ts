@@ -14,7 +14,7 @@ import type { UpgradeApi } from './service';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
-    readonly upgrade: UpgradeApi;
+    readonly upgrade: Omit<UpgradeApi, 'snapshots'>;
   }
 }
 

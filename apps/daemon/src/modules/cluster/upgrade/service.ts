@@ -61,6 +61,7 @@ const TRIAL_TIMEOUT_MS = 180_000;
 
 type UpgradeContext = Pick<
   ServiceContext,
+  | 'awaitsAgent'
   | 'client'
   | 'clock'
   | 'config'
@@ -102,6 +103,7 @@ export const createUpgradeService = (context: UpgradeContext, deps: UpgradeServi
   /** Returns the upgrade-related part of this replica's status. */
   const programStatus = (): ProgramStatus => ({
     isServing: context.isServing() && context.access.getBlockReason() === null,
+    awaitsAgent: context.awaitsAgent(),
     isQuorateNew: program.onDisk().isNew,
     restarts: program.restarts,
     failed: deps.failedUpgrade.now,
@@ -185,6 +187,7 @@ const startUpgrades = (context: UpgradeContext, local: LocalDeps) => {
   startUpgradeLoop(context, { ...local, logger, lead: coordinator.lead, status });
   return {
     plan: coordinator.plan,
+    snapshots: local.snapshots,
     status,
     /**
      * Stores a package, encoded in Base64, for the next upgrade.
@@ -310,6 +313,7 @@ const toUpgradingMember = (
     isStandby: role === 'standby',
     isReady,
     isSlow: phase === 'slow',
+    awaitsAgent: programStatus?.awaitsAgent ?? false,
     isLeader,
     lagEntries,
     programs,

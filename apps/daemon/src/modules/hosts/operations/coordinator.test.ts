@@ -19,7 +19,7 @@ const createUpgrade = (step: HostStep, { isCanceled = false } = {}) => {
     rounds: [],
     replicas: [replica],
   };
-  const world = { hosts: [host], apt: 'running', nowMs: 0 };
+  const world = { hosts: [host], apt: 'running', backup: 'in-progress', nowMs: 0 };
   let record: OperationRecord = {
     ...{ v: 1, id: 'a', kind: 'upgrade', version: '0.6.0', attempt: 1, failure: null, isCanceled },
     ...{ confirmed: [], allowQuorumLoss: false, reason: null, startedBy: 'ada', startedAtMs: 0, endedAtMs: null },
@@ -41,7 +41,13 @@ const createUpgrade = (step: HostStep, { isCanceled = false } = {}) => {
     inventory: { refresh: async () => undefined },
     listHosts: async () => world.hosts,
     lock: { planRelease: async () => undefined },
-    upgrade: { status: async () => ({ upgrade: rolling }) },
+    upgrade: {
+      status: async () => ({ upgrade: rolling }),
+      snapshots: {
+        takeSnapshot: async (key: string) => key,
+        getSnapshotProgress: async (id: string) => ({ state: world.backup, name: id, reason: 'the disk is full' }),
+      },
+    },
   } as unknown as OperationsDeps;
   /** Runs enough steps for the operation to wait or to end. */
   const runAt = async (minutes: number) => {
@@ -50,10 +56,34 @@ const createUpgrade = (step: HostStep, { isCanceled = false } = {}) => {
       await advance(deps, { found: { value: record, modRevision: 1n } as never, resumedAtMs: 0 }, signal);
     return describeOperation(record);
   };
-  return { host, replica, rolling, world, runAt };
+  const resume = (): void => {
+    record = { ...record, failure: null, attempt: record.attempt + 1 };
+  };
+  return { host, replica, rolling, world, runAt, resume };
 };
 
+it('installs nothing until a backup is verified, and repeats a failed backup when it is resumed', async () => {
+  const { world, runAt, resume } = createUpgrade('back-up');
+  expect(await runAt(1)).toMatchObject({ step: 'back-up', detail: 'verifying backup a-1' });
+  world.backup = 'failed';
+  expect(await runAt(2)).toMatchObject({
+    step: 'back-up',
+    failure: { message: 'the backup failed: the disk is full' },
+  });
+  resume();
+  world.backup = 'verified';
+  const notes = ['The cluster backup a-2 was created first.'];
+  expect(await runAt(3)).toMatchObject({ step: 'install-quorate', hosts: [{ notes }] });
+});
+
 describe('a canceled upgrade', () => {
+  it('waits only 30 minutes for an installation that never reports its end', async () => {
+    const { world, runAt } = createUpgrade('install-quorate', { isCanceled: true });
+    world.apt = 'waiting';
+    expect(await runAt(29)).toMatchObject({ state: 'running' });
+    expect(await runAt(31)).toMatchObject({ state: 'canceled' });
+  });
+
   it('lets the current host finish its installation, and reports that host as done', async () => {
     const { world, runAt } = createUpgrade('install-quorate', { isCanceled: true });
     expect(await runAt(1)).toMatchObject({ state: 'running', isCanceling: true });

@@ -12,7 +12,7 @@ import { watchForWakeUps } from '../../../platform/store/wake-watch';
 import { createShutdownStore } from '../../compute/definitions/shutdown';
 import type { OperationsDeps } from './deps';
 import type { StepInput, StepOutcome } from './step';
-import { getHaHolder, STEPS } from './steps';
+import { APT_GRACE_MS, getHaHolder, STEPS } from './steps';
 import {
   createOperationStore,
   describeOperation,
@@ -27,7 +27,15 @@ const ACTIVE_INTERVAL_MS = 1_000;
 const IDLE_INTERVAL_MS = 10_000;
 const MAX_MESSAGE_LENGTH = 2_000;
 /** A cancellation takes effect immediately in these steps. In the others, the host must first finish. */
-const CANCELABLE_STEPS: readonly HostStep[] = ['download', 'check', 'drain', 'prepare', 'hold', 'restart-replicas'];
+const CANCELABLE_STEPS: readonly HostStep[] = [
+  'download',
+  'check',
+  'drain',
+  'prepare',
+  'hold',
+  'back-up',
+  'restart-replicas',
+];
 
 type Change = { readonly record: OperationRecord; readonly event?: NewEvent | undefined; readonly also?: Txn };
 
@@ -111,14 +119,15 @@ const decideWithoutHost = (record: OperationRecord): StepOutcome => {
   return { kind: 'fail', message };
 };
 
-const isCancelable = ({ record, visit: { step }, host }: StepInput): boolean =>
+const isCancelable = ({ record, visit: { step, stepAtMs }, host }: StepInput, nowMs: number): boolean =>
   CANCELABLE_STEPS.includes(step) ||
   (record.kind === 'maintenance' && step === 'verify') ||
+  (step === 'install-quorate' && nowMs - stepAtMs > APT_GRACE_MS) ||
   (record.kind === 'upgrade' && !host.isOnline && step !== 'return');
 
 const runStep = async (deps: OperationsDeps, input: StepInput): Promise<StepOutcome> => {
   const { record, visit, signal } = input;
-  if (record.isCanceled && isCancelable(input)) return { kind: 'continue', step: 'return' };
+  if (record.isCanceled && isCancelable(input, deps.clock.now())) return { kind: 'continue', step: 'return' };
   const { run, timeoutMs, timeoutHint } = STEPS[visit.step];
   const outcome = await run(deps, input).catch((error: unknown): StepOutcome => {
     signal.throwIfAborted();

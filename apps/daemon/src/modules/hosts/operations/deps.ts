@@ -26,7 +26,7 @@ export type OperationsDeps = OperationsContext & {
   readonly lock: HostLockStore;
   readonly storage: StorageReader;
   readonly storageGuards: Pick<StorageGuards, 'findBlockers'>;
-  readonly upgrade: Pick<UpgradeApi, 'plan' | 'start' | 'status'>;
+  readonly upgrade: Pick<UpgradeApi, 'plan' | 'snapshots' | 'start' | 'status'>;
 };
 
 /** Returns the context for a change that an operation makes on behalf of its user. The user's request was audited. */

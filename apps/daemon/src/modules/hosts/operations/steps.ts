@@ -12,7 +12,7 @@ import { checkHost } from './plan';
 import type { Step, StepInput, StepOutcome } from './step';
 import { extendDuringRecovery, findMissingDaemons, observeCeph, recover } from './storage-steps';
 import { isAtLastHost, type OperationRecord } from './store';
-import { restartReplicas } from './upgrade';
+import { backUp, restartReplicas } from './upgrade';
 import { drain, returnVms } from './vm-steps';
 
 /** `timeoutHint` is added to the message of a timeout. */
@@ -25,7 +25,7 @@ const REPLICA_MAINTENANCE_MS = 24 * HOUR_MS;
 const HAND_OVER_MS = 20_000;
 const PROBE_TIMEOUT_MS = 15_000;
 /** A canceled operation waits this long for a run of apt, because a run that hangs must not keep the lock forever. */
-const APT_GRACE_MS = 30 * MINUTE_MS;
+export const APT_GRACE_MS = 30 * MINUTE_MS;
 const MAX_DETAIL_LENGTH = 200;
 
 const APT_IS_RUNNING = { kind: 'wait', detail: 'waiting for apt to finish' } as const;
@@ -276,6 +276,7 @@ export const STEPS: Readonly<Record<HostStep, StepDefinition>> = {
   prepare: { run: prepare, timeoutMs: 10 * MINUTE_MS },
   hold: { run: hold, timeoutMs: Number.POSITIVE_INFINITY },
   install: { run: install, timeoutMs: 2 * HOUR_MS },
+  'back-up': { run: backUp, timeoutMs: 2 * HOUR_MS },
   'install-quorate': { run: installQuorate, timeoutMs: 2 * HOUR_MS },
   reboot: { run: reboot, timeoutMs: 30 * MINUTE_MS },
   verify: { run: verify, timeoutMs: 10 * MINUTE_MS },

@@ -45,6 +45,8 @@ const VisitSchema = z.object({
   /** The boot that the step `reboot` ends. */
   bootId: z.string().nullable(),
   isVerified: z.boolean(),
+  /** The job that `back-up` waits for. */
+  backupJobId: z.string().optional(),
   /** The most steps of the rolling upgrade that `restart-replicas` has seen completed. */
   restartProgress: z.number().int().optional(),
 });
@@ -92,7 +94,8 @@ export const toNextHost = (record: OperationRecord, nowMs: number): OperationRec
     return record.isCanceled && host.state === 'pending' ? { ...host, state: 'canceled' as const } : host;
   });
   if (next === undefined) return { ...record, hosts, visit: null, endedAtMs: nowMs };
-  const step = FIRST_STEPS[record.kind];
+  const needsBackup = record.kind === 'upgrade' && hosts.every(({ state }) => state !== 'done');
+  const step = needsBackup ? 'back-up' : FIRST_STEPS[record.kind];
   const initial = { detail: null, before: null, vms: [], drainRounds: 0, bootId: null, isVerified: false };
   return { ...record, hosts, visit: { ...initial, step, stepAtMs: nowMs } };
 };

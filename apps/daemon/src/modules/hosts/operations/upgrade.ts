@@ -1,6 +1,6 @@
 /**
- * Plans the upgrade of Quorate from the hosts' package sources, and runs its last step, the rolling upgrade of the
- * replicas. See "Upgrades of Quorate" in ../DESIGN.md.
+ * Plans the upgrade of Quorate from the hosts' package sources, and runs its first and last steps: the cluster backup,
+ * and the rolling upgrade of the replicas. See "Upgrades of Quorate" in ../DESIGN.md.
  */
 import { createHash } from 'node:crypto';
 import type { HostOperationPlan, PlannedHost } from '@quorate/core/api/host-operations';
@@ -75,6 +75,22 @@ export const planHostUpgrade = (candidates: readonly UpgradeCandidate[], rolling
   if (rolling.rounds.length === 0 && candidates.every(isCurrent))
     last?.blockers.push(`No release newer than Quorate ${release?.version} is known. Check for updates first.`);
   return { kind: 'upgrade', ...(release && { version: release.version }), hosts };
+};
+
+/**
+ * Creates and verifies a cluster backup before any package is installed. A replica that reboots after its installation
+ * starts the new release, without waiting for the backup of the rolling upgrade.
+ */
+export const backUp: Step = async ({ upgrade: { snapshots } }, { record, visit, signal }) => {
+  if (visit.backupJobId === undefined) {
+    const backupJobId = await snapshots.takeSnapshot(`${record.id}-${record.attempt}`, signal);
+    return { kind: 'wait', detail: '', changes: { backupJobId } };
+  }
+  const { state, name, reason } = await snapshots.getSnapshotProgress(visit.backupJobId, signal);
+  if (state === 'failed')
+    return { kind: 'fail', message: `the backup failed: ${reason}`, changes: { backupJobId: undefined } };
+  if (state === 'in-progress') return { kind: 'wait', detail: name === null ? '' : `verifying backup ${name}` };
+  return { kind: 'continue', step: 'install-quorate', notes: [`The cluster backup ${name} was created first.`] };
 };
 
 /** Starts the rolling upgrade to the installed release, and waits for its end. Each attempt starts at most one. */
