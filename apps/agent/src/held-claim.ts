@@ -88,7 +88,7 @@ export const createArming = (logger: Logger, claims: ReadonlyMap<string, HeldCla
 
 export const isDisarmed = ({ deadlineMs }: Pick<ClaimFile, 'deadlineMs'>): boolean => deadlineMs === NO_DEADLINE_MS;
 
-/** Returns true if the process still runs toward the deadline that an earlier agent has set. */
+/** Returns true if an earlier agent set the claim's deadline, and this agent has not renewed the claim yet. */
 export const awaitsRenewal = (claim: HeldClaim): boolean =>
   claim.requestedAtMs === 0 && !isDisarmed(claim) && claim.deadlineMs > sinceBootMs();
 

@@ -5,11 +5,13 @@
 import { getAgentDir, lockAgentDir } from '@quorate/agent/agent-dir';
 import type { Config } from '@quorate/core/config/schema';
 import { errorChain } from '@quorate/core/errors/app-error';
+import { systemClock } from '@quorate/kit/clock';
 import { type Closer, createCloser } from '@quorate/kit/closer';
 import { createFeed, type Feed } from '@quorate/kit/feed';
 import type { Logger } from '@quorate/kit/logger';
 import { runLoop } from '@quorate/kit/loop';
 import type { ReplicaPaths } from '../config/paths';
+import type { AgentState } from '../platform/context';
 
 /** What the agent needs to start. The value is copied to the agent's thread. */
 export type AgentSettings = {
@@ -47,10 +49,11 @@ type ConnectAgent = (
   changes: AsyncIterable<unknown>,
 ) => Promise<void>;
 
-/** `isReady` is true from `onReady` until that run of the agent ends. */
-export type LocalAgent = { readonly connect: ConnectAgent; readonly isReady: () => boolean };
+export type LocalAgent = { readonly connect: ConnectAgent; readonly getState: () => AgentState };
 
 const RETRY_INTERVAL_MS = 5_000;
+/** An agent that is not ready after this time has failed. Default HA leases have expired by then. */
+const START_TIMEOUT_MS = 60_000;
 const SHUTDOWN_TIMEOUT_MS = 55_000;
 
 /**
@@ -68,6 +71,7 @@ export const startLocalAgent = (
     paths: { caCertFile: paths.caCertFile, dataDir: paths.dataDir, etcdDataDir: paths.etcdDataDir },
     searchPath,
   };
+  const startedAtMs = systemClock.monotonic();
   let isReady = false;
   const onReady = (): void => {
     isReady = true;
@@ -96,5 +100,9 @@ export const startLocalAgent = (
       replica.set({ ...info, replicaUrls: [ownUrl, ...info.replicaUrls] });
     }
   };
-  return { connect, isReady: () => isReady };
+  const getState = (): AgentState => {
+    if (isReady) return 'ready';
+    return systemClock.monotonic() - startedAtMs < START_TIMEOUT_MS ? 'starting' : 'failed';
+  };
+  return { connect, getState };
 };

@@ -150,7 +150,7 @@ type ReplicaContextDeps = {
   readonly unreviewedUndos: UnreviewedUndos;
   readonly closer: Closer;
   readonly runLog: RunLog;
-  readonly awaitsAgent: ServiceContext['awaitsAgent'];
+  readonly agentState: ServiceContext['agentState'];
   readonly restart: ServiceContext['restart'];
   readonly beforeStop: ServiceContext['beforeStop'];
   readonly supervisorState: () => SupervisorState | null;
@@ -167,6 +167,7 @@ type StatusSources = Omit<Parameters<typeof createInstrumentedEtcd>[2], 'backups
 const createBaseContext = (options: RunOptions, deps: ReplicaContextDeps, sources: StatusSources) => {
   const { config, logger, paths } = options;
   const { host, prepared, closer, runLog } = deps;
+  const gate = createExternalGate();
   const { clusterId, generation, generationSinceMs, memberName } = prepared.identity;
   const stopped = new AbortController();
   const { signal } = stopped;
@@ -206,11 +207,11 @@ const createBaseContext = (options: RunOptions, deps: ReplicaContextDeps, source
       memberName,
       signal,
     }),
-    gate: createExternalGate(),
+    gate,
     generation,
     generationSinceMs,
     isServing: () => runLog.stage() === 'serving',
-    awaitsAgent: deps.awaitsAgent,
+    agentState: () => (gate.isKnown() && !gate.isOpen() ? null : deps.agentState()),
     restart: deps.restart,
     beforeStop: deps.beforeStop,
     self: () => ({

@@ -366,7 +366,7 @@ const createContext = async (
     ...run,
     supervisorState: () => runState.supervisor?.state.get() ?? null,
     fence: () => runState.fence,
-    awaitsAgent: () => runState.agent?.isReady() === false,
+    agentState: () => runState.agent?.getState() ?? null,
     lineage: () => ({
       recovered: findRecoveryOfGeneration(runState.recoveryJournal, prepared.identity.generation),
       competingReplicas: generations?.competingReplicas() ?? [],

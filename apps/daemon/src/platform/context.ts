@@ -30,6 +30,12 @@ import type { DatabaseSpace } from './database-space';
 import type { Resources } from './resources/resource-store';
 import type { PlatformStores } from './stores';
 
+/**
+ * The state of a replica's node agent. It is `ready` once it has connected and renewed the leases of its HA VMs. While it
+ * is `starting`, another restart of the replica could let those leases expire.
+ */
+export type AgentState = 'starting' | 'ready' | 'failed';
+
 /** The configuration, clients and cluster state that all services of a running replica share. */
 export type ServiceContext = {
   /**
@@ -120,11 +126,8 @@ export type ServiceContext = {
   };
   /** Returns true from the end of startup until the replica stops. */
   readonly isServing: () => boolean;
-  /**
-   * Returns true if the replica is also a node, and its agent has not yet connected and renewed the leases of its HA VMs.
-   * Another restart would then use up the same leases.
-   */
-  readonly awaitsAgent: () => boolean;
+  /** Returns null if the replica is not a node, or if the cluster is suspended and therefore accepts no agent. */
+  readonly agentState: () => AgentState | null;
   /**
    * Resolves when `isServing` becomes true. After a cluster restore, it resolves earlier, while the restored data is
    * still being reviewed. Rejects with the signal's reason if the signal aborts first.

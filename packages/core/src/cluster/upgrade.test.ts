@@ -65,7 +65,7 @@ describe('planUpgrade', () => {
     for (const etcd of ['3.5.36', '3.6.17'])
       expect(plan([member('n1', etcd), restarted, member('n3', etcd)], { restartingId: '6e32' })).toEqual({
         kind: 'wait',
-        reason: 'the node agent has not connected on n2; restarts are paused',
+        reason: 'the node agent is not ready on n2; restarts are paused',
       });
   });
 

@@ -160,7 +160,7 @@ const findMembershipProblem = (members: readonly UpgradingMember[]): string | nu
   if (members.length === 0) return 'the member list is not available yet';
   if (notReady.length > 0) return describeNotReady(notReady);
   const withoutAgent = members.filter(({ awaitsAgent }) => awaitsAgent);
-  if (withoutAgent.length > 0) return `the node agent has not connected on ${formatNames(withoutAgent)}`;
+  if (withoutAgent.length > 0) return `the node agent is not ready on ${formatNames(withoutAgent)}`;
   return learners.length > 0 ? `${formatNames(learners)} ${learners.length === 1 ? 'is' : 'are'} joining` : null;
 };
 

@@ -41,7 +41,7 @@ const TEXTS = {
   upgrade: {
     verb: 'Upgrade',
     effect:
-      'The packages are installed on one host at a time. Quorate then creates a cluster backup and restarts one replica at a time. VMs keep running, and no host reboots.',
+      'Quorate creates a cluster backup, installs the packages on one host at a time, and then restarts one replica at a time. VMs keep running, and no host reboots.',
   },
 } as const;
 

@@ -24,12 +24,10 @@ const LOOP_INTERVAL_MS = { busy: 1_000, idle: 15_000 };
 const REQUEST_TIMEOUT_MS = 2_000;
 /** The delay before a restart, which lets pending responses be sent. */
 const RESTART_DELAY_MS = 100;
-/** A rotation may be urgent, so an agent that does not work delays it only for this long. */
-const AGENT_WAIT_MS = 60_000;
 
 export type CaRotationContext = Pick<
   ServiceContext,
-  | 'awaitsAgent'
+  | 'agentState'
   | 'ca'
   | 'client'
   | 'clock'
@@ -107,7 +105,6 @@ export const createCaRotationService = (
   const files = { certFile: context.paths.caCertFile, keyFile: context.paths.caKeyFile };
   const store = createCaRotationStore(context.etcd);
   const coordinator = createCaRotation({ ...createCoordinatorDeps(context), ...activityChecks, store, logger });
-  const startedAtMs = context.clock.monotonic();
   const createReplicaDeps = (renewCertificates: () => Promise<void>): ReplicaCaRotationDeps => ({
     store,
     files,
@@ -120,7 +117,7 @@ export const createCaRotationService = (
       await context.reloadPki(ca);
       await renewCertificates();
     },
-    mayRestart: () => !context.awaitsAgent() || context.clock.monotonic() - startedAtMs >= AGENT_WAIT_MS,
+    mayRestart: () => context.agentState() !== 'starting',
     restart: () => context.restart('ca-rotated', RESTART_DELAY_MS),
     failpoint: context.failpoint,
     logger,

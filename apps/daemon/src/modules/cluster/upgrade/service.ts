@@ -61,7 +61,7 @@ const TRIAL_TIMEOUT_MS = 180_000;
 
 type UpgradeContext = Pick<
   ServiceContext,
-  | 'awaitsAgent'
+  | 'agentState'
   | 'client'
   | 'clock'
   | 'config'
@@ -103,7 +103,7 @@ export const createUpgradeService = (context: UpgradeContext, deps: UpgradeServi
   /** Returns the upgrade-related part of this replica's status. */
   const programStatus = (): ProgramStatus => ({
     isServing: context.isServing() && context.access.getBlockReason() === null,
-    awaitsAgent: context.awaitsAgent(),
+    awaitsAgent: (context.agentState() ?? 'ready') !== 'ready',
     isQuorateNew: program.onDisk().isNew,
     restarts: program.restarts,
     failed: deps.failedUpgrade.now,

@@ -78,8 +78,7 @@ it('installs nothing until a backup is verified, and repeats a failed backup whe
 
 describe('a canceled upgrade', () => {
   it('waits only 30 minutes for an installation that never reports its end', async () => {
-    const { world, runAt } = createUpgrade('install-quorate', { isCanceled: true });
-    world.apt = 'waiting';
+    const { runAt } = createUpgrade('install-quorate', { isCanceled: true });
     expect(await runAt(29)).toMatchObject({ state: 'running' });
     expect(await runAt(31)).toMatchObject({ state: 'canceled' });
   });

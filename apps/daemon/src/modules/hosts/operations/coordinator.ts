@@ -119,15 +119,20 @@ const decideWithoutHost = (record: OperationRecord): StepOutcome => {
   return { kind: 'fail', message };
 };
 
-const isCancelable = ({ record, visit: { step, stepAtMs }, host }: StepInput, nowMs: number): boolean =>
+const isCancelable = ({ record, visit: { step }, host }: StepInput): boolean =>
   CANCELABLE_STEPS.includes(step) ||
   (record.kind === 'maintenance' && step === 'verify') ||
-  (step === 'install-quorate' && nowMs - stepAtMs > APT_GRACE_MS) ||
   (record.kind === 'upgrade' && !host.isOnline && step !== 'return');
 
 const runStep = async (deps: OperationsDeps, input: StepInput): Promise<StepOutcome> => {
   const { record, visit, signal } = input;
-  if (record.isCanceled && isCancelable(input, deps.clock.now())) return { kind: 'continue', step: 'return' };
+  if (record.isCanceled && isCancelable(input)) return { kind: 'continue', step: 'return' };
+  if (record.isCanceled && visit.step === 'install-quorate' && deps.clock.now() - visit.stepAtMs > APT_GRACE_MS)
+    return {
+      kind: 'finish',
+      state: 'skipped',
+      notes: ['The installation has not finished, and may still be running.'],
+    };
   const { run, timeoutMs, timeoutHint } = STEPS[visit.step];
   const outcome = await run(deps, input).catch((error: unknown): StepOutcome => {
     signal.throwIfAborted();
