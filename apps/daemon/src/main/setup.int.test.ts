@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { CreateJoinTokenOutputSchema } from '@quorate/core/api/join-tokens';
 import { formatInvitation, parseInvitation } from '@quorate/core/join/invitation';
-import { AGENT_UNIT, DAEMON_UNIT, systemctl } from '@quorate/host/systemd';
+import * as systemd from '@quorate/host/systemd';
 import { createLatch } from '@quorate/kit/abort';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { resolvePaths } from '../config/paths';
@@ -15,11 +15,6 @@ import { readIdentity, writeIdentity } from '../modules/cluster/supervisor/ident
 import { keysForKind } from '../platform/store/keys';
 import { retireReplica, switchToAgentUnit } from './node-handover';
 import { createLocalReplica, type LocalReplica, type Run, runEtcdctl } from './testing/local-replica';
-
-vi.mock('@quorate/host/systemd', async (importOriginal) => ({
-  ...(await importOriginal<object>()),
-  systemctl: vi.fn(async () => undefined),
-}));
 
 const ADMIN = { userName: 'ada', password: 'seven quiet harbors at noon' };
 
@@ -86,11 +81,13 @@ describe('the setup of a new replica', { tags: ['extended'], timeout: 120_000 },
     if (emptyCluster === null) throw new Error('the replica has no identity');
     expect(await retireReplica(paths, 'single')).toBe(true);
     expect([await readIdentity(host.dataDir), existsSync(join(paths.etcdDataDir, 'member'))]).toEqual([null, false]);
+    const systemctl = vi.spyOn(systemd, 'systemctl').mockResolvedValue();
+    onTestFinished(() => systemctl.mockRestore());
     await switchToAgentUnit();
-    expect(vi.mocked(systemctl).mock.calls).toEqual([
-      ['enable', '--quiet', AGENT_UNIT],
-      ['disable', '--quiet', DAEMON_UNIT],
-      ['start', '--no-block', AGENT_UNIT],
+    expect(systemctl.mock.calls).toEqual([
+      ['enable', '--quiet', systemd.AGENT_UNIT],
+      ['disable', '--quiet', systemd.DAEMON_UNIT],
+      ['start', '--no-block', systemd.AGENT_UNIT],
     ]);
 
     // An administrator runs "systemctl restart quorated", which must not create a new cluster.

@@ -1,18 +1,21 @@
 // Tests the rounds that follow the commit of a VM's replacement, with a fixed plan.
 
-import { expect, it, vi } from 'vitest';
+import { beforeEach, expect, it, vi } from 'vitest';
 import { applyRound } from './apply';
 import type { ReadContext, Step } from './kind-handler';
 import { scheduleHandler } from './kinds/schedule';
+import * as plan from './plan';
 
-vi.mock('./plan', async (importOriginal) => {
+beforeEach(() => {
   const toItem = (kind: string, action: string, procedures: readonly string[]) => {
     const steps = procedures.map((procedure) => ({ procedure, input: {} }));
     return { kind, name: 'web', project: 'default', document: 0, action, changes: [], desired: {}, steps };
   };
   const items = [toItem('VM', 'none', []), toItem('Schedule', 'update', ['schedules.put'])];
-  const planManifest = async () => ({ items, problems: [], getSetName: () => undefined });
-  return { ...(await importOriginal<object>()), planManifest };
+  const spy = vi
+    .spyOn(plan, 'planManifest')
+    .mockResolvedValue({ items, problems: [], getSetName: () => undefined } as never);
+  return () => spy.mockRestore();
 });
 
 /** Returns the procedures that a round calls once the new VM has the name. */
