@@ -93,7 +93,7 @@ test.describe('job administration on the Jobs page', () => {
     await editDialog.getByRole('button', { name: 'Save' }).click();
     await expect(page.getByRole('status').filter({ hasText: 'nightly was updated.' })).toBeVisible(uiWait);
     await expect(schedule).toContainText('30 4 * * 1-5', uiWait);
-    await schedule.getByRole('button', { name: 'Run nightly now' }).click();
+    await schedule.getByRole('button', { name: 'Run now: nightly' }).click();
     await jobs.confirmation.getByRole('button', { name: /^Run/ }).click();
     await expect(
       page.getByRole('status').filter({ hasText: 'nightly was triggered. The new job is in the job list.' }),

@@ -14,7 +14,7 @@ import { Empty } from '../../ui/empty';
 import { Skeleton } from '../../ui/skeleton';
 import { VirtualList } from '../../ui/virtual-list';
 import { NO_AUDIT_FILTER, toEntryId } from './audit-filter';
-import { AuditResult, resultLabel } from './audit-result';
+import { AuditResult } from './audit-result';
 
 const ROW_HEIGHT = 37;
 
@@ -93,10 +93,12 @@ const AuditLine = ({ entry, onOpen }: AuditLineProps) => (
   <button
     type="button"
     onClick={() => onOpen(toEntryId(entry))}
-    aria-label={`Entry ${entry.seq}: ${entry.actor.name}, ${entry.action} ${entry.target}, ${resultLabel(entry.result)}`}
-    className="grid w-full grid-cols-[minmax(0,1fr)_auto] gap-x-4 gap-y-0.5 px-4 py-2 text-left hover:bg-raised/50 focus-visible:-outline-offset-2 lg:grid-cols-[4rem_10rem_minmax(0,12rem)_minmax(0,1fr)_minmax(0,14rem)]"
+    className="relative grid w-full grid-cols-[minmax(0,1fr)_auto] gap-x-4 gap-y-0.5 px-4 py-2 text-left hover:bg-raised/50 focus-visible:-outline-offset-2 lg:grid-cols-[4rem_10rem_minmax(0,12rem)_minmax(0,1fr)_minmax(0,14rem)]"
   >
-    <span className="hidden text-faint tabular-nums lg:block">{entry.seq}</span>
+    <span className="text-faint tabular-nums max-lg:sr-only">
+      <span className="sr-only">Entry </span>
+      {entry.seq}
+    </span>
     <span className="col-start-2 row-start-1 text-faint lg:col-start-auto lg:row-start-auto">
       <TimeText at={entry.at} />
     </span>

@@ -22,11 +22,11 @@ export const SnapshotRow = ({
     <div className="relative grid grid-cols-[minmax(0,1fr)_auto] items-start gap-x-4 gap-y-1 px-4 py-2.5 hover:bg-raised/60 md:grid-cols-[minmax(12rem,auto)_minmax(0,1fr)_auto] 2xl:grid-cols-[15rem_minmax(0,1fr)_14rem_7rem]">
       <button
         type="button"
-        aria-label={`Backup ${snapshot.name}, ${stateStyle.label.toLowerCase()}: details`}
         onClick={() => onOpen(snapshot.name)}
         className="rounded-sm text-left font-medium after:absolute after:inset-0 focus-visible:outline-none focus-visible:after:outline-2 focus-visible:after:-outline-offset-2 focus-visible:after:outline-accent md:row-span-2 2xl:row-span-1"
       >
         <SnapshotTime at={snapshot.takenAt} />
+        <span className="sr-only">{`Backup ${snapshot.name}, ${stateStyle.label.toLowerCase()}: details`}</span>
       </button>
       <div className="order-last col-span-2 flex min-w-0 flex-col md:order-none md:col-span-1">
         <StatusLabel tone={stateStyle.tone}>{stateStyle.label}</StatusLabel>

@@ -32,7 +32,7 @@ export const TakeSnapshotButton = ({ replica, variant = 'secondary', size = 'nor
         disabledReason={disabledReasonFor('operator')}
         busy={mutation.isPending}
         onClick={() => mutation.mutate({ replica })}
-        aria-label={replica === null ? undefined : `Create backup on ${replica}`}
+        aria-label={replica === null ? undefined : `Back up now on ${replica}`}
       >
         {replica === null ? 'Create backup' : 'Back up now'}
       </Button>

@@ -118,7 +118,7 @@ const ScheduleButtons = ({ schedule: { name, isPaused }, disabledReason, onActio
     <Button
       size="small"
       icon={Send}
-      aria-label={`Run ${name} now…`}
+      aria-label={`Run now: ${name}`}
       disabledReason={disabledReason}
       onClick={() => onAction('run')}
     >

@@ -45,7 +45,7 @@ export const GrowthPanel = ({ status, scenario, onChange }: GrowthPanelProps) =>
                 </div>
                 <Button
                   size="small"
-                  aria-label={`Simulate ${formatPlural(voters + added, 'voter')}`}
+                  aria-label={`${isSelected ? 'Selected:' : 'Simulate'} ${formatPlural(voters + added, 'voter')}`}
                   aria-pressed={isSelected}
                   onClick={() => onChange((current) => ({ ...current, added }))}
                 >
