@@ -234,6 +234,8 @@ export const resetAndGoTo = async (page: Page, url: string): Promise<void> => {
   await goTo(page, '/account');
   // If a dialog of the Account page is still open, the heading is hidden from the accessibility tree.
   await expect(page.getByRole('heading', { level: 1, name: 'Account', includeHidden: true })).toBeVisible();
+  // pushState keeps the scroll position, and axe cannot check the contrast of text under the sticky header.
+  await page.evaluate(() => scrollTo(0, 0));
   await goTo(page, url);
 };
 

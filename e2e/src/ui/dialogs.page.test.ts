@@ -231,8 +231,7 @@ test.describe('dialogs and drawers', () => {
   }
 
   for (const { where, key, selector } of [
-    // While a page loads, its heading exists only for screen readers.
-    { where: 'a page', key: 'Escape', selector: 'main h1:not(.sr-only)' },
+    { where: 'a page', key: 'Escape', selector: 'main h1' },
     { where: 'a dialog', key: '?', selector: '[role="dialog"] dl' },
   ]) {
     test(`the checks detect defects in ${where} that appear only in dark mode or only on a narrow screen`, {
