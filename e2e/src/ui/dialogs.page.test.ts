@@ -276,6 +276,7 @@ test.describe('dialogs and drawers', () => {
     } as const;
     replica.setFacts({ suspension: { hold, contested: null, waiting: { schedules: 1, jobs: 14 } } });
     await resetAndGoTo(page, '/jobs');
+    await expect(page.getByRole('heading', { level: 1, name: /^Jobs/ })).toBeVisible();
     const banner = page
       .getByText('This cluster may be a clone, so jobs, schedules, alerts and S3 uploads are suspended.')
       .first();
