@@ -319,6 +319,8 @@ const EXAMPLE_NAMES: Readonly<Record<string, string>> = {
   'disk-pools': 'fast',
   'nfs-mounts': 'nas',
   files: 'debian.iso',
+  hosts: 'n1',
+  'vm-imports': 'erp',
   'image-catalogs': 'debian',
   replicas: 'k3v7x2m4qd',
   keys: 'db/main/master',
