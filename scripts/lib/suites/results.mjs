@@ -25,6 +25,8 @@ const expectedSkips = [
     title: /newer versions accept several learners/,
     stage: /^(?!etcd-3\.5)/,
   },
+  // The class int runs this test on Debian 12, which has QEMU 7.2.
+  { file: 'apps/daemon/src/main/migration.int.test.ts', title: /QEMU 9 and later need no padding/ },
 ];
 
 /**

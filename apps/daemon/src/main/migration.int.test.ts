@@ -496,30 +496,25 @@ describe.skipIf(installedQemu === null)('a migrated VM', { tags: ['extended'], t
     });
   });
 
-  it.runIf(isAffected)(
-    'is paused during the memory copy if its memory has no padding, even after a revert',
-    async () => {
-      await recreate({ node: 'h1' });
-      await withoutPaddingOnH1(() => bootMemoryWriter('h1'));
-      const consent = { allowDowntime: true };
-      await expect(runVmTask('migrate')).rejects.toThrow('requires a pause');
-      failAt('migration.transferred');
-      expect([await runVmTask('migrate', consent), (await getStatus()).state]).toEqual(['failed: a trap', 'running']);
-      await expectTaskSucceeds('snapshot', { snapshot: 'old', memory: true });
-      await expectTaskSucceeds('revert', { snapshot: 'old' });
-      for (const node of ['r0', 'h1']) {
-        expect(await migrateInRounds(consent)).toBe(0);
-        expect([await getStatus(), await processMemoryBytes()]).toMatchObject([
-          { node, state: 'running' },
-          WRITER_BYTES,
-        ]);
-        expect(await getLastMigrationDetail()).toContain('paused while its memory was copied');
-      }
-      await expectChangeApplied('vms.stop', { name: 'web', force: true });
-      await expectChangeApplied('vms.start', { name: 'web' });
-      expect(await processMemoryBytes()).toBe(WRITER_BYTES + 8_192);
-    },
-  );
+  it('is paused during the memory copy if its memory has no padding, even after a revert', async ({ skip }) => {
+    skip(!isAffected, 'QEMU 9 and later need no padding');
+    await recreate({ node: 'h1' });
+    await withoutPaddingOnH1(() => bootMemoryWriter('h1'));
+    const consent = { allowDowntime: true };
+    await expect(runVmTask('migrate')).rejects.toThrow('requires a pause');
+    failAt('migration.transferred');
+    expect([await runVmTask('migrate', consent), (await getStatus()).state]).toEqual(['failed: a trap', 'running']);
+    await expectTaskSucceeds('snapshot', { snapshot: 'old', memory: true });
+    await expectTaskSucceeds('revert', { snapshot: 'old' });
+    for (const node of ['r0', 'h1']) {
+      expect(await migrateInRounds(consent)).toBe(0);
+      expect([await getStatus(), await processMemoryBytes()]).toMatchObject([{ node, state: 'running' }, WRITER_BYTES]);
+      expect(await getLastMigrationDetail()).toContain('paused while its memory was copied');
+    }
+    await expectChangeApplied('vms.stop', { name: 'web', force: true });
+    await expectChangeApplied('vms.start', { name: 'web' });
+    expect(await processMemoryBytes()).toBe(WRITER_BYTES + 8_192);
+  });
 
   // QEMU's own announcements start before the capture does, so fewer than five of them can be captured.
   it.each(['at once', 'after a restart of the agent', 'after a pause'])(
