@@ -213,7 +213,10 @@ describe.runIf(hasQemu())(`random rounds of VM backups with seed ${SEED}`, () =>
     await runVmRequest(replica(), { procedure: 'vmBackups.restore', input: { id, as: vm.name, start: true } });
     const { pid } = await vmApi().vmStatus(vm.name);
     const qemu = findNodeProcesses(getCluster().dir).find((found) => found.pid === pid) ?? expect.fail('no QEMU runs');
-    const writes = chooseWrites(10);
+    // A discard is only a hint, which QEMU ignores while it copies that disk. A request for zeros is binding.
+    const writes = chooseWrites(10).map((entry) =>
+      entry.command === 'discard' ? { ...entry, command: 'write -z -u' } : entry,
+    );
     await withSpareMonitor(qemu.dir, async (run) => {
       // Only one of the jobs exists at a time.
       for (const slot of model.keys())
