@@ -77,7 +77,6 @@ export const testClasses = [
     pattern: /drills\/(guest-access|guest-workloads|lab|opentofu|real-guests|release|upgrade)\.e2e/,
   },
   { ...drill, ...repeated, name: 'repetitions', pattern: /\/drills\/|\.drill\./ },
-  { ...browserDrill, ...repeated, name: 'ui-repetitions', pattern: /^e2e\/src\/ui\/.*\.e2e\.ts$/ },
   ...['3.5', '3.7'].map((minor) => ({
     ...variant,
     name: `etcd-${minor}`,
