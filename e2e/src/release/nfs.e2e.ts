@@ -159,7 +159,8 @@ describe('VM disks on NFS', { timeout: 4 * STEP_TIMEOUT_MS }, () => {
   });
 
   it('include UEFI variables and TPM state in a snapshot with root_squash', async () => {
-    // The host's own emulator, QEMU 10.0.13, has aborted in this step. The files are the same with either accelerator.
+    // QEMU 10.0.13, which emulates the test host, has aborted in this step. The VM runs without KVM, because this step
+    // tests only the access to the VM's files.
     const firmware = '--firmware uefi --tpm --emulate';
     await cli(`vm create uefi --memory 128M --disk 64M --network none ${firmware} --pool v42-squash`);
     await cli('vm snapshot create uefi before --memory');
