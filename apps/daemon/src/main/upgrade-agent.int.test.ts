@@ -1,11 +1,13 @@
 // @module-tag extended
 import { UpgradePlanSchema } from '@quorate/core/api/upgrade';
 import { AppError } from '@quorate/core/errors/app-error';
+import { ORIGINAL_CLUSTER } from '@quorate/core/suspension/lineage';
 import { expect, it, onTestFinished } from 'vitest';
+import { keys } from '../platform/store/keys';
 import type { RunAgent } from './local-agent';
-import { createLocalReplica } from './testing/local-replica';
+import { createLocalReplica, runEtcdctl } from './testing/local-replica';
 
-it('allows no rolling upgrade and no restart while the agent of a replica does not start', {
+it('allows no rolling upgrade and no restart while the agent of a replica does not start, unless the cluster is suspended', {
   timeout: 120_000,
 }, async () => {
   const replica = await createLocalReplica('127.0.241.93', 'r0');
@@ -21,6 +23,14 @@ it('allows no rolling upgrade and no restart while the agent of a replica does n
   await poll().toEqual({ gate: 'members', outcome: 'failed', detail: 'the node agent is not ready on r0' });
   const [{ memberId: id = '' } = {}] = (await readPlan()).replicas;
   await expect(replica.call('mutation', 'cluster.restartMember', { id })).rejects.toThrow('agent is still starting');
+
+  // A suspended cluster accepts no agent, so it would wait forever.
+  const suspended = { ...ORIGINAL_CLUSTER, hold: { reason: 'restored', message: 'a test', sinceMs: Date.now() } };
+  await runEtcdctl(replica, 'put', keys.suspensionState, JSON.stringify(suspended));
+  await poll().toMatchObject({ gate: 'members', outcome: 'ok' });
+  await runEtcdctl(replica, 'put', keys.suspensionState, JSON.stringify(ORIGINAL_CLUSTER));
+  await poll().toMatchObject({ gate: 'members', outcome: 'failed' });
+
   isBroken = false;
   await poll().toMatchObject({ gate: 'members', outcome: 'ok' });
 });
