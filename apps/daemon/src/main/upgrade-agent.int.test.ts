@@ -7,7 +7,7 @@ import { keys } from '../platform/store/keys';
 import type { RunAgent } from './local-agent';
 import { createLocalReplica, runEtcdctl } from './testing/local-replica';
 
-it('allows no rolling upgrade and no restart while the agent of a replica does not start, unless the cluster is suspended', {
+it('allows no rolling upgrade and no restart while the agent of a replica does not start', {
   timeout: 120_000,
 }, async () => {
   const replica = await createLocalReplica('127.0.241.93', 'r0');
@@ -24,7 +24,7 @@ it('allows no rolling upgrade and no restart while the agent of a replica does n
   const [{ memberId: id = '' } = {}] = (await readPlan()).replicas;
   await expect(replica.call('mutation', 'cluster.restartMember', { id })).rejects.toThrow('agent is still starting');
 
-  // A suspended cluster accepts no agent, so it would wait forever.
+  // A suspended cluster accepts no agent, so the upgrade's check of the members must not require one.
   const suspended = { ...ORIGINAL_CLUSTER, hold: { reason: 'restored', message: 'a test', sinceMs: Date.now() } };
   await runEtcdctl(replica, 'put', keys.suspensionState, JSON.stringify(suspended));
   await poll().toMatchObject({ gate: 'members', outcome: 'ok' });
