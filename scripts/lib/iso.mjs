@@ -27,7 +27,8 @@ export async function prepareIso({ url, keyFile }, { log }) {
   if (/\s/.test(stateDir)) throw new SetupProblem(`live-build does not support the space in the path ${root}`);
   if ((url === undefined) !== (keyFile === undefined))
     throw new SetupProblem('--repository-url and --repository-key must be used together');
-  await installPrograms({ gpg: 'gpg', lb: 'live-build', wget: 'wget' }, { log });
+  // live-build runs cpio and wget, but its package in Debian 12 only recommends them.
+  await installPrograms({ cpio: 'cpio', gpg: 'gpg', lb: 'live-build', wget: 'wget' }, { log });
   return url === undefined ? undefined : renderAptSource(url, await readPublicKey(resolve(keyFile)));
 }
 
