@@ -36,7 +36,7 @@ const HEADER_BYTES = 9;
 export const FRAME_MAX_BYTES = 8 * 2 ** 20;
 /** If this much data is waiting to be sent, the peer is sending requests without reading the responses. */
 const UNSENT_MAX_BYTES = 64 * 2 ** 20;
-const PING_INTERVAL_MS = 2_000;
+export const PING_INTERVAL_MS = 2_000;
 /**
  * The number of pings without incoming data after which the peer is considered dead. Pings are counted instead of
  * measuring time, so that a process that was frozen first reads the data that arrived in the meantime.

@@ -12,7 +12,14 @@ import { isErrorCode } from '@quorate/core/errors/codes';
 import { formatBytes } from '@quorate/core/text/format';
 import { describeIssue } from '@quorate/core/text/validation';
 import { z } from 'zod';
-import { exchangeFrames, FRAME_MAX_BYTES, type Frame, MAX_MISSED_PINGS, type SendFrame } from './wire-frames';
+import {
+  exchangeFrames,
+  FRAME_MAX_BYTES,
+  type Frame,
+  MAX_MISSED_PINGS,
+  PING_INTERVAL_MS,
+  type SendFrame,
+} from './wire-frames';
 import { createWireStream, joinStreams } from './wire-stream';
 
 const RequestSchema = z.object({
@@ -73,6 +80,8 @@ type WireOptions = {
    * immediately.
    */
   readonly onRetired?: () => void;
+  /** The peer may be silent for this long before it is considered dead. The default and minimum is about 7 seconds. */
+  readonly maxSilenceMs?: number;
   /** Creates the error with which all pending exchanges fail when the connection closes. */
   readonly toConnectionError: (cause: unknown) => AppError;
 };
@@ -89,7 +98,7 @@ type Connection = { readonly send: SendFrame; readonly exchanges: Map<number, Ex
 
 /** Starts the protocol on `socket`. The wire takes ownership of the socket. */
 export const openWire = (socket: Duplex, options: WireOptions): Wire => {
-  const { isInitiator, serve, toConnectionError, largeRequests = [] } = options;
+  const { isInitiator, serve, toConnectionError, largeRequests = [], maxSilenceMs = 0 } = options;
   const exchanges = new Map<number, Exchange>();
   const localParity = isInitiator ? 1 : 0;
   let lastId = localParity;
@@ -97,7 +106,7 @@ export const openWire = (socket: Duplex, options: WireOptions): Wire => {
   const isAtExchangeLimit = () => exchanges.size >= MAX_INCOMING_EXCHANGES && countIncoming() >= MAX_INCOMING_EXCHANGES;
   let isRetired = false;
   const isDead = (missedPings: number): boolean => {
-    isRetired ||= missedPings > MAX_MISSED_PINGS;
+    isRetired ||= missedPings > Math.max(MAX_MISSED_PINGS, maxSilenceMs / PING_INTERVAL_MS);
     if (!isRetired) return false;
     if (!options.onRetired || missedPings > MAX_MISSED_PINGS_WHILE_RETIRED || countIncoming() === 0) return true;
     options.onRetired();

@@ -31,7 +31,8 @@ export const serveHostCalls = async (runDir: string, handlers: Partial<HostHandl
   const toConnectionError = (cause: unknown) => new AppError('STOPPING', { message: 'the caller disconnected', cause });
   const server = createServer((socket) => {
     socket.on('error', () => undefined).unref();
-    openWire(socket, { isInitiator: true, serve, toConnectionError });
+    // The kernel closes the socket of a caller that has died, so a silent caller is only slow.
+    openWire(socket, { isInitiator: true, serve, toConnectionError, maxSilenceMs: Number.POSITIVE_INFINITY });
   });
   const path = join(runDir, SOCKET_NAME);
   await rm(path, { force: true });
@@ -47,8 +48,8 @@ export const serveHostCalls = async (runDir: string, handlers: Partial<HostHandl
  * Passes a call to the host service, and returns its output without validating it.
  *
  * @param runDir - Null if this process must not manage its host.
- * @throws AppError `HOST_NOT_MANAGED` if the service is stopped or absent, `HOST_SERVICE_UNREACHABLE` if it has crashed,
- *   or the operation's error.
+ * @throws AppError `HOST_NOT_MANAGED` if the service is stopped or absent, `HOST_SERVICE_UNREACHABLE` if it has crashed
+ *   or is silent for half of the operation's timeout, or the operation's error.
  */
 export const callHostService = async (
   runDir: string | null,
@@ -63,8 +64,15 @@ export const callHostService = async (
     throw new AppError('HOST_NOT_MANAGED', { message: 'the host service is not running', cause });
   });
   socket.on('error', () => undefined);
+  // Work on the system disks can stall the service, which must not fail an operation that has time left.
+  const maxSilenceMs = (HOST_CALLS[name as HostCallName]?.timeoutMs ?? 0) / 2;
   // The wire limits the size of what an initiator sends as a request, so the service is the initiator.
-  const wire = openWire(socket, { isInitiator: false, serve: async () => null, toConnectionError: toUnreachableError });
+  const wire = openWire(socket, {
+    isInitiator: false,
+    serve: async () => null,
+    toConnectionError: toUnreachableError,
+    maxSilenceMs,
+  });
   try {
     return await wire.request({ name, input }, { signal });
   } finally {
