@@ -2,11 +2,11 @@
  * Installs two emulated servers from the image, with default settings and without internet access. The first has Secure
  * Boot and a mirror, and is installed on its serial console. The second has a BIOS, and is installed unattended.
  */
-import { readFileSync, statSync } from 'node:fs';
+import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { ListHostDisksOutputSchema } from '@quorate/core/api/host-disks';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { TINY_GREETING } from '@quorate/qemu/tiny-guest';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { saveScreenshot } from '../harness/browser';
 import { type BlankServer, SERVER_TIMEOUT_MS } from '../harness/real-hosts/blank-server';
 import { waitFor } from '../harness/wait-for';
@@ -52,6 +52,12 @@ beforeAll(async () => {
   first = await site.addServer({ name: 'first', firmware: 'secure-boot', macAddress: '52:54:00:77:00:01' });
   second = await site.addServer({ name: 'second', firmware: 'bios', macAddress: DHCP_LEASE.macAddress });
 }, 6 * SERVER_TIMEOUT_MS);
+// The disks are deleted at the end, so a failed test saves the journals of the hosts that run.
+afterEach(async ({ task }) => {
+  if (task.result?.state !== 'fail') return;
+  for (const [name, onHost] of Object.entries({ first: onFirst, second: onSecond }))
+    writeFileSync(`${site.dir}/${name}/journal-${task.id}.log`, await onHost('journalctl -n 3000').catch(String));
+}, 2 * SERVER_TIMEOUT_MS);
 afterAll(() => site?.close(), SERVER_TIMEOUT_MS);
 
 describe('the installer image', { timeout: 4 * SERVER_TIMEOUT_MS }, () => {

@@ -3,7 +3,7 @@
  * the hosts of `emulated-host.ts`, it contains nothing for tests: it is controlled through its consoles and with SSH.
  */
 import { once } from 'node:events';
-import { copyFileSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
+import { appendFileSync, copyFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import path from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
@@ -64,7 +64,7 @@ export const createBlankServer = async (group: ProcessGroup, spec: ServerSpec) =
   const openSocket = async (socketName: string): Promise<Socket> => {
     const socket = connect(file(socketName));
     await once(socket, 'connect');
-    return socket.on('error', () => undefined).resume();
+    return socket.on('error', () => undefined);
   };
   return {
     /** Returns the path of a raw disk image. */
@@ -74,7 +74,11 @@ export const createBlankServer = async (group: ProcessGroup, spec: ServerSpec) =
         if (!existsSync(disk)) await runNatively(['truncate', '--size', `${DISK_BYTES}`, disk]);
       const command = [...enterLan, ...buildEmulatorCommand(spec, options)];
       emulator = group.start({ command, env: childEnv(), logFile: file('qemu.log'), deathSignal: 'SIGKILL' });
+      serial?.destroy();
       serial = await waitFor(() => openSocket('serial.sock'), { timeoutMs: 60_000, description: `QEMU of ${name}` });
+      // QEMU's own log file repeats characters while the socket is full. See findings/qemu-logfile-repeats-bytes.sh.
+      writeFileSync(file('serial.log'), '');
+      serial.on('data', (data) => appendFileSync(file('serial.log'), data));
       readOffset = 0;
     },
     cutPower: async (): Promise<void> => {
@@ -105,7 +109,7 @@ export const createBlankServer = async (group: ProcessGroup, spec: ServerSpec) =
     type: (text: string): void => void serial?.write(text),
     /** Runs a command of QEMU's monitor, such as `sendkey ret` for the attached keyboard. */
     sendToMonitor: async (command: string): Promise<void> => {
-      await once((await openSocket('monitor.sock')).end(`${command}\n`), 'close');
+      await once((await openSocket('monitor.sock')).resume().end(`${command}\n`), 'close');
     },
   };
 };
@@ -126,7 +130,7 @@ const buildEmulatorCommand = (spec: ServerSpec, { disks, medium, usbDrive }: Pow
     ...['-M', 'q35,smm=on', '-accel', 'tcg', '-cpu', 'EPYC,+svm,+npt', '-smp', '2', '-m', '4G'],
     ...['-nodefaults', '-display', 'none', '-device', 'VGA', '-device', 'qemu-xhci'],
     ...(spec.firmware === 'secure-boot' ? secureBoot : []),
-    ...['-chardev', `socket,id=serial,path=${file('serial.sock')},server=on,wait=on,logfile=${file('serial.log')}`],
+    ...['-chardev', `socket,id=serial,path=${file('serial.sock')},server=on,wait=on`],
     ...['-serial', 'chardev:serial', '-monitor', `unix:${file('monitor.sock')},server=on,wait=off`],
     ...['-netdev', `tap,id=lan,ifname=${spec.name},script=no,downscript=no`],
     ...['-device', `virtio-net-pci,netdev=lan,mac=${spec.macAddress},romfile=`],
