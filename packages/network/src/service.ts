@@ -1,8 +1,6 @@
 /** The network service of a node. It serves the agent on a Unix socket, and repairs drift. See DESIGN.md. */
-import { setMaxListeners } from 'node:events';
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { addAbortSignal } from 'node:stream';
 import { isDeepStrictEqual } from 'node:util';
 import { PEERS_ID } from '@quorate/core/compute/network-state';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -10,8 +8,6 @@ import { acquireLock } from '@quorate/kit/file-lock';
 import type { Logger } from '@quorate/kit/logger';
 import { runLoop } from '@quorate/kit/loop';
 import { createMutex, shareNextRun } from '@quorate/kit/mutex';
-import { openWire, parseMessage, type WireRequest } from '@quorate/kit/wire';
-import { listenSocket } from '@quorate/qemu/sockets';
 import { detectCapabilities } from './capabilities';
 import { exportConnections, importConnections } from './connections';
 import { createDialer } from './dialer';
@@ -20,16 +16,9 @@ import { type Host, openHost } from './host';
 import { findOutboundBlocker, listHostRoutes } from './host-checks';
 import { readDevices } from './links';
 import { createProber } from './probes';
-import {
-  CALLS,
-  type CallInput,
-  type CallName,
-  type CallOutput,
-  type NodeSettings,
-  type ServiceStatus,
-  SOCKET_NAME,
-} from './protocol';
+import { type CallOutput, type NodeSettings, type ServiceStatus, SOCKET_NAME } from './protocol';
 import { type Reconciler, startReconciler } from './reconciler';
+import { type Handlers, serveNetworkCalls } from './socket';
 import { openStateCopies } from './state/copies';
 import { openStore, removeStoredState } from './store';
 import { createSupervisor } from './supervisor';
@@ -50,7 +39,6 @@ type ServiceOptions = {
   /** Only for the benchmark. No configuration key or flag sets it. See `Tunnel`. */
   readonly isUnencrypted?: boolean;
 };
-type Handlers = { readonly [Name in CallName]: (input: CallInput<Name>) => Promise<CallOutput<Name>> };
 
 const SUPERVISE_INTERVAL_MS = 2_000;
 const CHECK_INTERVAL_MS = 20_000;
@@ -71,7 +59,7 @@ export const runNetworkService = (options: ServiceOptions): Promise<void> =>
   withHost(options, async (host) => {
     const { logger, signal } = options;
     const { handlers, check, supervise, drain } = await createService(host, options);
-    const stopListening = await listen(join(host.runDir, SOCKET_NAME), handlers, signal);
+    const stopListening = await serveNetworkCalls(join(host.runDir, SOCKET_NAME), handlers, signal);
     logger.info('the network service is running');
     options.onListening?.();
     await Promise.all([
@@ -217,21 +205,4 @@ const readCounters = async (host: Host, ports: NodeSettings['ports']): Promise<C
   const networks = host.listNamespaces().filter((namespace) => namespace.startsWith('network-'));
   const devices = await Promise.all(networks.map((namespace) => readDevices(host, namespace).catch(() => [])));
   return Object.fromEntries(devices.flatMap((entries) => [...entries]).filter(([name]) => taps.has(name)));
-};
-
-/** Only the service's user and group can connect. Returns a function that stops listening. */
-const listen = (path: string, handlers: Handlers, signal: AbortSignal): Promise<() => void> => {
-  const dispatch = <Name extends CallName>(name: Name, input: unknown) =>
-    handlers[name](parseMessage(CALLS[name].input, input, `the request "${name}"`) as CallInput<Name>);
-  const serve = async ({ name, input }: WireRequest): Promise<unknown> => {
-    if (Object.hasOwn(CALLS, name)) return dispatch(name as CallName, input);
-    throw new AppError('UNSUPPORTED', { message: `the network service does not support the request "${name}"` });
-  };
-  const toConnectionError = (cause: unknown) => new AppError('STOPPING', { message: 'the agent disconnected', cause });
-  setMaxListeners(0, signal);
-  return listenSocket(
-    path,
-    (socket) => openWire(addAbortSignal(signal, socket), { isInitiator: true, serve, toConnectionError }),
-    0o660,
-  );
 };

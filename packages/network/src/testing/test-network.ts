@@ -30,9 +30,9 @@ import {
   resolveGroups,
 } from '@quorate/core/compute/security-groups';
 import { silentLogger } from '@quorate/kit/logger';
-import { createNetworkClient } from '../client';
 import { DEVICES, type Namespace } from '../layout';
 import { type CallInput, type CallName, type NodeSettings, SOCKET_NAME } from '../protocol';
+import { createNetworkClient } from '../socket';
 import { openStateCopies } from '../state/copies';
 import { createFeed } from '../state/feed';
 import { createSnapshot } from '../state/snapshot';
