@@ -26,7 +26,7 @@ import { systemClock } from '@quorate/kit/clock';
 import { createCloser } from '@quorate/kit/closer';
 import { silentLogger } from '@quorate/kit/logger';
 import { installedQemu } from '@quorate/qemu/testing/installed';
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { createApiHelpers, POLL_OPTIONS, toCreateInput } from './testing/api-helpers';
 import { createLocalReplica, type LocalReplica, type Run } from './testing/local-replica';
 
@@ -210,6 +210,15 @@ describe.skipIf(installedQemu === null)('host operations', { timeout: 120_000 },
     const notes = ['Updates may be missing, because a package source failed: Failed to fetch'];
     await waitForOperation({ state: 'done', hosts: [{ name: 'n1', state: 'skipped', notes }] });
     hosts.n1.report.updates.checkError = null;
+  });
+
+  it('reports why no host has started a check for updates', async () => {
+    for (const { handlers } of Object.values(hosts)) {
+      const { runUpdate } = handlers;
+      onTestFinished(() => void Object.assign(handlers, { runUpdate }));
+      handlers.runUpdate = () => Promise.reject(new AppError('HOST_SERVICE_UNREACHABLE', { message: 'too slow' }));
+    }
+    await expect(mutate('hostOperations.checkUpdates', {})).rejects.toThrow('HOST_SERVICE_UNREACHABLE');
   });
 
   it('installs only the confirmed release, on the node first, and continues after a failure', {

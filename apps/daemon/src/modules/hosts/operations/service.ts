@@ -10,7 +10,7 @@ import {
   type StartHostOperationInput,
 } from '@quorate/core/api/host-operations';
 import { downtimeError, listUnconfirmed } from '@quorate/core/compute/downtime';
-import { AppError, errorChain } from '@quorate/core/errors/app-error';
+import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error';
 import { withTimeout } from '@quorate/kit/abort';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
 import { findHost } from '../definitions/cluster-hosts';
@@ -114,7 +114,7 @@ export const startHostOperations = (deps: OperationsDeps) => {
     /** Returns the current host to service, and skips the remaining ones. A host that is being updated finishes first. */
     cancel: ({ id }: { readonly id: string }, mutation: AuditedMutationContext): Output =>
       update(id, mutation, (record) => ({ ...(record.failure ? enter(record, 'return') : record), isCanceled: true })),
-    /** Starts refreshing the package lists. With a name, it throws the errors of the call to that host. */
+    /** Starts refreshing the package lists. If no host starts, it throws the error of the call to a host. */
     checkUpdates: ({ name }: { readonly name?: string | undefined }, { signal }: AuditedMutationContext) =>
       checkUpdates(deps, name, signal),
   };
@@ -219,7 +219,10 @@ const checkUpdates = async (deps: OperationsDeps, name: string | undefined, sign
     return [host];
   };
   if (name !== undefined) return { hosts: await start(findHost(all, name).name) };
-  const started = await Promise.all(all.map((host) => (host.isOnline ? start(host.name).catch(() => []) : [])));
-  if (started.flat().length > 0) return { hosts: started.flat() };
+  const results = await Promise.allSettled(all.flatMap((host) => (host.isOnline ? start(host.name) : [])));
+  const hosts = results.flatMap((result) => (result.status === 'fulfilled' ? result.value : []));
+  if (hosts.length > 0) return { hosts };
+  for (const result of results)
+    if (result.status === 'rejected' && !isAppError(result.reason, 'HOST_NOT_MANAGED')) throw result.reason;
   throw new AppError('HOST_NOT_MANAGED', { message: 'no host can check for updates' });
 };
