@@ -105,6 +105,10 @@ describe('validation', () => {
       'is not in a subnet',
       [nic('eno2', { addresses: ['10.1.0.2/24'], routes: [{ to: '0.0.0.0/0', via: '10.2.0.1' }] })],
     ],
+    [
+      'the gateway 10.1.0.255 is not a host address',
+      [nic('eno2', { addresses: ['10.1.0.2/24'], routes: [{ to: '0.0.0.0/0', via: '10.1.0.255' }] })],
+    ],
     ['10.0.0.12 is an address of n2', [nic('eno2', { addresses: ['10.0.0.12/24'] })]],
     ['is the virtual IP', [nic('eno2', { addresses: ['10.0.0.100/24'] })]],
   ])('reports "%s"', (message, interfaces) => {

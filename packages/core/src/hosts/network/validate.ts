@@ -123,15 +123,21 @@ const checkLayers = (entry: HostInterface, config: HostNetworkConfig): string[] 
   ];
 };
 
+/** Returns true for the network address and the broadcast address of an IPv4 subnet that has them. */
+const isSubnetBoundary = (cidr: string, address: string): boolean =>
+  !isIpv6(cidr) && !/\/3[12]$/.test(cidr) && !isHostAddress(cidr, address);
+
 const checkAddresses = (entry: HostInterface, config: HostNetworkConfig): string[] => {
   const all = config.interfaces.flatMap(({ addresses }) => addresses.map(withoutPrefixLength));
   const addressProblems = entry.addresses.flatMap((cidr) => {
     const address = withoutPrefixLength(cidr);
-    const isSubnetBoundary = !isIpv6(cidr) && !/\/3[12]$/.test(cidr) && !isHostAddress(cidr, address);
     const isMulticast = cidrContains('224.0.0.0/3', address) || cidrContains('ff00::/8', address);
     const isSpecial = isLoopbackHost(address) || isWildcardHost(address) || cidrContains(LINK_LOCAL_CIDR, address);
     return [
-      ...when(isSubnetBoundary || isMulticast || isSpecial || cidr.endsWith('/0'), `${cidr} is not a host address`),
+      ...when(
+        isSubnetBoundary(cidr, address) || isMulticast || isSpecial || cidr.endsWith('/0'),
+        `${cidr} is not a host address`,
+      ),
       ...when(all.indexOf(address) !== all.lastIndexOf(address), `${address} is assigned twice`),
     ];
   });
@@ -142,9 +148,12 @@ const checkAddresses = (entry: HostInterface, config: HostNetworkConfig): string
     const isOnLink =
       (isIpv6(via) ? entry.ipv6Auto || cidrContains(LINK_LOCAL_CIDR, via) : entry.dhcp) ||
       subnets.some((cidr) => cidrContains(cidr, via) || cidr.endsWith(isIpv6(via) ? '/128' : '/32'));
+    const isBoundary = subnets.some((cidr) => cidrContains(cidr, via) && isSubnetBoundary(cidr, via));
+    const own = subnets.length > 0 ? ` (${subnets.join(', ')})` : '';
     return [
+      ...when(isBoundary, `the gateway ${via} is not a host address`),
       ...when(isIpv6(to) !== isIpv6(via), `the route to ${to} has the gateway ${via} of another IP version`),
-      ...when(!isOnLink, `the gateway ${via} is not in a subnet of ${entry.name}`),
+      ...when(!isOnLink, `the gateway ${via} is not in a subnet of ${entry.name}${own}`),
       ...when(all.includes(via), `the gateway ${via} is an address of this host`),
     ];
   });
