@@ -121,6 +121,7 @@ describe('the installer image', { timeout: 4 * SERVER_TIMEOUT_MS }, () => {
     await first.waitForConsole(/Boot the installed system/);
     await first.waitForConsole(/host-1 login: /);
     expect(await until('SSH', () => onFirst('mokutil --sb-state'))).toBe('SecureBoot enabled');
+    expect(await onFirst('sysctl --values kernel.panic')).toBe('10');
     expect(statSync(other).mtimeMs).toBe(modifiedMs[1]);
   });
 

@@ -49,7 +49,8 @@ export const runInstaller = async ({ unattended: isUnattended = false }: { unatt
     await finish(installation, isUnattended);
   } catch (error) {
     print(isErasing ? '\nThe installation has not finished. You can start it again.' : '\nNo disk was changed.');
-    throw error;
+    // Ctrl-C is the normal way to start over.
+    if (isErasing || !isAppError(error, 'CANCELLED')) throw error;
   }
 };
 

@@ -106,6 +106,8 @@ const renderGrubDefaults = (serialConsole: string | null, boot: BootFacts): stri
   const parameters = [
     // If the host is a VM, systemd would also offer SSH on a vsock.
     'systemd.ssh_auto=0',
+    // Linux otherwise halts after a panic. The short form "panic=" would also disable the initramfs's rescue shell.
+    'sysctl.kernel.panic=10',
     ...(serialConsole === null ? [] : [`console=${serialConsole},115200`, 'console=tty0']),
     ...kept.split(/\s+/).filter((parameter) => /^[\w.,:=/@+-]+$/.test(parameter)),
   ];

@@ -39,7 +39,7 @@ const plan = (changes: object = {}) => planInstallation({ ...settings, ...change
 
 describe('the settings of an installation', () => {
   it.each([
-    [{ disks: ['SERIAL-x'] }, 'no single disk "SERIAL-x"; its disks are: SERIAL-a (/dev/sda)'],
+    [{ disks: ['SERIAL-x'] }, 'no disk "SERIAL-x"; its disks are: SERIAL-a (/dev/sda)'],
     [{ disks: [1234] }, 'disks.0 must be text'],
     [{ disks: ['SERIAL-a', '/dev/sda'] }, 'two different disks'],
     [{ disks: ['SERIAL-a', '0x5d'] }, 'the same sector size'],
@@ -126,7 +126,7 @@ describe("the host's files", () => {
     const { text } =
       render({}, 'boot=live quiet --- nomodeset a=$(id) pci=noaer\n')['/etc/default/grub.d/quorate.cfg'] ?? {};
     expect(text).toContain(
-      '"$GRUB_CMDLINE_LINUX systemd.ssh_auto=0 console=ttyS1,115200 console=tty0 nomodeset pci=noaer"',
+      '"$GRUB_CMDLINE_LINUX systemd.ssh_auto=0 sysctl.kernel.panic=10 console=ttyS1,115200 console=tty0 nomodeset pci=noaer"',
     );
     expect(text).toContain('serial --unit=1');
     expect(render({ serial_console: 'none' })['/etc/default/grub.d/quorate.cfg']?.text).not.toMatch(/ttyS|serial/);
@@ -172,6 +172,7 @@ describe('the questions', () => {
     });
     expect(transcript.match(/^Error: /gm)).toHaveLength(19);
     expect(transcript).toMatch(/WILL BE ERASED.*\n.*sda.*\n.*is blank\n.*sdb.*\n.*contains xfs/);
+    expect(transcript).toContain('bond0 (802.3ad), br0');
     expect(transcript).toContain('Warning: /dev/sdc has another installation');
     expect(transcript).not.toContain(PASSWORD);
     expect(transcript).not.toContain('\x1b');

@@ -2,6 +2,7 @@
  * Asks for the settings of an installation, and describes the result. The questions are plain lines, which work on every
  * serial console and with screen readers.
  */
+import { PASSWORD_LENGTH } from '@quorate/core/access/password';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { findInterface, listGateways } from '@quorate/core/hosts/network/config';
 import type { HostLink } from '@quorate/core/hosts/network/report';
@@ -68,7 +69,9 @@ export const describeInstallation = (installation: Installation, allDisks: reado
   const login = ['password (console only)', ...(root.sshKeys.length === 0 ? [] : ['SSH key'])];
   const rows = {
     'Host name': hostname,
-    Network: network.interfaces.map(({ name }) => name).join(', '),
+    Network: network.interfaces
+      .map((entry) => (entry.type === 'bond' ? `${entry.name} (${entry.mode})` : entry.name))
+      .join(', '),
     Address: bridge?.dhcp ? 'DHCP' : bridge?.addresses.join(),
     Gateway: listGateways(bridge?.routes ?? []).join(),
     'DNS servers': bridge?.dns.join(', '),
@@ -191,7 +194,7 @@ const askForNetwork = async (dialog: Dialog, links: readonly HostLink[]): Promis
 
 const askForRootLogin = async ({ ask, terminal }: Dialog) => {
   terminal.print('\nRoot needs a password, an SSH key or both. The password works only on the console.');
-  terminal.print('A keyboard that is attached to the host has the US layout.');
+  terminal.print(`It must have at least ${PASSWORD_LENGTH.min} characters. An attached keyboard has the US layout.`);
   const parsePassword = async (text: string) => {
     if (text === '') return undefined;
     parseSetting(RootPasswordSchema, text, 'the password');

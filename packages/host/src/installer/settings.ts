@@ -175,7 +175,9 @@ export const selectDisks = (names: readonly string[], available: readonly Target
     const [disk, ...others] = available.filter(({ device }) => [device.id, device.wwn, device.kname].includes(name));
     if (disk !== undefined && others.length === 0) return disk;
     const ids = available.map(({ device }) => `${device.id} (${device.kname})`).join(', ');
-    throw invalid(`the host has no single disk "${name}"; its disks are: ${ids || 'none'}`);
+    throw invalid(
+      `the host has ${disk === undefined ? 'no' : 'more than one'} disk "${name}"; its disks are: ${ids || 'none'}`,
+    );
   });
   const problem = findSystemDiskProblem(disks);
   if (problem !== null) throw invalid(problem);
