@@ -36,6 +36,18 @@ test.describe('the disks of a host', () => {
     await expect(dialog).toBeHidden();
   });
 
+  test('show their problems in the list of hosts and on the summary of the host', async ({ page }) => {
+    const problems = page.getByRole('list', { name: 'Problems of quorate-2' });
+    await resetAndGoTo(page, '/hosts?name=quorate-2');
+    await expect(problems).toContainText('Mirror degraded');
+    await expectAccessibleAndResponsive(page, 'host-problems');
+    await resetAndGoTo(page, '/hosts');
+    await expect(page.getByRole('list', { name: /^Problems of/ })).toHaveCount(1);
+    await expectAccessibleAndResponsive(page, 'hosts-problems');
+    await problems.getByRole('link', { name: 'Mirror degraded' }).click();
+    await expect(page.getByRole('region', { name: 'System mirror' })).toContainText('Degraded');
+  });
+
   test('with old storage are wiped together, after its loss is acknowledged', async ({ page }) => {
     await resetAndGoTo(page, TAB);
     await page.getByRole('button', { name: 'Wipe SERIAL-E' }).click();
@@ -54,8 +66,9 @@ test.describe('the disks of a host', () => {
   test('can replace the missing disk of a mirror', async ({ page }) => {
     await resetAndGoTo(page, TAB);
     await selectAction(page, 'safe', 'Replace a disk…');
-    await page.getByLabel(/Type the ID/).fill('SERIAL-C');
-    expect(await submit(page, 'Erase and replace')).toContain('"pool":"safe","disk":{"id":"SERIAL-C"');
+    await page.getByLabel(/Type the ID/).fill('SERIAL-D');
+    // The dialog proposes the blank disk, although SERIAL-C, which has data, is listed first.
+    expect(await submit(page, 'Erase and replace')).toContain('"pool":"safe","disk":{"id":"SERIAL-D"');
   });
 
   test('rejoin the system mirror after running alone only if their newer data is discarded', async ({ page }) => {

@@ -30,7 +30,7 @@ test.describe('the overview of a cluster with unprotected VMs', () => {
     await expect(hosts).toContainText('Quorum is kept');
     replica.setUnreachable('quorate-2');
     await expect(hosts.getByRole('listitem', { name: 'quorate-0' })).toContainText(
-      /Quorum is lost.*HA requires quorum/,
+      /Quorum would be lost.*HA requires quorum/,
     );
     replica.setUnreachable('quorate-1', 'quorate-2');
     await expect(createDashboardPage(page).verdict).toHaveText('The cluster has no quorum');

@@ -59,10 +59,11 @@ export const toSafetyVerdict = (
   const unprotected = report?.vms.unprotected ?? 0;
   const downHosts = (report?.hosts ?? []).flatMap(({ name, isDown }) => (isDown ? [name] : []));
   const isFragile = quorum.toleranceNow === 0;
+  const nextVoter = quorum.reachable < quorum.voters ? 'one more voter' : 'a voter';
   const details = [
     ...(downHosts.length > 0 ? [`Not responding: ${formatNames(downHosts, downHosts.length)}.`] : []),
     ...(report === null ? ['The protection of the VMs is unknown.'] : describeGaps(report)),
-    ...(isFragile ? ['The cluster loses quorum if one more voter fails.'] : []),
+    ...(isFragile ? [`The cluster loses quorum if ${nextVoter} fails.`] : []),
   ];
   const issues = [
     ...(problems.length > 0 ? [count(problems.length, 'problem needs attention', 'problems need attention')] : []),
@@ -115,7 +116,7 @@ export type FailureEffect = { readonly level: 'critical' | 'warning' | 'ok' | 'n
 export const listFailureEffects = (host: HostFailure): FailureEffect[] => {
   const { quorum, downCount, restartCount, fencedCount } = host;
   const effects: FailureEffect[] = [];
-  if (quorum === 'lost') effects.push({ level: 'critical', text: 'Quorum is lost' });
+  if (quorum === 'lost') effects.push({ level: 'critical', text: 'Quorum would be lost' });
   if (quorum === 'kept') effects.push({ level: 'ok', text: 'Quorum is kept' });
   if (downCount > 0) effects.push({ level: 'warning', text: count(downCount, 'VM stays down', 'VMs stay down') });
   if (fencedCount > 0)

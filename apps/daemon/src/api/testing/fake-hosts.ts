@@ -25,6 +25,7 @@ const getHost = (name: string): Host => {
   const report = exampleHostReport(name);
   if (name !== 'quorate-2') Object.assign(report.updates, { pending: PACKAGES.length, security: 1 });
   if (name !== 'quorate-2') report.updates.release = RELEASE;
+  if (name === 'quorate-2') report.disks.systemMirror = FAKE_SYSTEM_MIRROR;
   return { name, isReplica: true, isNode: false, isOnline: true, quorateVersion: '0.5.0', problem: null, report };
 };
 

@@ -12,6 +12,7 @@ import { OperationPanel } from '../../features/hosts/operation-panel';
 import { ReplacementPanels } from '../../features/hosts/replacement-panel';
 import { SystemPanel } from '../../features/hosts/system-panel';
 import { useHostActions } from '../../features/hosts/use-host-actions';
+import { useHostProblems } from '../../features/hosts/use-host-problems';
 import { LagSparkline } from '../../features/metrics/lag-sparkline';
 import { lazyHostCharts } from '../../features/metrics/lazy-host-charts';
 import { HostView } from '../../features/nodes/host-view';
@@ -32,6 +33,7 @@ const listSystemTabs = (name: string) => [
 export const HostPage = ({ name }: { readonly name: string }) => {
   const replica = useReplicaMenu();
   const host = useHostActions();
+  const renderProblems = useHostProblems();
   const isAdmin = usePageContext().currentUser.role === 'admin';
   usePreload(lazyHostCharts);
   return (
@@ -40,6 +42,7 @@ export const HostPage = ({ name }: { readonly name: string }) => {
         name={name}
         getReplicaActions={replica.getActions}
         hostActions={host.getActions(name)}
+        problems={renderProblems(name)}
         notice={
           <>
             {replica.notice}

@@ -8,6 +8,7 @@ import { OperationPanel } from '../../features/hosts/operation-panel';
 import { ReplacementPanels } from '../../features/hosts/replacement-panel';
 import { UpdatesPanel } from '../../features/hosts/updates-panel';
 import { useHostActions } from '../../features/hosts/use-host-actions';
+import { useHostProblems } from '../../features/hosts/use-host-problems';
 import { HostsPanel } from '../../features/nodes/hosts-panel';
 import { useReplicaMenu } from '../../features/replicas/host-replica';
 import { AppFrame } from '../app-frame';
@@ -41,6 +42,7 @@ export const HostsRoute = () => {
 const HostList = () => {
   const replica = useReplicaMenu();
   const host = useHostActions();
+  const renderProblems = useHostProblems();
   const isAdmin = usePageContext().currentUser.role === 'admin';
   return (
     <>
@@ -49,6 +51,7 @@ const HostList = () => {
       <ReplacementPanels />
       <HostsPanel
         getHostActions={host.getActions}
+        renderProblems={renderProblems}
         getReplicaActions={replica.getActions}
         onEvict={(learner) => replica.onAction('evict', learner)}
       />

@@ -186,9 +186,11 @@ const ReplaceDiskDialog = ({ name, available, pool, mirror, onClose }: ReplaceRe
   const active = mirror?.members.filter(({ state }) => state === 'active') ?? [];
   const needsOld = active.length > 1;
   const isDiverged = (id: string) => available.some((disk) => disk.id === id && disk.systemCopy === 'diverged');
+  // The dialog proposes a disk with unrelated data only if the host has no other disk.
+  const proposed = available.find(({ contents, systemCopy }) => contents.length === 0 || systemCopy) ?? available[0];
   const { form, control, values } = useApiForm({
     schema: ReplaceDiskInputSchema,
-    defaultValues: { disk: available[0]?.id ?? '', old: active[0]?.id ?? '', discardChanges: false, typed: '' },
+    defaultValues: { disk: proposed?.id ?? '', old: active[0]?.id ?? '', discardChanges: false, typed: '' },
     toInput: ({ disk, old, discardChanges }): ReplaceDiskInput => ({
       ...{ name, pool, disk: toSelection(available.find(({ id }) => id === disk)) },
       ...(needsOld && { old }),

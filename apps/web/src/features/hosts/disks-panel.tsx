@@ -91,8 +91,8 @@ const DISK_COLUMNS: Column<Disk>[] = [
     header: 'Use',
     cell: ({ use, contents }) => (
       <>
-        {use === null ? 'Available' : capitalize(use.message)}
-        <Detail>{use?.kind === 'pool' ? '' : contents.join(', ')}</Detail>
+        {use === null ? `Available${contents.length > 0 ? ', but not empty' : ''}` : capitalize(use.message)}
+        <Detail>{use?.kind === 'pool' || use?.kind === 'system' ? '' : contents.join(', ')}</Detail>
       </>
     ),
   },

@@ -133,7 +133,7 @@ const HostNetwork = ({ host, network, problem }: NetworkProps) => {
       {removal.failure && <FailureNotice failure={removal.failure} errorTitle="The change is not possible" />}
       <Panel
         title="Interfaces"
-        note="Quorate changes only the interfaces that you have created or edited here."
+        note="Quorate changes only the interfaces that it manages. It manages an interface once you edit it."
         actions={
           <Button size="small" variant="primary" icon={Plus} disabledReason={disabledReason} onClick={create}>
             Create interface

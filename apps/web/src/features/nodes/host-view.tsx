@@ -27,6 +27,8 @@ type HostViewProps = {
   readonly name: string;
   readonly getReplicaActions: (member: Member) => readonly MenuAction[];
   readonly hostActions: readonly MenuAction[];
+  /** The problems of the host's disks and network, or null if none are known. */
+  readonly problems: ReactNode;
   /** The result of the last action on the replica. */
   readonly notice: ReactNode;
   /** The content that other features provide. `summary` follows the host's facts on the first tab. */
@@ -86,6 +88,7 @@ export const HostView = (props: HostViewProps) => {
         <ViewName value={current?.label ?? 'Summary'}>
           {current?.content ?? (
             <>
+              {props.problems}
               <HostSummary host={host} load={getLoad(name)} areNodesKnown={areNodesKnown} />
               {summary}
             </>
@@ -159,7 +162,7 @@ const NodeFacts = ({ node: { metadata, status } }: { readonly node: Node }) => {
         </span>
       </Fact>
       <ListFact name="Networks" values={status.networks} />
-      <ListFact name="Addresses" values={status.addresses ?? []} />
+      <ListFact name="Addresses" values={(status.addresses ?? []).map((cidr) => cidr.replace(/\/32$/, ''))} />
       <ListFact name="Labels" values={labels} />
     </>
   );

@@ -2,7 +2,7 @@
 
 import type { Member } from '@quorate/core/cluster/member';
 import { Plus, Scale } from 'lucide-react';
-import { useState } from 'react';
+import { type ReactNode, useState } from 'react';
 import { LINK_CLASSES, RowButton } from '../../components/compute-components';
 import { ReadFailure } from '../../components/failure-notice';
 import { hostPagePath } from '../../components/host-link';
@@ -27,11 +27,12 @@ import { useNodeActions } from './use-node-actions';
 type HostsPanelProps = {
   readonly getReplicaActions: (member: Member) => readonly MenuAction[];
   readonly getHostActions: (name: string) => readonly MenuAction[];
+  readonly renderProblems: (name: string) => ReactNode;
   readonly onEvict: (learner: Member) => void;
 };
 
 /** Lists every host with its replica, its node, its VMs and its measured load. `?new=1` adds a node. */
-export const HostsPanel = ({ getReplicaActions, getHostActions, onEvict }: HostsPanelProps) => {
+export const HostsPanel = ({ getReplicaActions, getHostActions, renderProblems, onEvict }: HostsPanelProps) => {
   const { disabledReasonFor, currentUser, status } = usePageContext();
   const model = useHosts();
   const { hosts, nodesQuery, areNodesKnown } = model;
@@ -91,7 +92,7 @@ export const HostsPanel = ({ getReplicaActions, getHostActions, onEvict }: Hosts
           label="Hosts"
           rows={hosts}
           getRowId={({ name }) => name}
-          columns={listColumns(model)}
+          columns={listColumns(model, renderProblems)}
           columnChoiceId="hosts"
           actions={renderActions}
         />
@@ -105,7 +106,10 @@ export const HostsPanel = ({ getReplicaActions, getHostActions, onEvict }: Hosts
   );
 };
 
-const listColumns = ({ areNodesKnown, getLoad }: ReturnType<typeof useHosts>): Column<Host>[] => [
+const listColumns = (
+  { areNodesKnown, getLoad }: ReturnType<typeof useHosts>,
+  renderProblems: HostsPanelProps['renderProblems'],
+): Column<Host>[] => [
   {
     header: 'Name',
     cell: (host) => (
@@ -114,6 +118,7 @@ const listColumns = ({ areNodesKnown, getLoad }: ReturnType<typeof useHosts>): C
           {host.name}
         </PageLink>
         <span className="block text-xs text-soft">{describeHost(host, areNodesKnown)}</span>
+        {renderProblems(host.name)}
       </>
     ),
     sortValue: ({ name }) => name,

@@ -68,7 +68,7 @@ const UsageSummary = ({ name, node, space }: PoolUsage & { readonly name: string
   <div className="flex flex-wrap items-baseline gap-x-3 gap-y-1">
     {node !== null && <HostLink name={node} />}
     {space === null ? (
-      <StatusLabel tone="warning">Unknown, because the storage could not be read</StatusLabel>
+      <StatusLabel tone="warning">Cannot read the storage</StatusLabel>
     ) : (
       <>
         <span className="mr-auto font-semibold tabular-nums">

@@ -36,7 +36,13 @@ const RebootVerdict = ({ id }: { readonly id: string }) => {
   // An earlier result must not be shown after a failed check, because it may no longer be true.
   if (error) return <FailureNotice tone="warning" failure={toApiFailure(error)} errorTitle="The result is unknown" />;
   if (!data) return <Skeleton className="h-6" />;
-  if (data.isSafe) return <StatusLabel tone="ok">Safe to reboot: quorum is kept, and no VM is stopped</StatusLabel>;
+  if (data.isSafe)
+    return (
+      <p className="flex flex-wrap items-center gap-x-3 gap-y-1">
+        <StatusLabel tone="ok">Safe to reboot</StatusLabel>
+        <span className="text-soft">Quorum is kept, and no VM is stopped.</span>
+      </p>
+    );
   return (
     <>
       <StatusLabel tone="warning">Not safe to reboot</StatusLabel>
