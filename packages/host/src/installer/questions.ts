@@ -194,7 +194,7 @@ const askForNetwork = async (dialog: Dialog, links: readonly HostLink[]): Promis
 
 const askForRootLogin = async ({ ask, terminal }: Dialog) => {
   terminal.print('\nRoot needs a password, an SSH key or both. The password works only on the console.');
-  terminal.print(`It must have at least ${PASSWORD_LENGTH.min} characters. An attached keyboard has the US layout.`);
+  terminal.print(`A password needs ${PASSWORD_LENGTH.min} characters or more. An attached keyboard has the US layout.`);
   const parsePassword = async (text: string) => {
     if (text === '') return undefined;
     parseSetting(RootPasswordSchema, text, 'the password');
