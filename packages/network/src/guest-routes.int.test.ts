@@ -3,7 +3,7 @@
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { findDhcpSkipReason, startDhcpClient } from './testing/dhcp-client';
-import { findSkipReason, type TestNamespace } from './testing/namespaces';
+import { findSkipReason, type TestNamespace, waitForPing } from './testing/namespaces';
 import { ROUTER_ADDRESS, startTestNetwork, type TestGuest, type TestNetwork } from './testing/test-network';
 
 const BYTES = 200_000;
@@ -23,8 +23,6 @@ const echo = (from: TestNamespace, address: string) =>
       `timeout 20 bash -c 'exec 3<>/dev/tcp/${address}/7000; head -c ${BYTES} /dev/zero >&3 & head -c ${BYTES} <&3' | wc -c`,
     )
     .then(Number);
-const waitForPing = (from: TestNamespace, address: string) =>
-  from.sh(`timeout 30 sh -c 'until ping -c 1 -W 0.3 ${address}; do :; done'`);
 /** Segmentation offload would let oversized packets pass a veth device. */
 const sendSinglePackets = (device: string) => `ip link set ${device} gso_max_segs 1`;
 
@@ -113,7 +111,8 @@ it('gives a guest in two networks one default route, the names of both, and repl
   Object.assign(first, { isSecondary: true });
   Object.assign(second, { isSecondary: undefined });
   await network.apply();
-  await guest.sh('dhcpcd --renew eth0; dhcpcd --renew eth1');
-  await expect.poll(listDefaultRoutes).toBe('10.93.0.1');
+  // dhcpcd 9.4.1 ignores the command while its hook runs. See findings/dhcpcd-renew-during-hook.sh.
+  const renew = () => guest.sh('dhcpcd --renew eth1; dhcpcd --renew eth0').then(listDefaultRoutes);
+  await expect.poll(renew, { interval: 1_000, timeout: 30_000 }).toBe('10.93.0.1');
   await expectReplies();
 });

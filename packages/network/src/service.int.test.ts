@@ -3,7 +3,7 @@ import { text } from 'node:stream/consumers';
 import { getProxyAddress } from '@quorate/core/compute/overlay-addresses';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { startTraffic } from './firewall/testing/traffic';
-import { findSkipReason, type TestNamespace } from './testing/namespaces';
+import { findSkipReason, type TestNamespace, waitForPing } from './testing/namespaces';
 import {
   LISTEN_PORT,
   ROUTER_ADDRESS,
@@ -43,7 +43,7 @@ beforeAll(async () => {
   web = await network.addGuest('web', 1);
   db = await network.addGuest('db', 2);
   await Promise.all([network.apply(), db.start(SERVER, 'ready'), network.lan.start(SERVER, 'ready')]);
-  await web.sh(`timeout 30 sh -c 'until ping -c 1 -W 0.3 ${db.address}; do :; done'`);
+  await waitForPing(web, db.address);
 });
 beforeEach(({ skip }) => skip(skipReason !== null, skipReason ?? ''));
 afterAll(() => network?.stop());

@@ -5,7 +5,7 @@ import type { ResolvedBalancer } from '@quorate/core/compute/network-state';
 import { getProxyAddresses, PROXY_CIDR } from '@quorate/core/compute/overlay-addresses';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { detectConnectionLimit } from '../firewall/connection-limit';
-import { findSkipReason, type TestNamespace } from '../testing/namespaces';
+import { findSkipReason, type TestNamespace, waitForPing } from '../testing/namespaces';
 import { startTestNetwork, type TestGuest, type TestNetwork } from '../testing/test-network';
 
 const NODE = '192.0.2.1';
@@ -83,7 +83,7 @@ beforeAll(async () => {
     openssl req -x509 -newkey ed25519 -nodes -subj /CN=test -keyout ${dir}/key.pem 2>/dev/null >${dir}/server.pem
     cat ${dir}/key.pem >>${dir}/server.pem`);
   await Promise.all([network.apply(), startServers(local, dir), startServers(remote, dir)]);
-  await local.sh(`ping -c 1 -i 0.2 -w 20 ${remote.address}`);
+  await waitForPing(local, remote.address);
 });
 beforeEach(async ({ skip, task }) => {
   skip(skipReason !== null, skipReason ?? '');

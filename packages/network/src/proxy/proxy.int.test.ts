@@ -3,7 +3,7 @@
 import { type ResolvedBalancer, toShortVmId } from '@quorate/core/compute/network-state';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { getProxyMac } from '../layout';
-import { findSkipReason, type TestNamespace } from '../testing/namespaces';
+import { findSkipReason, type TestNamespace, waitForPing } from '../testing/namespaces';
 import { ROUTER_ADDRESS, startTestNetwork, type TestGuest, type TestNetwork } from '../testing/test-network';
 
 const ADDRESS = '10.92.0.100';
@@ -58,7 +58,7 @@ beforeAll(async () => {
   a = await network.addGuest('a', 1);
   b = await network.addGuest('b', 2);
   await Promise.all([network.apply(), startServers(a), startServers(b)]);
-  await a.sh(`ping -c 1 -i 0.2 -w 20 ${b.address}`);
+  await waitForPing(a, b.address);
 });
 beforeEach(async ({ skip, task }) => {
   skip(skipReason !== null, skipReason ?? '');

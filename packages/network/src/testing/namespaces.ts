@@ -78,6 +78,13 @@ export const createRootNamespace = async (): Promise<TestNamespace & { readonly 
   return { ...open(1), stop };
 };
 
+/**
+ * Waits up to 30 seconds for a reply from `address`. A new tunnel can take over 5 seconds, after which WireGuard repeats
+ * a lost handshake. `ping -w` would give up after 3 seconds, when the kernel reports that ARP has failed.
+ */
+export const waitForPing = (from: TestNamespace, address: string): Promise<string> =>
+  from.sh(`timeout 30 sh -c 'until ping -c 1 -W 0.3 ${address}; do :; done'`);
+
 const waitForOutput = (child: ChildProcessWithoutNullStreams, text: string): Promise<string> =>
   new Promise((resolve, reject) => {
     let output = '';
