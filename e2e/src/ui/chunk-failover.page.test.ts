@@ -32,7 +32,8 @@ test.describe('loading a chunk when the origin replica does not respond', { tag:
     handler: (route: Route) => unknown,
   ): Promise<void> => {
     await page.route(`${origin}/_next/static/chunks/${findDialogChunk()}`, handler);
-    await page.goto(`${replica.url}/jobs#token=${replica.apiToken}`);
+    // On a slow host, the page preloads the chunk before its load event, which a hanging request then delays.
+    await page.goto(`${replica.url}/jobs#token=${replica.apiToken}`, { waitUntil: 'domcontentloaded' });
   };
   const clickCreateJob = (page: Page) =>
     page
