@@ -48,24 +48,25 @@ export const createGrant = (backend: Backend, permission: Exclude<Permission, 'f
 };
 
 const withOwnLocksOnly = (backend: Backend, ownLocks: Set<string>): Backend => {
-  const requireNotForeign = async (name: string, signal: AbortSignal): Promise<void> => {
-    if (ownLocks.has(name) || (await backend.load({ type: 'locks', name }, signal)) === null) return;
-    throw new AppError('FORBIDDEN', { message: `lock ${name.slice(0, 8)} belongs to another process` });
-  };
+  const isForeign = async (name: string, signal: AbortSignal): Promise<boolean> =>
+    !ownLocks.has(name) && (await backend.load({ type: 'locks', name }, signal)) !== null;
   return {
     ...backend,
     save: async (file, content, signal) => {
       if (file.type === 'locks') {
         if (content.length > LOCK_LIMITS.bytes || ownLocks.size >= LOCK_LIMITS.files)
           throw new AppError('FORBIDDEN', { message: 'the lock files of this job are too large or too many' });
-        // Otherwise, a client could become the owner of a lock by uploading it again.
-        await requireNotForeign(file.name, signal);
+        // A client repeats a write whose response was lost with its previous grant. The name is the content's hash, so
+        // nothing needs to be written. The client must not become the owner, because any client can copy a lock.
+        if (await isForeign(file.name, signal)) return;
         ownLocks.add(file.name);
       }
       await backend.save(file, content, signal);
     },
     remove: async (file, signal) => {
-      if (!ownLocks.has(file.name)) return requireNotForeign(file.name, signal);
+      if (await isForeign(file.name, signal))
+        throw new AppError('FORBIDDEN', { message: `lock ${file.name.slice(0, 8)} belongs to another process` });
+      if (!ownLocks.has(file.name)) return;
       await backend.remove(file, signal);
       ownLocks.delete(file.name);
     },

@@ -98,7 +98,8 @@ describe('a node that writes to a bucket', () => {
       await own.save(file, content, signal);
       await grant(async (second) => {
         const { backend } = await open(second);
-        await expect(backend.save(file, content, signal)).rejects.toMatchObject(forbidden);
+        // Uploading the lock again does not make this job its owner.
+        await backend.save(file, content, signal);
         await expect(backend.remove(file, signal)).rejects.toMatchObject(forbidden);
         await backend.save({ type: 'locks', name: computeId(Buffer.from('left')) }, Buffer.from('left'), signal);
       });
