@@ -138,6 +138,9 @@ describe.skipIf(!hasCeph)('a Ceph of three hosts', { timeout: 400_000 }, () => {
     await waitUntilClean();
     await call(1, 'createOsd', { fsid, disk: await selectDisk(1) });
     await change({ kind: 'startRemoval', uuid });
+    await waitUntilClean();
+    // An OSD that has added itself again after a purge is likewise missing from the CRUSH map.
+    await run('ceph', ['--conf', join(root, '0/ceph/ceph.conf'), 'osd', 'crush', 'rm', 'osd.1']);
     await expect.poll(() => change({ kind: 'finishRemoval', uuid }), POLL).toBe(true);
     await call(1, 'cleanUpCeph', { fsid, mayLeave: true });
     const { membership } = await call(1, 'readCephMembership', {});

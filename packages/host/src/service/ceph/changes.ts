@@ -13,7 +13,7 @@ import {
 import { run } from '../disks/programs';
 import { type Command, ensureUser, requireSuccess, runCommands, sendCommands } from './commands';
 import { BUCKET_PREFIX, type CephRuntime, getConfigPath } from './local';
-import { DESTROYED_KEY_PREFIX, REMOVAL_KEY_PREFIX, readMaps } from './state';
+import { DESTROYED_KEY_PREFIX, REMOVAL_KEY_PREFIX, readDowntimeMs, readMaps } from './state';
 
 type MappedOsd = Awaited<ReturnType<typeof readMaps>>['osds'][number];
 
@@ -23,6 +23,10 @@ const POOL_CAPS = ['mon', 'profile rbd, allow command "mgr dump"', 'osd', `profi
 const PLACEMENT_GROUPS_PER_OSD = 100;
 /** EAGAIN and EBUSY, with which the manager says that it cannot tell yet, or that data needs the OSD. */
 const NOT_SAFE_CODES = [-11, -16];
+/** ENOENT. */
+const NOT_FOUND_CODE = -2;
+/** The time that a running daemon has to notice that it is destroyed, before its OSD is purged. */
+const EXIT_WAIT_MS = 15_000;
 
 /** Implements `readCephConnection`. Throws the errors of `runCommands`. */
 export const readConnection = async (runtime: CephRuntime) => ({
@@ -102,7 +106,7 @@ const setWeight = ({ id, hasStarted }: MappedOsd, weight: number): Command[] =>
 /** The mark is written first, so no OSD has the weight 0 without it. `finishRemoval` sets the weight again. */
 const startRemoval = async (runtime: CephRuntime, osd: MappedOsd): Promise<void> => {
   await runCommands(runtime, { prefix: 'config-key set', key: `${REMOVAL_KEY_PREFIX}${osd.uuid}`, val: '1' });
-  if (osd.hasStarted) await runCommands(runtime, ...setWeight(osd, 0));
+  await clearWeight(runtime, osd);
 };
 
 /** CRUSH weights are in TiB. */
@@ -120,9 +124,18 @@ const cancelRemoval = async (runtime: CephRuntime, osd: MappedOsd): Promise<void
   );
 };
 
+/** An OSD that has added itself to the map again after a purge is not in the CRUSH map, and has no weight. */
+const clearWeight = async (runtime: CephRuntime, osd: MappedOsd): Promise<void> => {
+  for (const request of setWeight(osd, 0)) {
+    const [result] = await sendCommands(runtime, [request]);
+    if (result?.code !== NOT_FOUND_CODE) requireSuccess(request, result);
+  }
+};
+
 /**
  * Needs nothing from the OSD's host, which deletes its daemon in `cleanUpCeph`. One call marks the OSD as destroyed, which
- * makes a running daemon exit, and a later call purges it. A daemon that is purged directly adds itself to the map again.
+ * makes a running daemon exit, and a later call purges it. A daemon that has not exited by then can add itself to the map
+ * again. The OSD then still has the mark of its removal, and further calls remove it.
  */
 const finishRemoval = async (runtime: CephRuntime, uuid: string): Promise<boolean> => {
   const osd = (await readMaps(runtime)).osds.find((candidate) => candidate.uuid === uuid);
@@ -130,7 +143,7 @@ const finishRemoval = async (runtime: CephRuntime, uuid: string): Promise<boolea
   if (!osd.isRemoving) return false;
   const { id } = osd;
   if (osd.hasStarted && !osd.isDestroyed) {
-    await runCommands(runtime, ...setWeight(osd, 0));
+    await clearWeight(runtime, osd);
     // Another host can have canceled the removal since the mark was read.
     if (!(await requireOsd(runtime, uuid)).isRemoving)
       return runCommands(runtime, ...restoreWeight(osd)).then(() => false);
@@ -143,6 +156,7 @@ const finishRemoval = async (runtime: CephRuntime, uuid: string): Promise<boolea
     return false;
   }
   if (!osd.hasStarted) await runCommands(runtime, { prefix: 'osd purge-new', id, yes_i_really_mean_it: true });
+  else if ((await readDowntimeMs(runtime, id)) < EXIT_WAIT_MS) return false;
   else if (!(await askManager(runtime, { prefix: 'osd purge', id }))) return false;
   // This fails if the host has other OSDs.
   await sendCommands(runtime, [{ prefix: 'osd crush rm', name: `${BUCKET_PREFIX}${osd.host}` }]);

@@ -45,6 +45,7 @@ const OsdMapSchema = z.object({
     }),
   ),
 });
+const DownTimesSchema = z.object({ osd_xinfo: z.array(z.object({ osd: z.number(), down_stamp: z.string() })) });
 const CheckSchema = z.object({ severity: z.string(), summary: z.object({ message: z.string() }) });
 const StatusSchema = z.object({
   health: z.object({ checks: z.record(z.string(), CheckSchema) }),
@@ -105,6 +106,17 @@ export const readMaps = async (runtime: CephRuntime) => {
   const map = parseOutput(OsdMapSchema, osdMap);
   const pool = map.pools.find(({ pool_name: name }) => name === CEPH_POOL);
   return { monitors: toMonitors(quorum), osds: toOsds(map, keys), placementGroups: pool?.pg_num_target ?? null };
+};
+
+/**
+ * Returns the time since Ceph last marked an OSD as down, or infinity if it has no such time. A clock that was set back
+ * yields a positive value too. Throws the errors of `runCommands`.
+ */
+export const readDowntimeMs = async (runtime: CephRuntime, id: number): Promise<number> => {
+  const [output] = await runCommands(runtime, OSD_MAP);
+  const stamp = parseOutput(DownTimesSchema, output).osd_xinfo.find(({ osd }) => osd === id)?.down_stamp;
+  const downAtMs = Date.parse(stamp ?? '');
+  return Number.isNaN(downAtMs) ? Number.POSITIVE_INFINITY : Math.abs(Date.now() - downAtMs);
 };
 
 /** Throws `CONFLICT` if the monitors respond. */
