@@ -10,10 +10,11 @@ import { waitFor } from '../harness/wait-for';
 import { createDashboardPage } from './dashboard-page';
 
 /**
- * The time that tests allow for a failover. The target is two seconds, which `npm run bench -- --only moves` measures
- * on an idle host. Drills allow more, because they share two CPU cores with entire clusters.
+ * How long tests wait for a failover. On a busy host, the client waits longer for a replica that has been slow. The
+ * value is below the 25 s after which the client abandons a silent stream, so a client without its watchdog fails.
+ * `npm run bench -- --only moves` measures the target of two seconds.
  */
-export const FAILOVER_TIMEOUT_MS = 4_000;
+export const FAILOVER_TIMEOUT_MS = 20_000;
 
 /** A fault to inject into the replica that serves the dashboard. */
 export type Fault = {

@@ -15,11 +15,6 @@ import { createSignInPage } from '../pages/sign-in-page';
 import { test as base } from './testing/drill-fixtures';
 
 const UPDATE_TIMEOUT_MS = 15_000;
-/**
- * The time for a partitioned replica to detect the loss of quorum (one or two election timeouts), and for the dashboard
- * to find another replica.
- */
-const PARTITION_FAILOVER_TIMEOUT_MS = 12_000;
 /** After an outage or a slow response, a silent replica counts as slow for up to 30 seconds before it is down. See `probe.ts`. */
 const OUTAGE_TIMEOUT_MS = 30_000 + UPDATE_TIMEOUT_MS;
 const isolated = await hasNamespaces();
@@ -99,7 +94,6 @@ test.describe(`dashboard failover when the replica is partitioned (${partitionMe
     await failover.failOver(first, {
       label: 'partitioned from the other replicas',
       inject: () => cluster.namespaces?.partitionFromPeers(0),
-      timeoutMs: PARTITION_FAILOVER_TIMEOUT_MS,
     });
     await expect(failover.banner).toContainText(`${first.name} had no quorum`);
     expect((await first.call({ path: '/healthz' })).status).toBe(200);

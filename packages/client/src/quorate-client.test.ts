@@ -2,7 +2,7 @@
 // with its own URL.
 
 import type { AnyRouter } from '@trpc/server';
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { Credentials } from './call';
 import { toClientError } from './client-error';
 import { createQuorateClient } from './quorate-client';
@@ -33,6 +33,10 @@ const getOutcome = (promise: Promise<unknown>) =>
     () => 'answered',
     (error: unknown) => toClientError(error).code,
   );
+const useFakeClock = (): void => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+};
 
 describe('calls', () => {
   it('sends a call to the first endpoint, with the token', async () => {
@@ -52,11 +56,13 @@ describe('calls', () => {
   });
 
   it('fails over from a silent replica within two seconds', async () => {
-    const { api, cluster } = setUp();
+    useFakeClock();
+    const { api, cluster, serving } = setUp();
     cluster.replica(r1).set('silent');
-    const startedAtMs = performance.now();
-    expect(await api.read.query()).toBe(r2);
-    expect(performance.now() - startedAtMs).toBeLessThan(2_000);
+    const result = api.read.query();
+    await vi.advanceTimersByTimeAsync(2_000);
+    expect(serving.state().url).toBe(r2);
+    expect(await result).toBe(r2);
   });
 
   it('prefers a ready replica to one that is only alive', async () => {
@@ -319,6 +325,7 @@ describe('subscriptions', () => {
   });
 
   it('fails over from a silent replica within two seconds', async () => {
+    useFakeClock();
     const { api, cluster } = setUp();
     const first = createStream();
     const second = createStream();
@@ -329,7 +336,8 @@ describe('subscriptions', () => {
     await vi.waitFor(() => expect(seen).toHaveLength(1));
     cluster.replica(r1).set('silent');
     second.send(event('2', 'b'));
-    await vi.waitFor(() => expect(seen).toHaveLength(2), { timeout: 2_000 });
+    await vi.advanceTimersByTimeAsync(2_000);
+    expect(seen).toHaveLength(2);
     stop();
   });
 
