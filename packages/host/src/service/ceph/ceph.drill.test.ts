@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { type CephChange, RELEASED_RATIOS } from '@quorate/core/hosts/ceph';
 import { HOST_CALLS, type HostCallInput, type HostCallName, type HostCallOutput } from '@quorate/core/hosts/protocol';
 import { planMonitorMap } from '@quorate/core/storage/moves';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { run } from '../disks/programs';
 import { callHostService } from '../socket';
 import { type ProcessCephHost, startProcessCephHost } from './process-host';
@@ -28,6 +28,7 @@ describe.skipIf(!hasCeph)('a Ceph of three hosts', { timeout: 400_000 }, () => {
   };
   const read = () => call(0, 'readCeph', { fsid });
   const change = async (request: CephChange) => (await call(0, 'changeCeph', { fsid, change: request })).isApplied;
+  const ceph = (...args: string[]) => run('ceph', ['--conf', join(root, '0/ceph/ceph.conf'), ...args]);
   const rbd = (...args: string[]) => run('rbd', ['--conf', join(root, '0/ceph/ceph.conf'), '--no-progress', ...args]);
   const startHost = (index: number, address = peers[index] ?? '') =>
     startProcessCephHost({
@@ -140,8 +141,14 @@ describe.skipIf(!hasCeph)('a Ceph of three hosts', { timeout: 400_000 }, () => {
     await change({ kind: 'startRemoval', uuid });
     await waitUntilClean();
     // An OSD that has added itself again after a purge is likewise missing from the CRUSH map.
-    await run('ceph', ['--conf', join(root, '0/ceph/ceph.conf'), 'osd', 'crush', 'rm', 'osd.1']);
-    await expect.poll(() => change({ kind: 'finishRemoval', uuid }), POLL).toBe(true);
+    await ceph('osd', 'crush', 'rm', 'osd.1');
+    const finishRemoval = () => change({ kind: 'finishRemoval', uuid });
+    await expect.poll(() => finishRemoval().then(() => ceph('osd', 'dump')), POLL).toMatch(/^osd\.1 .*destroyed/m);
+    // The purge waits for the daemon to exit, although Ceph would allow it.
+    await expect.poll(() => ceph('osd', 'safe-to-destroy', '1'), POLL).toBeDefined();
+    vi.setSystemTime(JSON.parse(await ceph('osd', 'dump', '--format', 'json')).osd_xinfo[1].down_stamp);
+    expect(await finishRemoval().finally(() => vi.useRealTimers())).toBe(false);
+    await expect.poll(finishRemoval, POLL).toBe(true);
     await call(1, 'cleanUpCeph', { fsid, mayLeave: true });
     const { membership } = await call(1, 'readCephMembership', {});
     expect(membership).toMatchObject({ hasMonitor: true, osds: [{ diskId: 'disk-2' }] });
