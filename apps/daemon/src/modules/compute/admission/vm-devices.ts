@@ -44,5 +44,7 @@ export const admitVmDevices = async (
   const vms = store.cache.find('node', node).flatMap(({ value }) => (value.spec.id === spec.id ? [] : [value.spec]));
   const result = assignDevices(spec, { name: node, definitions, vms });
   if ('devices' in result) return guard;
+  // Another request can have taken the hardware since the plan. The commit then fails, and the caller plans again.
+  if (allocationGuard !== undefined && (await store.isGuardOutdated(guard, signal))) return guard;
   throw new AppError('IN_USE', { message: result.problem, hint: 'Stop the VM, and remove the device from it.' });
 };

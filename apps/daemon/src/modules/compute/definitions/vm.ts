@@ -296,6 +296,14 @@ export const createVmsStore = (resources: Resources) => {
       return { vms: cache.all(), unreadable: cache.unreadable(), revision: cache.revision(), allocationGuard };
     },
     allocationGuardAt,
+    /** Resolves to true if another guarded change was committed after this guard was read, so that it must fail. */
+    isGuardOutdated: async ({ compares }: Txn, signal: AbortSignal): Promise<boolean> => {
+      const { kvs } = await confirmedRead(etcd, () => etcd.range({ prefix: GUARD_KEYS.prefix }, { signal }));
+      const latest = kvs.find(({ key }) => key === ALLOCATION_GUARD_KEY)?.modRevision ?? 0n;
+      return compares.some(
+        (compare) => compare.kind === 'mod-revision' && compare.key === ALLOCATION_GUARD_KEY && compare.equals < latest,
+      );
+    },
     /** Builds the writes that reserve the guard until the lease ends. They also fail all plans that are in progress. */
     reserveGuard: (lease: bigint): Op[] => [
       ...allocationGuardAt(0n).then,

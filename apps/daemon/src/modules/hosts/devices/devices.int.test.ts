@@ -16,6 +16,7 @@ import { reviewDataSwitch } from '../../backup/review/apply-review';
 import { readLiveData } from '../../backup/review/data-sets';
 import { planReview } from '../../backup/review/plan-review';
 import { createReviewStore, reviewUnchanged } from '../../backup/review/store';
+import { admitVmDevices } from '../../compute/admission/vm-devices';
 import { deviceResource } from '../../compute/definitions/device';
 import { createVmsStore } from '../../compute/definitions/vm';
 import { toBackupDevices } from '../../compute/definitions/vm-backup-devices';
@@ -149,6 +150,20 @@ describe('a VM with a device', () => {
     expect(errors).toEqual(Array(3).fill('NODE_UNSCHEDULABLE'));
     const { status } = await devices.get('gpu', signal);
     expect([status.available, status.vms.map(({ mapping }) => mapping).sort()]).toEqual([0, [0, 1, 2]]);
+  });
+
+  it('is planned again, and not rejected, if another VM has taken its hardware since the plan', async () => {
+    const { name, create, resources, readVm } = setUp();
+    const readGuard = async () => (await createVmsStore(resources).inventory(signal)).allocationGuard;
+    await name('gpu');
+    const outdated = await readGuard();
+    await create('a', { powerState: 'stopped' });
+    const rival = await readVm('a');
+    if (rival === undefined) throw new Error('VM a was not created');
+    const write = { before: undefined, after: { ...rival, spec: { ...rival.spec, id: randomUUID(), name: 'b' } } };
+    const current = { ...write, allocationGuard: await readGuard() };
+    await expect(admitVmDevices(resources, current, signal)).rejects.toMatchObject({ code: 'IN_USE' });
+    expect(await admitVmDevices(resources, { ...write, allocationGuard: outdated }, signal)).toBe(outdated);
   });
 
   it('is rejected if the grant is revoked between its plan and its commit', async () => {
