@@ -15,7 +15,8 @@ type VmWrite = {
 
 /**
  * Checks that the VM's project has a grant for each device, and that no other VM has the same hardware. A write that
- * changes neither the devices nor the VM's place always passes.
+ * changes neither the devices nor the VM's place always passes. If `allocationGuard` is outdated, a conflict over
+ * hardware throws no error, so a caller that passes this guard must commit with the returned one.
  *
  * @returns The guard that the transaction must include in place of `allocationGuard`.
  * @throws AppError `PROJECT_RESTRICTED`, `INVALID_INPUT` or `IN_USE`.

@@ -296,7 +296,7 @@ export const createVmsStore = (resources: Resources) => {
       return { vms: cache.all(), unreadable: cache.unreadable(), revision: cache.revision(), allocationGuard };
     },
     allocationGuardAt,
-    /** Resolves to true if another guarded change was committed after this guard was read, so that it must fail. */
+    /** Resolves to true if another guarded change was committed after the guard was read. Such a guard fails every commit. */
     isGuardOutdated: async ({ compares }: Txn, signal: AbortSignal): Promise<boolean> => {
       const { kvs } = await confirmedRead(etcd, () => etcd.range({ prefix: GUARD_KEYS.prefix }, { signal }));
       const latest = kvs.find(({ key }) => key === ALLOCATION_GUARD_KEY)?.modRevision ?? 0n;
