@@ -9,9 +9,11 @@ import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { type AlertMessage, AlertsOutputSchema } from '@quorate/core/api/alerts';
 import { SMTPServer } from 'smtp-server';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { createNodeHosts, createVmHelpers } from '../harness/node-host';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
+import { TINY_GUEST } from '../harness/vm-requests';
 import { waitFor } from '../harness/wait-for';
 
 const WAIT = { timeoutMs: 40_000 };
@@ -59,6 +61,7 @@ describe('alerts', () => {
       description: `"${summary}" (so far: ${alertSummaries().join(', ')})`,
     });
   const listAlerts = async () => AlertsOutputSchema.parse(await getCluster().replica(1).query('alerts.list'));
+  const findMemberAlert = async () => (await listAlerts()).alerts.find(({ code }) => code === 'MEMBER_UNREACHABLE');
   /**
    * Waits until all alerts are resolved and every replica sees all voters, so that any duplicate would have arrived.
    */
@@ -117,12 +120,13 @@ describe('alerts', () => {
   it('fire once and resolve once for a killed replica, even if that replica was the sender', async () => {
     const victim = getCluster().replica(0);
     const before = await outages();
-    const memberAlerts = () => hooks().filter(({ code }) => code !== 'ALERTS_FAILING');
+    const memberAlerts = () => hooks().filter(({ code }) => code !== 'ALERTS_FAILING' && code !== 'HOST_DOWN');
     requests.length = 0;
     const killedAtMs = Date.now();
     await victim.killAll();
     const raised = await waitForAlert(`raised MEMBER_UNREACHABLE ${victim.name}`);
     process.stderr.write(`alert delivered ${raised.atMs - killedAtMs} ms after the kill\n`);
+    expect(await waitForAlert(`raised HOST_DOWN ${victim.name}`)).toMatchObject({ severity: 'critical' });
     victim.start();
     await waitForAlert(`resolved MEMBER_UNREACHABLE ${victim.name}`);
     await waitUntilResolved();
@@ -131,7 +135,7 @@ describe('alerts', () => {
       { id: raised.id },
     ]);
     expect((await newOutages(before)).map(({ type }) => type)).toEqual(['member.returned', 'member.lost']);
-    await expect.poll(() => mails.at(-1)).toContain(`In-Reply-To: <${raised.id}.raised@`);
+    await expect.poll(() => mails.join()).toContain(`In-Reply-To: <${raised.id}.raised@`);
   });
 
   it('report a lost quorum during the outage, and record the events with their original times afterwards', async () => {
@@ -139,10 +143,12 @@ describe('alerts', () => {
     const first = getCluster().replica(2);
     const second = getCluster().replica(0);
     const before = await outages();
+    // The remaining tests count the notifications about replicas.
+    expectSuccess('quorate alert mute', await alert('mute HOST_DOWN --for 1h'));
     requests.length = 0;
     await first.killAll();
     await waitForAlert(`raised MEMBER_UNREACHABLE ${first.name}`);
-    await expect.poll(async () => (await listAlerts()).alerts[0]?.notifiedChannels.length).toBe(2);
+    await expect.poll(async () => (await findMemberAlert())?.notifiedChannels.length).toBe(2);
     await second.killAll();
     const lost = await waitForAlert('raised NO_QUORUM');
     expect(lost.sentBy).toBe(survivor.name);
@@ -172,7 +178,7 @@ describe('alerts', () => {
     requests.length = 0;
     await victim.killAll();
     await expect
-      .poll(async () => (await listAlerts()).alerts[0])
+      .poll(findMemberAlert)
       .toMatchObject({ subject: victim.name, until: null, isMuted: true, notifiedChannels: [] });
     isBroken = true;
     expectSuccess('quorate alert unmute', await alert(`unmute MEMBER_UNREACHABLE ${victim.name}`));
@@ -183,5 +189,21 @@ describe('alerts', () => {
     await expect
       .poll(async () => (await listAlerts()).channels.map(({ failure }) => failure))
       .toEqual([null, null, null, null]);
+  });
+
+  it('name the VMs of a dead host to a channel that accepts only critical alerts', async () => {
+    const nodeHosts = createNodeHosts();
+    onTestFinished(() => nodeHosts.close());
+    expectSuccess('quorate alert unmute', await alert('unmute HOST_DOWN'));
+    const host = await nodeHosts.add(getCluster(), 'rack-1');
+    const vms = createVmHelpers(getCluster().replica(0));
+    await vms.waitForNodeState(host.name, 'ready');
+    for (const name of ['db', 'off']) await vms.createVm(name, { ...TINY_GUEST, node: host.name, nics: [] });
+    await vms.task('stop', { name: 'off', force: true });
+    await host.kill();
+    await waitForAlert('raised HOST_DOWN rack-1');
+    await expect
+      .poll(() => requests.filter(({ url, body }) => url.startsWith('/chat') && body.includes('rack-1')))
+      .toMatchObject([{ body: expect.stringContaining('*[critical] Host rack-1 is down. 1 VM is down: db.*') }]);
   });
 });

@@ -15,7 +15,7 @@ const ROUNDS = 20;
 const CALL_TIMEOUT_MS = 60_000;
 const WAIT = { timeoutMs: 90_000, everyMs: 500 };
 const NAMES = ['quorate-0', 'quorate-1', 'quorate-2'];
-const OUTAGE_HEALTH_CHECKS = ['NO_QUORUM', 'MEMBER_UNREACHABLE', 'NODE_NOT_READY', 'CLOCK_SKEW'];
+const OUTAGE_HEALTH_CHECKS = ['NO_QUORUM', 'MEMBER_UNREACHABLE', 'HOST_DOWN', 'NODE_NOT_READY', 'CLOCK_SKEW'];
 const OUTAGE_EVENTS = ['member.lost', 'quorum.lost', 'node.not-ready'];
 
 /** Returns the statements in a cluster status that would be false while all replicas run and accept writes. */

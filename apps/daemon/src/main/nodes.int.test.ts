@@ -165,7 +165,7 @@ describe('nodes of a running replica', { timeout: 60_000 }, () => {
     await stop();
     await waitForState('h1', 'not-ready');
     await expect(readLog('h1')).rejects.toThrow('NODE_UNREACHABLE');
-    await vi.waitFor(async () => expect(await getStatusJson()).toContain('NODE_NOT_READY'), POLL_OPTIONS);
+    await vi.waitFor(async () => expect(await getStatusJson()).toContain('HOST_DOWN'), POLL_OPTIONS);
     // A record that outlasts its TTL of three seconds was renewed without a write. On a busy host, a late heartbeat
     // replaces the record, and the observation starts again.
     await vi.waitFor(async () => {
@@ -175,7 +175,7 @@ describe('nodes of a running replica', { timeout: 60_000 }, () => {
     }, POLL_OPTIONS);
     await runAgent(dir, joined);
     await waitForState('h1', 'ready');
-    await vi.waitFor(async () => expect(await getStatusJson()).not.toContain('NODE_NOT_READY'), POLL_OPTIONS);
+    await vi.waitFor(async () => expect(await getStatusJson()).not.toContain('HOST_DOWN'), POLL_OPTIONS);
     expect(await replica.call('mutation', 'nodes.drain', { name: 'h1' })).toMatchObject({
       node: { status: { state: 'maintenance' } },
       tasks: [],

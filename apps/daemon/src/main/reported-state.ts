@@ -10,8 +10,7 @@ type ReportedState = {
   failingChannels: ClusterFacts['failingChannels'];
   missingFiles: ClusterFacts['missingFiles'];
   compute: ClusterFacts['compute'];
-  sharedUserNodes: ClusterFacts['sharedUserNodes'];
-  unresponsiveNodes: ClusterFacts['unresponsiveNodes'];
+  nodes: ClusterFacts['nodes'];
   virtual: ClusterFacts['virtual'];
   pendingReview: ClusterFacts['pendingReview'];
   versions: Pick<ClusterFacts, 'incompatibleEtcd' | 'etcdData'>;
@@ -28,8 +27,7 @@ export const createReportedState = (memberId: string) => {
     failingChannels: [],
     missingFiles: [],
     compute: {},
-    sharedUserNodes: [],
-    unresponsiveNodes: [],
+    nodes: undefined,
     virtual: null,
     pendingReview: null,
     versions: { incompatibleEtcd: null, etcdData: null },
@@ -44,8 +42,7 @@ export const createReportedState = (memberId: string) => {
       failingChannels: state.failingChannels,
       missingFiles: state.missingFiles,
       compute: state.compute,
-      sharedUserNodes: state.sharedUserNodes,
-      unresponsiveNodes: state.unresponsiveNodes,
+      nodes: state.nodes,
       virtual: state.virtual,
       pendingReview: state.pendingReview,
       ...state.versions,
@@ -77,11 +74,8 @@ export const createReportedState = (memberId: string) => {
       setComputeProblems: (problems: ReportedState['compute']) => {
         state.compute = problems;
       },
-      setSharedUserNodes: (names: ReportedState['sharedUserNodes']) => {
-        state.sharedUserNodes = names;
-      },
-      setUnresponsiveNodes: (nodes: ReportedState['unresponsiveNodes']) => {
-        state.unresponsiveNodes = nodes;
+      setNodeHealth: (nodes: ReportedState['nodes']) => {
+        state.nodes = nodes;
       },
       setVirtual: (virtual: ReportedState['virtual']) => {
         state.virtual = virtual;

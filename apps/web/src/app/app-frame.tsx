@@ -20,7 +20,15 @@ import { ClusterFailure } from './shell/cluster-failure';
 import { toDocumentTitle } from './shell/document-title';
 import { PageHeader, useCurrentView } from './shell/page-header';
 import { PageSkeleton } from './shell/page-skeleton';
-import { HaBanner, QuorumBanner, ReadOnlyBanner, RestoreBanner, SlowBanner, StaleBanner } from './shell/status-banner';
+import {
+  HaBanner,
+  HostDownBanner,
+  QuorumBanner,
+  ReadOnlyBanner,
+  RestoreBanner,
+  SlowBanner,
+  StaleBanner,
+} from './shell/status-banner';
 import { useFault } from './shell/use-fault';
 
 type AppFrameProps = {
@@ -70,6 +78,7 @@ export const AppFrame = ({ title, description, actions, ownHeading, isDetail = f
       {fault === 'restore' && <RestoreBanner />}
       {fault === 'stale' && <StaleBanner status={status} failure={failure} />}
       {fault === 'quorum' && (currentUser.role === 'member' ? <ReadOnlyBanner /> : <QuorumBanner status={status} />)}
+      {fault === null && <HostDownBanner status={status} />}
       {fault === null && <SlowBanner status={status} />}
       {fault === null && <SuspendedBanner healthChecks={status.healthChecks} />}
       <HaBanner status={status} />

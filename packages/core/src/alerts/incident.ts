@@ -195,7 +195,9 @@ const getGracePeriodMs = (
   { healthChecks, members }: IncidentView['status'],
 ): number => {
   if (code === 'REPLICAS_SLOW') return SLOW_GRACE_MS;
-  if (!isOutage(code)) return code === 'NO_LEADER' ? ELECTION_GRACE_MS : 0;
+  // A host that joins or returns starts its agent last.
+  if (code === 'NODE_NOT_READY') return SETTLE_MS;
+  if (!isOutage(code) && code !== 'HOST_DOWN') return code === 'NO_LEADER' ? ELECTION_GRACE_MS : 0;
   if (findRestartingOperations(healthChecks).length > 0) return PLANNED_RESTART_MS;
   const missing = members.filter(
     ({ name, phase }) => phase === 'unreachable' && (subject === null || name === subject),

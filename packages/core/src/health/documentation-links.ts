@@ -41,6 +41,7 @@ export const healthCheckDocumentationLinks = {
   ACME_REPLICA_FAILING: 'guides/tls-certificates#troubleshoot-acme',
   TLS_FILES_INVALID: 'guides/tls-certificates#use-a-custom-certificate',
   NODE_SHARED_USER: 'guides/virtual-machines#process-isolation',
+  HOST_DOWN: 'guides/replace-a-host#replace-a-dead-host',
   NODE_NOT_READY: 'guides/nodes#troubleshooting',
   VM_FAILED: 'guides/virtual-machines#states',
   VM_CHANGE_FAILING: 'guides/virtual-machines#states',

@@ -122,6 +122,36 @@ const failedFollowUp = (kind: 'off-site' | 'ping', place: string) => ({
 const withMember = (name: string, overrides: Partial<Member>): Member[] =>
   threeVoters.map((voter) => (voter.name === name ? { ...voter, ...overrides } : voter));
 
+describe('a silent host', () => {
+  const vms = [
+    { name: 'web', ha: true },
+    { name: 'db', ha: false },
+  ];
+  const node = { name: 'n2', since: null, isAlive: false, isDrained: false, isNew: false, hasSharedUser: false, vms };
+  const dead = { phase: 'unreachable', lastContactAt: '2026-03-01T11:59:50Z' } as const;
+  const inMaintenance = withMember('n2', { ...dead, maintenance: { until: 'noon', reason: '', by: 'ada' } });
+  const withVms = ['critical: Host n2 is down. 2 VMs are down: db, web.'];
+  const withoutVms = ['critical: Host n2 is down.'];
+
+  it.each<[string, Partial<HealthView>, string[]]>([
+    ['is a replica and a node', {}, withVms],
+    ['is only a node', { members: [member('n0')] }, withVms],
+    ['is only a replica', { nodes: [] }, withoutVms],
+    ['is only a replica, and has just stopped', { nodes: [], members: withMember('n2', { phase: 'unreachable' }) }, []],
+    ['has no VMs', { nodes: [{ ...node, vms: [] }] }, withoutVms],
+    ['died during its drain', { nodes: [{ ...node, isDrained: true }], members: inMaintenance }, withVms],
+    ['was drained', { nodes: [{ ...node, isDrained: true, vms: [] }] }, []],
+    ['is in maintenance', { nodes: [], members: inMaintenance }, []],
+    ['has lost only its etcd', { nodes: [{ ...node, isAlive: true, vms: [] }] }, []],
+    ['has lost only its agent', { members: threeVoters }, ['critical: Node n2 is not ready.']],
+    ['has just joined', { nodes: [{ ...node, isNew: true, vms: [] }] }, ['warning: Node n2 is not ready.']],
+  ])('that %s', (_, overrides, expected) => {
+    const checks = evaluateHealthChecks(view({ members: withMember('n2', dead), nodes: [node], ...overrides }));
+    const ofHost = checks.filter(({ code }) => code === 'HOST_DOWN' || code === 'NODE_NOT_READY');
+    expect(ofHost.map(({ severity, title }) => `${severity}: ${title}`)).toEqual(expected);
+  });
+});
+
 describe('evaluateHealthChecks', () => {
   it('reports nothing for a healthy cluster of three replicas', () => {
     expect(summarizeChecks()).toEqual([]);

@@ -9,6 +9,7 @@ import type { DiskFacts } from './disk-messages';
 import type { PendingFacts } from './pending-messages';
 import type { NoQuorumFacts } from './quorum-messages';
 import type { SettingsFacts } from './settings-messages';
+import type { SilentHostFacts } from './silent-host-messages';
 import type { SuspensionFacts } from './suspension-messages';
 import type { TimeFacts } from './time-messages';
 import type { VersionFacts } from './version-messages';
@@ -83,7 +84,8 @@ export type HealthCheckFacts = AddressFacts &
     UNDO_REVOCATIONS_PENDING: { readonly name: string; readonly recoveredReplica: string };
     TLS_FILES_INVALID: { readonly name: string; readonly reason: string };
     CA_KEY_MISSING: { readonly name: string };
-    NODE_NOT_READY: { readonly name: string; readonly since: string };
+    HOST_DOWN: SilentHostFacts;
+    NODE_NOT_READY: SilentHostFacts;
     NODE_SHARED_USER: { readonly name: string };
     FILES_UNDER_REPLICATED: {
       readonly name: string;

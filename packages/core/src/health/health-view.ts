@@ -94,10 +94,8 @@ export type HealthView = {
   /** The rejoin requests that are waiting for approval. */
   readonly rejoins: readonly (Omit<HealthCheckFacts['REJOIN_WAITING'], 'agoMs'> & { readonly requestedAtMs: number })[];
   readonly failingChannels: readonly HealthCheckFacts['ALERTS_FAILING'][];
-  /** Names of the nodes whose VMs unexpectedly run as the daemon's user. */
-  readonly sharedUserNodes?: readonly string[];
-  /** The nodes that have stopped sending heartbeats. */
-  readonly unresponsiveNodes?: readonly HealthCheckFacts['NODE_NOT_READY'][];
+  /** Absent until this replica has read the nodes. */
+  readonly nodes?: readonly NodeHealth[];
   /** The problems of VMs, storage pools and VM backups, by health check. */
   readonly compute?: Partial<ComputeFacts> | undefined;
   /** The replicated files that this replica cannot download. */
@@ -121,6 +119,16 @@ export type HealthView = {
   readonly pendingReview?: HealthCheckFacts['RESTORE_REVIEW_PENDING'] | null | undefined;
   /** The keys of the stored records that could not be decoded. */
   readonly unreadableKeys: readonly string[];
+};
+
+/** The state of a node. `vms` is empty while the node is alive. */
+export type NodeHealth = HealthCheckFacts['HOST_DOWN'] & {
+  readonly isAlive: boolean;
+  readonly isDrained: boolean;
+  /** True if the node's liveness has not changed since it joined. */
+  readonly isNew: boolean;
+  /** True if the node's VMs unexpectedly run as the daemon's user. */
+  readonly hasSharedUser: boolean;
 };
 
 /** Returns the name of a member for use in messages, or its ID if it has no name yet. */

@@ -23,6 +23,7 @@ import { pendingMessages } from './pending-messages';
 import { describeLocalEtcdDown, describeNoQuorum, describeSlowReplicas } from './quorum-messages';
 import { replicatedStorageMessages } from './replicated-storage-messages';
 import { settingsMessages } from './settings-messages';
+import { describeHostDown, describeNodeNotReady } from './silent-host-messages';
 import { suspensionMessages } from './suspension-messages';
 import { timeMessages } from './time-messages';
 import { versionMessages } from './version-messages';
@@ -188,14 +189,8 @@ const memberMessages = {
     remedy: describeUndoRemedy({ name, recoveredReplica }),
     subject: name,
   }),
-  NODE_NOT_READY: ({ name, since }) => ({
-    severity: 'warning',
-    title: `Node ${name} is not ready.`,
-    impact: 'Its VMs show their last known state and cannot be managed. HA VMs are restarted on other nodes.',
-    evidence: `no heartbeat since ${formatTime(since)}`,
-    remedy: `Check that the node is running and can reach port 8443 on the replicas. If it was shut down on purpose, run "quorate node drain ${name}". If it is permanently gone, run "quorate node delete ${name}".`,
-    subject: name,
-  }),
+  HOST_DOWN: describeHostDown,
+  NODE_NOT_READY: describeNodeNotReady,
   NODE_SHARED_USER: ({ name }) => ({
     severity: 'warning',
     title: `VMs on node ${name} run as the same user as the daemon.`,

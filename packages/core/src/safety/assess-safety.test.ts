@@ -161,6 +161,13 @@ describe('toSafetyVerdict', () => {
     expect(details).toEqual(['1 of 1 running VM would stay down after a host failure.']);
   });
 
+  it('puts a dead host before all other problems', () => {
+    const status = toStatus(THREE_VOTERS, 'warning');
+    status.healthChecks.push({ code: 'HOST_DOWN', severity: 'critical' } as HealthCheck);
+    const verdict = toSafetyVerdict(status, assess([vm('web', { ha: false })]));
+    expect(verdict).toMatchObject({ level: 'critical', headline: '1 host is down' });
+  });
+
   it('warns about a host that is down, even if it has no VMs and the quorum is safe', () => {
     const members = [...THREE_VOTERS, voter('d'), voter('e', { phase: 'unreachable' })];
     expect(toSafetyVerdict(toStatus(members), assess([vm('web')], {}, members))).toEqual({

@@ -69,6 +69,9 @@ export const toSafetyVerdict = (
     ...(problems.length > 0 ? [count(problems.length, 'problem needs attention', 'problems need attention')] : []),
     ...(unprotected > 0 ? [count(unprotected, 'VM is not protected', 'VMs are not protected')] : []),
   ];
+  const deadHosts = problems.filter(({ code }) => code === 'HOST_DOWN').length;
+  if (deadHosts > 0)
+    return { level: 'critical', headline: count(deadHosts, 'host is down', 'hosts are down'), details };
   if (issues.length > 0)
     return { level: isCritical ? 'critical' : 'warning', headline: issues.join(', and '), details };
   if (downHosts.length > 0)

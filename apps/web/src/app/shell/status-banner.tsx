@@ -65,6 +65,18 @@ export const QuorumBanner = ({ status }: { readonly status: ClusterStatus }) => 
   );
 };
 
+/** Names each host that is down, with its VMs. */
+export const HostDownBanner = ({ status }: { readonly status: ClusterStatus }) =>
+  status.healthChecks
+    .filter(({ code }) => code === 'HOST_DOWN')
+    .map(({ subject, title }) => (
+      <StatusMessage key={subject} topic="cluster" tone="critical" role="alert" title={title}>
+        <PageLink href="/hosts" className="font-medium text-accent underline underline-offset-4">
+          View hosts
+        </PageLink>
+      </StatusMessage>
+    ));
+
 /** Warns that replicas are responding slowly. It disables nothing, because the cluster still accepts writes. */
 export const SlowBanner = ({ status }: { readonly status: ClusterStatus }) => {
   const healthCheck = status.healthChecks.find(({ code }) => code === 'REPLICAS_SLOW');

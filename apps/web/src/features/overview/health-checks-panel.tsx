@@ -19,6 +19,7 @@ const FIX_LINKS: Partial<Record<HealthCheckCode, { readonly label: string; reado
   LEARNER_STALLED: { label: 'View replicas', href: '/replicas' },
   LEARNER_DANGLING: { label: 'View replicas', href: '/replicas' },
   REJOIN_WAITING: { label: 'Review request', href: '/replicas' },
+  HOST_DOWN: { label: 'View hosts', href: '/hosts' },
   NODE_NOT_READY: { label: 'View nodes', href: '/hosts' },
   VM_FAILED: { label: 'View VMs', href: '/vms' },
   VM_RESTORE_STALLED: { label: 'View VMs', href: '/vms' },

@@ -246,8 +246,12 @@ const createNotifier =
     await recordResult(null);
   };
 
-const toAlert = ({ clusterId, generation }: AlertsContext, incident: Incident): Alert => {
-  const { code, severity, subject, title, impact, evidence, remedy, sinceMs, untilMs, episode } = incident;
+/** A firing alert gets the current text of its health check, because the VMs that it names can change. */
+const toAlert = ({ clusterId, generation, observer }: AlertsContext, incident: Incident): Alert => {
+  const { code, severity, subject, sinceMs, untilMs, episode } = incident;
+  const failing = untilMs === null ? observer.feed.get().healthChecks : [];
+  const current = failing.find((check) => check.code === code && check.subject === subject);
+  const { title, impact, evidence, remedy } = current ?? incident;
   const id = createHash('sha256')
     .update(`${clusterId} ${generation} ${toAlertKey(incident)} ${episode}`)
     .digest('hex')

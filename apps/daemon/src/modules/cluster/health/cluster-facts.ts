@@ -75,8 +75,7 @@ export type ClusterFacts = {
   readonly failingChannels: HealthView['failingChannels'];
   readonly missingFiles?: HealthView['missingFiles'];
   readonly compute?: HealthView['compute'];
-  readonly sharedUserNodes?: HealthView['sharedUserNodes'];
-  readonly unresponsiveNodes?: HealthView['unresponsiveNodes'];
+  readonly nodes?: HealthView['nodes'];
   readonly settings?: HealthView['settings'];
   /** The state of the virtual IP, or null if this replica has no virtual IP configured. */
   readonly virtual: (NonNullable<ClusterStatus['virtualIp']> & { readonly problem: string | null }) | null;

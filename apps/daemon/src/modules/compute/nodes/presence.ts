@@ -7,7 +7,6 @@ import type { NodeLinks } from '@quorate/agent/client/links';
 import type { NodeFacts } from '@quorate/core/compute/node';
 import { nodeCalls } from '@quorate/core/compute/node-wire';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { HealthView } from '@quorate/core/health/health-view';
 import { pluralize } from '@quorate/core/text/format';
 import { withTimeout } from '@quorate/kit/abort';
 import { runLoop } from '@quorate/kit/loop';
@@ -15,14 +14,13 @@ import type { ServiceContext } from '../../../platform/context';
 import { commit } from '../../../platform/store/txn';
 import { buildNodeRecord, type KnownNodes, type NodesStore } from '../definitions/node';
 import { type NodeCaller, serialForKey } from './admission';
+import { type NodeHealthContext, startNodeHealth } from './health';
 
 export type PresenceContext = Pick<
   ServiceContext,
   'clock' | 'config' | 'etcd' | 'events' | 'logger' | 'signal' | 'untilServing'
-> & {
-  readonly setSharedUserNodes: (names: readonly string[]) => void;
-  readonly setUnresponsiveNodes: (silent: HealthView['unresponsiveNodes']) => void;
-};
+> &
+  NodeHealthContext;
 
 type PresenceDeps = {
   readonly store: NodesStore;
@@ -47,6 +45,8 @@ export const startPresence = (context: PresenceContext, { store, links, onChange
   let knownNodes: KnownNodes | null = null;
   let watchingSinceMs = 0;
   let hasSuspects = false;
+  const getKnown = (): KnownNodes | null => knownNodes;
+  const healthLoop = startNodeHealth(context, getKnown);
 
   /**
    * A lease also expires when etcd is too slow to renew it, so the node itself is asked before it is reported as not
@@ -96,22 +96,13 @@ export const startPresence = (context: PresenceContext, { store, links, onChange
     for await (const snapshot of store.follow(runSignal)) {
       if (knownNodes === null) watchingSinceMs = clock.monotonic();
       knownNodes = snapshot;
-      const silent = [...snapshot.records.values()].filter(({ value }) => !value.isAlive && !value.isDrained);
-      context.setUnresponsiveNodes(
-        silent.map(({ value }) => ({ name: value.name, since: new Date(value.sinceMs).toISOString() })),
-      );
-      context.setSharedUserNodes(
-        [...snapshot.records.values()]
-          .filter(({ value }) => value.facts.hasUnexpectedSharedUser)
-          .map(({ value }) => value.name),
-      );
+      healthLoop.wake();
       notReadyLoop.wake();
       onChange();
     }
   };
   runLoop({ name: 'nodes', everyMs: RETRY_DELAY_MS, signal, logger, run: follow });
 
-  const getKnown = (): KnownNodes | null => knownNodes;
   return { heartbeat: createHeartbeatHandler(context, { store, getKnown }), getKnown };
 };
 
