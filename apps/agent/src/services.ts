@@ -4,14 +4,11 @@
  * nodes load this code.
  */
 
-import { readFileSync } from 'node:fs';
 import type { NodeFacts } from '@quorate/core/compute/node';
-import { MAX_NFS_SERVERS } from '@quorate/core/compute/node';
 import type { Config } from '@quorate/core/config/schema';
 import { historyCalls } from '@quorate/core/history/wire';
 import { startMetricsRecorder } from '@quorate/host/metrics-recorder';
 import type { ProxySettings } from '@quorate/kit/proxy-settings';
-import { findNfsServers } from '@quorate/qemu/disk-access';
 import { listUefiFirmware } from '@quorate/qemu/firmware/descriptors';
 import { findAppliance } from '@quorate/qemu/guestfs/appliance-image';
 import { isAwaitingKvm, watchQemuCapabilities } from '@quorate/qemu/hardware/emulators';
@@ -28,6 +25,7 @@ import { listFirmwareCapabilities } from './firmware/capabilities';
 import { startHaSuspension } from './ha-suspension';
 import { startHostWatchdog } from './host-watchdog';
 import { startImportService } from './imports/service';
+import { listNfsServers } from './networks/filter';
 import { startNetworkService } from './networks/service';
 import { locateNetworkService, requestServiceInstallation } from './networks/service-location';
 import { registerGuestTest } from './pools/guest-test';
@@ -132,9 +130,3 @@ export const startServices = async (
   });
   return { getFacts, awaitsRenewal: claimService.awaitsRenewal };
 };
-
-/** The mount table is read without accessing any mounted file system, so a hung server cannot block this call. */
-const listNfsServers = (): string[] =>
-  process.platform === 'linux'
-    ? findNfsServers(readFileSync('/proc/self/mountinfo', 'utf8')).slice(0, MAX_NFS_SERVERS)
-    : [];

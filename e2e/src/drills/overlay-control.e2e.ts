@@ -71,6 +71,8 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('overlay netwo
       NETWORK_RANGE_CONFLICT: expect.stringContaining('10.92.7.0/24 on b'),
     });
     expect(await runCli('network show default')).toContain('cannot reach b; path MTU too small to c');
+    // One node's route rejects a subnet only if the node is trusted.
+    await runCli('node trust b');
     expect((await tryCli('network create bad --cidr 10.92.7.0/25')).stderr).toContain('would hide the route');
   });
 

@@ -174,8 +174,11 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('private netwo
       });
     const addVm = (name: string, nic: object) =>
       vms().createVm(name, { ...TINY_GUEST, nics: [{ network: 'default', ...nic }] });
-    const server = createServer().listen(PORTS.taken, nodeAddresses[1]);
-    onTestFinished(() => void server.close());
+    // One untrusted node cannot prevent publishing.
+    for (const address of nodeAddresses) {
+      const server = createServer().listen(PORTS.taken, address);
+      onTestFinished(() => void server.close());
+    }
     await expect(addBalancer('new', { published: { port: PORTS.taken } })).rejects.toThrow(
       /another process on .*host-1/,
     );

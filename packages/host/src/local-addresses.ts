@@ -1,6 +1,7 @@
 /** Lists all IPv4 addresses at which this host accepts connections. */
 import { readFile } from 'node:fs/promises';
 import { networkInterfaces } from 'node:os';
+import { isBroadBlock } from '@quorate/core/compute/node-trust';
 
 /**
  * Lists the host's IPv4 addresses, except loopback, sorted and each with a prefix length ("10.0.0.5/32").
@@ -14,15 +15,20 @@ export const localIpv4Networks = async (): Promise<string[]> => {
     entries.filter(({ family }) => family === 'IPv4'),
   );
   const all = new Set([...routed, ...assigned.map(({ address }) => `${address}/32`)]);
-  return [...all].filter((network) => !network.startsWith('127.')).sort();
+  return [...all].filter((network) => !network.startsWith('127.') && !isBroadBlock(network)).sort();
 };
 
 /**
  * Returns the local routes in the text of /proc/net/fib_trie. In that file, a line `|-- ADDRESS` is followed by one
  * line `/PREFIX SCOPE TYPE` for each route to that address.
+ *
+ * Custom tables (`Id 100:`) are skipped. They apply only to selected packets, such as those for a transparent proxy.
  */
 export const parseLocalRoutes = (trie: string): string[] =>
   trie
+    .split(/^(?=\S)/m)
+    .filter((table) => !table.startsWith('Id '))
+    .join('')
     .split('|-- ')
     .slice(1)
     .flatMap((leaf) =>

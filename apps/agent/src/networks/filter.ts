@@ -3,14 +3,19 @@
  *
  * The replicas' reports are stored on disk, so the filter stays complete when the agent restarts without any replica.
  */
+
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type FilterUpdate, FilterUpdateSchema } from '@quorate/core/compute/network-calls';
-import { type Endpoints, ProtectionSchema } from '@quorate/core/compute/network-rules';
+import { type Endpoints, ProtectionSchema, toNfsEndpoints } from '@quorate/core/compute/network-rules';
+import { MAX_NFS_SERVERS } from '@quorate/core/compute/node';
+import { isBroadBlock } from '@quorate/core/compute/node-trust';
 import { createAddressHistory, isHostName } from '@quorate/host/address-history';
 import { localIpv4Networks } from '@quorate/host/local-addresses';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { createMutex } from '@quorate/kit/mutex';
 import { isOlder } from '@quorate/network/state/copy';
+import { findNfsServers } from '@quorate/qemu/disk-access';
 import { z } from 'zod';
 import type { AgentContext } from '../context';
 
@@ -51,7 +56,8 @@ export const openFilter = async ({ clock, logger }: Pick<AgentContext, 'clock' |
     const answers = await Promise.all(
       endpoints.hosts.map((host) => (isHostName(host) ? lookUpAddresses(host, signal) : [host])),
     );
-    const hosts = answers.flatMap((addresses) => addresses ?? []);
+    // The stored report of a replica that has been down since version 0.5.0 can have a broad block.
+    const hosts = answers.flatMap((addresses) => addresses ?? []).filter((host) => !isBroadBlock(host));
     // While no address is known, the port is blocked everywhere. The service name is dropped, so that an allow rule for
     // the service cannot open the port everywhere.
     if (hosts.length === 0 && answers.includes(null))
@@ -68,7 +74,8 @@ export const openFilter = async ({ clock, logger }: Pick<AgentContext, 'clock' |
       ports: [...new Set(replicas.flatMap(({ ports }) => ports))],
     };
     const resolved = await Promise.all(listEndpoints(reports).map((endpoints) => resolve(endpoints, signal)));
-    return [thisHost, ...resolved];
+    // Replicas do not pass on every NFS server of an untrusted node.
+    return [thisHost, ...toNfsEndpoints(listNfsServers()), ...resolved];
   };
 
   return {
@@ -85,6 +92,12 @@ export const openFilter = async ({ clock, logger }: Pick<AgentContext, 'clock' |
       }, signal),
   };
 };
+
+/** The mount table is read without accessing any mounted file system, so a hung server cannot block this call. */
+export const listNfsServers = (): string[] =>
+  process.platform === 'linux'
+    ? findNfsServers(readFileSync('/proc/self/mountinfo', 'utf8')).slice(0, MAX_NFS_SERVERS)
+    : [];
 
 const listEndpoints = ({ replicas, held }: Reports): Endpoints[] => [
   ...replicas.flatMap(({ endpoints }) => endpoints),

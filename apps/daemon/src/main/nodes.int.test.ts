@@ -8,6 +8,7 @@ import { tmpdir, totalmem } from 'node:os';
 import { join } from 'node:path';
 import { connect } from 'node:tls';
 import { createDialer } from '@quorate/agent/dialer';
+import { ReportsSchema } from '@quorate/agent/networks/filter';
 import { createNodeMembership, joinAsNode, type NodeIdentity, readNodeIdentity } from '@quorate/agent/node-membership';
 import { getHostFacts, startAgent } from '@quorate/agent/run-agent';
 import { ClusterStatusSchema } from '@quorate/core/api/cluster';
@@ -377,6 +378,25 @@ describe('nodes of a running replica', { timeout: 60_000 }, () => {
     const { stdout } = await runEtcdctl(replica, 'get', keysForKind('compute/nodes').getKey('h8'), '--write-out=json');
     // The writes are the join, the first heartbeat and one change, plus a few before the replica saw those.
     expect(JSON.parse(stdout).kvs[0].version).toBeLessThan(10);
+  });
+
+  it('makes other nodes block the ports of a node only on the address from which it connects', async () => {
+    const dir = await newDir();
+    const joined = await joinAsNode({ dir, name: 'claimant', invitation: await invite() }, never);
+    const controller = new AbortController();
+    onTestFinished(() => controller.abort());
+    const context = { dir, clock: systemClock, logger: silentLogger, signal: controller.signal };
+    const membership = createNodeMembership(context, joined);
+    const { callReplica, dial } = createDialer(context, { membership, dispatch: async () => ({}) });
+    dial([REPLICA_URL]);
+    const addresses = ['0.0.0.0/0', '127.0.0.1/32', '203.0.113.9/32'];
+    const facts = { ...getHostFacts(), addresses, transferPorts: '5432-5433' };
+    await callReplica(nodeRequests.heartbeat, { facts }, controller.signal);
+    const listBlockedHosts = () =>
+      ReportsSchema.parse(JSON.parse(readFileSync(join(replica.dataDir, 'node/networks/reports.json'), 'utf8')))
+        .replicas.flatMap(({ endpoints }) => endpoints)
+        .flatMap(({ hosts, ports }) => (ports.includes(5_432) ? hosts : []));
+    await expect.poll(listBlockedHosts, POLL_OPTIONS).toEqual(['127.0.0.1']);
   });
 
   it('survives an unauthenticated link request that is pipelined behind another request', async () => {

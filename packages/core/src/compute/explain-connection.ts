@@ -14,7 +14,7 @@ import {
 import { cidrContains, isIpv6, toHostCidr } from './ip-ranges';
 import type { LoadBalancerSpec } from './load-balancer';
 import { getNatAddresses } from './network';
-import { checkDestination, type GuestFilter, isNodeAddress } from './network-rules';
+import { checkDestination, describeReporters, type GuestFilter, isNodeAddress } from './network-rules';
 import type { ResolvedBalancer } from './network-state';
 import { getIpv6Cidr } from './overlay';
 import { listUnpreservableRanges, PROXY_CIDR } from './overlay-addresses';
@@ -156,7 +156,7 @@ const checkNetworkRules = ({ filter, balancers, port }: Query, network: NetworkC
     .filter(({ service }) => service === 'cluster')
     .map((entry) => ({ ...entry, ports: [port] }));
   if (checkDestination({ ...filter, blocked }, destination).isAllowed) return verdict;
-  const message = `Guests cannot use the published port of load balancer ${balancer.name}, because it has allowed sources.`;
+  const message = `Guests cannot use the published port of load balancer ${balancer.name}, because it has allowed sources.${describeReporters(blocked, address)}`;
   return { isAllowed: false, message, rule: null };
 };
 

@@ -21,6 +21,14 @@ describe('the settings of a new VM', () => {
     expect(choose({}, nodes)).toMatchObject({ cpuModel, arch: 'x86_64', hardwareVersion: 2, onPanic: 'restart' });
   });
 
+  it('do not depend on one untrusted node', () => {
+    const trust = (node: typeof arm) => ({ ...node, isTrusted: true });
+    expect(choose({}, [trust(x86(3)), x86(1)]).cpuModel).toBe('x86-64-v3');
+    expect(choose({}, [trust(x86(3)), x86(2), x86(1)]).cpuModel).toBe('x86-64-v2');
+    expect(choose({}, [x86(3), x86(3), trust(x86(1))]).cpuModel).toBe('x86-64-v1');
+    expect(choose({}, [trust(arm), x86(3)]).arch).toBe('aarch64');
+  });
+
   it('follow the image, unless the request overrides it', () => {
     expect(choose({}, undefined, { firmware: 'uefi' }).firmware).toBe('uefi');
     expect(choose({ firmware: 'bios' }, undefined, { firmware: 'uefi' }).firmware).toBe('bios');

@@ -1,6 +1,7 @@
 /** Chooses the settings of a new VM, and checks that a VM's settings can work together. Pure. */
 import { AppError } from '../errors/app-error';
 import { type CapableNode, hasCapability } from './capabilities';
+import { isCorroborated, type NodeTrust } from './node-trust';
 import {
   CPU_LEVELS,
   type CpuLevel,
@@ -20,7 +21,7 @@ type NewVm = {
   /** The settings that the VM's image needs. */
   readonly image: SomeVmSettings;
   /** The nodes of the cluster. */
-  readonly nodes: readonly CapableNode[];
+  readonly nodes: readonly (CapableNode & NodeTrust)[];
 };
 
 /** Returns all settings of a new VM. Requested settings override those of the image, which override the defaults. */
@@ -31,8 +32,11 @@ export const chooseVmSettings = ({ requested, image, nodes }: NewVm): VmSettings
     ...(needsUefi && { firmware: 'uefi' as const }),
     ...pickVmSettings(requested),
   };
-  const hasNative = (arch: VmSettings['arch']) => nodes.some((node) => hasCapability(node, `native-${arch}`));
-  const arch = desired.arch ?? (hasNative('aarch64') && !hasNative('x86_64') ? 'aarch64' : 'x86_64');
+  const listNative = (arch: VmSettings['arch']) => nodes.filter((node) => hasCapability(node, `native-${arch}`));
+  const armNodes = listNative('aarch64');
+  const x86Nodes = listNative('x86_64');
+  const isArm = armNodes.length > 0 && !isCorroborated(x86Nodes, [...new Set([...armNodes, ...x86Nodes])]);
+  const arch = desired.arch ?? (isArm ? 'aarch64' : 'x86_64');
   const defaults =
     arch === 'aarch64'
       ? ({ firmware: 'uefi' } as const)
@@ -40,10 +44,11 @@ export const chooseVmSettings = ({ requested, image, nodes }: NewVm): VmSettings
   return getVmSettings({ onPanic: 'restart', hardwareVersion: HARDWARE_VERSION, ...defaults, ...desired, arch });
 };
 
-/** Returns the highest default level that all x86-64 nodes support. Nodes that report no level are ignored. */
-const findCommonCpuLevel = (nodes: readonly CapableNode[]): CpuLevel => {
+/** Returns the highest default level whose lack is not corroborated. Nodes that report no level are ignored. */
+const findCommonCpuLevel = (nodes: NewVm['nodes']): CpuLevel => {
   const x86Nodes = nodes.filter((node) => hasCapability(node, CPU_LEVELS[0]));
-  return DEFAULT_CPU_LEVELS.find((level) => x86Nodes.every((node) => hasCapability(node, level))) ?? CPU_LEVELS[0];
+  const listLacking = (level: CpuLevel) => x86Nodes.filter((node) => !hasCapability(node, level));
+  return DEFAULT_CPU_LEVELS.find((level) => !isCorroborated(listLacking(level), x86Nodes)) ?? CPU_LEVELS[0];
 };
 
 /**

@@ -37,6 +37,7 @@ export type FilterRule = Destination & { readonly isAllowed: boolean };
 export type GuestFilter = {
   readonly blocked: readonly {
     readonly service: string;
+    readonly reportedBy?: Endpoints['reportedBy'];
     readonly ports: readonly number[];
     readonly ranges: readonly AddressRange[];
   }[];
@@ -94,7 +95,8 @@ export const NO_RULES: NetworkRules = { allow: [], deny: [] };
  * DNS name.
  */
 const EndpointsSchema = z.object({ service: z.string(), hosts: z.array(z.string()), ports: z.array(z.number().int()) });
-export type Endpoints = z.infer<typeof EndpointsSchema>;
+/** `reportedBy` names the nodes from which the endpoints are known. Replicas do not send it to the nodes. */
+export type Endpoints = z.infer<typeof EndpointsSchema> & { readonly reportedBy?: readonly string[] | undefined };
 
 /**
  * The endpoints that one replica wants to block for guests. Replicas can differ in addresses, ports and object store,
@@ -116,11 +118,11 @@ export const compileFilter = (
   endpoints: readonly Endpoints[],
   networks: readonly (NetworkRules & { readonly network: string })[],
 ): GuestFilter => {
-  const blocked = endpoints.map(({ service, hosts, ports }) => {
+  const blocked = endpoints.map(({ hosts, ...entry }) => {
     const ranges = [...new Set(hosts)]
       .flatMap((host) => parseDestination(host) ?? [])
       .map(({ first, last }) => ({ first, last }));
-    return { service, ports, ranges };
+    return { ...entry, ranges };
   });
   const resolveDestinations = (text: string): Destination[] => {
     const destination = parseDestination(text);
@@ -151,6 +153,13 @@ const formatRule = ({ isAllowed, first, last, firstPort, lastPort }: FilterRule)
   return `${isAllowed ? 'allow' : 'deny'} ${numberToIpv4(first)}${prefix}${ports}`;
 };
 
+/** Converts NFS servers, each as ADDRESS:PORT. Any other text, such as a block or a range of ports, is skipped. */
+export const toNfsEndpoints = (servers: readonly string[]): Endpoints[] =>
+  servers.flatMap((server) => {
+    const [, host, port] = /^([\d.]+):(\d+)$/.exec(server) ?? [];
+    return host !== undefined && isDestination(server) ? { service: 'nfs', hosts: [host], ports: [Number(port)] } : [];
+  });
+
 const NFS_SERVERS = { service: 'nfs', ports: [2_049], ranges: [{ first: 0, last: 2 ** 32 - 1 }] };
 
 /**
@@ -160,6 +169,16 @@ const NFS_SERVERS = { service: 'nfs', ports: [2_049], ranges: [{ first: 0, last:
  */
 export const listProtected = (blocked: GuestFilter['blocked'], project: string): GuestFilter['blocked'] =>
   project === DEFAULT_PROJECT ? blocked : [...blocked, NFS_SERVERS];
+
+/** Returns a sentence, with a leading space, that names the nodes that report a protected address. It can be empty. */
+export const describeReporters = (blocked: GuestFilter['blocked'], address: string): string => {
+  const number = ipv4ToNumber(address);
+  const matching = blocked.filter(({ ranges }) => ranges.some(({ first, last }) => first <= number && number <= last));
+  const nodes = [...new Set(matching.flatMap(({ reportedBy = [] }) => reportedBy))];
+  return nodes.length === 0
+    ? ''
+    : ` The address is reported by node${nodes.length > 1 ? 's' : ''} ${nodes.join(', ')}.`;
+};
 
 /** `network` is the guest's network, and `project` is the project of that network. */
 type Connection = {
@@ -186,12 +205,12 @@ export const checkDestination = (
   const matching = (networks.find((entry) => entry.network === network)?.rules ?? []).filter(
     (rule) => hasAddress(rule) && rule.firstPort <= port && port <= rule.lastPort,
   );
-  const isProtected = listProtected(blocked, project).some(
+  const protections = listProtected(blocked, project).filter(
     ({ ports, ranges }) => ports.includes(port) && ranges.some(hasAddress),
   );
-  if (isProtected && !matching.some((rule) => rule.isAllowed && rule.firstPort > 0))
+  if (protections.length > 0 && !matching.some((rule) => rule.isAllowed && rule.firstPort > 0))
     return deny(
-      `This port of the control plane, the object store, Ceph or NFS is protected. See "quorate network set-rules".`,
+      `This port of the control plane, the object store, Ceph or NFS is protected.${describeReporters(protections, address)} See "quorate network set-rules".`,
     );
   if (matching[0] === undefined)
     return { isAllowed: true, message: `No rule of network ${network} denies this destination.`, rule: null };

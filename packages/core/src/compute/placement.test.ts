@@ -42,6 +42,12 @@ describe('the scheduler', () => {
     expect(placeVm(buildVm('web', 1, { capabilities }), cluster)).toBe('n2');
   });
 
+  it('does not give every VM to an untrusted node that reports far more memory than the others', () => {
+    const place = (isTrusted: boolean) =>
+      placeVm(web, buildCluster([buildNode('n1', { memoryBytes: 2 ** 50, isTrusted }), n2], { n1: [buildVm('a', 4)] }));
+    expect([place(false), place(true)]).toEqual(['n2', 'n1']);
+  });
+
   it('does not move a VM to a node that has lost its pool', () => {
     const vm = buildVm('web', 1, { pools: ['nas'] });
     const cluster = {
@@ -63,7 +69,7 @@ describe('the scheduler', () => {
   it('prefers the node with the smallest share of allocated memory, then the node with the fewest VMs', () => {
     expect(placeVm(web, buildCluster(threeNodes), { excludedNodes: ['n1'] })).toBe('n2');
     expect(placeVm(web, buildCluster(threeNodes, { n1: [buildVm('a')], n2: [buildVm('b', 0)] }))).toBe('n10');
-    const large = buildNode('n2', { memoryBytes: 64 * GIB });
+    const large = buildNode('n2', { memoryBytes: 64 * GIB, isReplica: true });
     expect(placeVm(web, buildCluster([n1, large], { n2: [buildVm('a', 4)] }))).toBe('n2');
   });
 

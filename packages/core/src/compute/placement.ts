@@ -13,6 +13,7 @@ import { assignDevices, type DeviceDefinitions } from './device-assignment';
 import { findDeviceReason } from './devices';
 import { findForwardConflict } from './network';
 import { getUsableMemoryBytes, type NodeFacts, type NodeState } from './node';
+import { isTrustedNode, type NodeTrust } from './node-trust';
 import { hasAntiAffinity } from './placement-rules';
 import { type GroupDefinition, requiresFirewall } from './security-groups';
 import { getOwnedVolumes, type NetworkConfig, type PoolLocation, type VmSpec } from './vm';
@@ -30,7 +31,7 @@ export type PlacementNode = CapableNode & {
   readonly kvmFailure?: NodeFacts['kvmFailure'];
   readonly lostPools?: NodeFacts['lostPools'];
   readonly labels: Labels;
-};
+} & NodeTrust;
 export type PlacementCluster = {
   readonly nodes: readonly PlacementNode[];
   readonly load: ClusterLoad;
@@ -65,10 +66,15 @@ export type NodeEvaluation = {
   readonly kvmProblem: keyof typeof KVM_PROBLEMS | null;
   /** The share of the node's memory that is allocated, including the VM. The memory of Ceph does not count. */
   readonly memoryShare: number;
+  /** Like `memoryShare`, but with the bound of `getRankedBytes`. */
+  readonly rankedShare: number;
   /** The number of other VMs on the node. */
   readonly vmCount: number;
 };
 type Violation = { readonly isRequired: boolean; readonly message: string };
+
+/** An untrusted node ranks as at most this many times as large as the next largest node. */
+const MAX_SIZE_RATIO = 4;
 
 /** A node on which KVM has failed ranks last, because the VM would probably not start there. */
 const KVM_PROBLEMS = {
@@ -152,8 +158,18 @@ export const evaluateNode = (vm: PlacementVm, node: PlacementNode, cluster: Plac
   if (vm.cpus > freeCpus) reject(`${name} has ${freeCpus} unallocated vCPUs, but the VM requires ${vm.cpus}`);
 
   const memoryShare = (allocatedBytes + vm.memoryBytes) / Math.max(1, getUsableMemoryBytes(node));
+  const rankedShare = (allocatedBytes + vm.memoryBytes) / Math.max(1, getRankedBytes(node, cluster));
+  const kvmProblem = findKvmProblem(vm, node);
   const vmCount = load.vms.size - (existing === undefined ? 0 : 1);
-  return { node: name, rejections, unmetPreferences, kvmProblem: findKvmProblem(vm, node), memoryShare, vmCount };
+  return { node: name, rejections, unmetPreferences, kvmProblem, memoryShare, rankedShare, vmCount };
+};
+
+/** Returns the memory with which a node is ranked. An untrusted node must not attract all VMs by reporting more. */
+const getRankedBytes = (node: PlacementNode, { nodes }: PlacementCluster): number => {
+  const bytes = getUsableMemoryBytes(node);
+  const getLimit = (other: PlacementNode) => (other.name === node.name ? 0 : MAX_SIZE_RATIO * other.memoryBytes);
+  if (isTrustedNode(node) || nodes.some((other) => getLimit(other) >= bytes)) return bytes;
+  return Math.max(...nodes.map(getLimit));
 };
 
 /** Returns the memory that all running VMs of a node may have together, in bytes. */
@@ -250,7 +266,7 @@ export const compareDrawbacks = (a: NodeEvaluation, b: NodeEvaluation): number =
  * allocated" strategy of kube-scheduler), then by the fewest VMs.
  */
 export const compareEvaluations = (a: NodeEvaluation, b: NodeEvaluation): number =>
-  compareDrawbacks(a, b) || a.memoryShare - b.memoryShare || a.vmCount - b.vmCount || compareNatural(a.node, b.node);
+  compareDrawbacks(a, b) || a.rankedShare - b.rankedShare || a.vmCount - b.vmCount || compareNatural(a.node, b.node);
 
 /** Returns the best suitable node, or null if no node is suitable. */
 export const findBestNode = (evaluations: readonly NodeEvaluation[]): NodeEvaluation | null => {

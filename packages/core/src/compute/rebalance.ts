@@ -131,7 +131,7 @@ const findBestMigration = (draft: Draft, source: PlacementNode, { findBlocker }:
     const current = evaluateNode(vm, source, cluster);
     if (compareDrawbacks(target, current) > 0 || target.unmetPreferences.length > current.unmetPreferences.length)
       continue;
-    const peakShare = Math.max(target.memoryShare, sourceShare - vm.memoryBytes / source.memoryBytes);
+    const peakShare = Math.max(target.rankedShare, sourceShare - vm.memoryBytes / source.memoryBytes);
     if (peakShare < (best?.peakShare ?? sourceShare)) best = { vm, to: target.node, peakShare };
   }
   return best;

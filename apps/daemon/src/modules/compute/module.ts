@@ -103,6 +103,7 @@ const startVmServices = (
     publishProblems: health.publish,
     links,
     nodes: listNodes,
+    getLinkAddress: nodes.getLinkAddress,
     objectStore: (signal) => context.backupPolicy.waitUntilLoaded(signal).then(() => context.backupPolicy.now().s3),
   });
   const trustedLinks = withThisReplica(context, { links, startThread: startRepositoryThread });
@@ -113,7 +114,7 @@ const startVmServices = (
     pools,
     policy: snapshots.vmBackupSettings,
     queue,
-    isNeededByUnmanagedVm: (id: string): boolean => vms.isNeededByUnmanagedVm(id),
+    findUnmanagedReader: (id: string): string | undefined => vms.findUnmanagedReader(id),
   });
   const sshKeys = createSshKeysService(context);
   startStoringPlacementKey(context);

@@ -1,7 +1,9 @@
 /** The background work that accompanies a node's access to a repository. See "Access to repositories" in DESIGN.md. */
+
+import { isTrustedNode } from '@quorate/core/compute/node-trust';
 import { type RepositoryAccess, repositoryCalls } from '@quorate/core/compute/repository-calls';
 import { AppError } from '@quorate/core/errors/app-error';
-import { isTrustedNode, THIS_REPLICA } from '../trusted-hosts/choose-host';
+import { THIS_REPLICA } from '../trusted-hosts/choose-host';
 import type { BackupsDeps } from './deps';
 import { type BackedUpVm, findVmNode, mayRead } from './reader-nodes';
 

@@ -6,7 +6,7 @@ import { createVmsStore } from '../definitions/vm';
 import { createVmBackupsStore, type VmBackupRecord } from '../definitions/vm-backup';
 import type { BackupsDeps } from './deps';
 
-type UserDeps = Pick<BackupsDeps, 'isNeededByUnmanagedVm' | 'queue' | 'vms'>;
+type UserDeps = Pick<BackupsDeps, 'findUnmanagedReader' | 'queue' | 'vms'>;
 
 /** Returns the IDs of the jobs that have marked the backup and have not ended. */
 export const listActiveReaders = async ({ queue }: UserDeps, { readers = [] }: VmBackupRecord, signal: AbortSignal) => {
@@ -43,9 +43,10 @@ export const findBackupUse = async (deps: UserDeps, record: VmBackupRecord, sign
     });
   // The VMs are read last, because a restore's job writes the VM's record before it ends.
   const [vm] = (await deps.vms.read(signal)).find('backup', record.id);
-  if (vm === undefined && deps.isNeededByUnmanagedVm(record.id))
+  const node = vm === undefined ? deps.findUnmanagedReader(record.id) : undefined;
+  if (node !== undefined)
     return new AppError('IN_USE', {
-      message: 'an unmanaged VM is still being restored from this VM backup',
+      message: `node ${node} reports that an unmanaged VM is still being restored from this VM backup`,
       hint: 'An administrator must adopt or discard that VM. Run "quorate vm unmanaged list" to find it.',
     });
   if (vm === undefined) return null;

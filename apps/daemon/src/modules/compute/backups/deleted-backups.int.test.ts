@@ -95,7 +95,7 @@ const setUp = async () => {
     nodes: async () => [],
     gate: { pass: () => signal },
     suspension: { lineage: async () => ({ lineage: repository.lineage }) },
-    isNeededByUnmanagedVm: () => state.isNeeded,
+    findUnmanagedReader: () => (state.isNeeded ? 'n1' : undefined),
     clock: { now: () => state.nowMs },
     clusterKey: () => key,
     policy: { recoveryPeriodMs: 7 * DAY_MS, bucket: async () => bucket, rules: async () => ({}) },

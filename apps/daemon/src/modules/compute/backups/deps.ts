@@ -38,8 +38,8 @@ export type VmBackupsServiceDeps = {
   /** The retention rules and the object store of cluster backups, which also apply to VM backups. */
   readonly policy: SnapshotService['vmBackupSettings'];
   readonly queue: Pick<JobQueue, 'jobs' | 'jobFactory'>;
-  /** Returns true if a connected node has a VM without a record that is still being restored from this backup. */
-  readonly isNeededByUnmanagedVm: (id: string) => boolean;
+  /** Returns a connected node that has a VM without a record that is still being restored from this backup. */
+  readonly findUnmanagedReader: (id: string) => string | undefined;
 };
 
 export type BackupsDeps = VmBackupsContext &

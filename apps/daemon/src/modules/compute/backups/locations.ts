@@ -3,6 +3,7 @@ import { poolKind } from '@quorate/core/api/pools';
 import type { VmBackupDestination } from '@quorate/core/api/vm-backups';
 import { findMissingCapabilities } from '@quorate/core/compute/capabilities';
 import { isInService } from '@quorate/core/compute/node';
+import { isTrustedNode } from '@quorate/core/compute/node-trust';
 import { getPoolCapabilities } from '@quorate/core/compute/pool-types';
 import type { S3Destination } from '@quorate/core/compute/repository-calls';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -13,7 +14,6 @@ import type { BackupLocation, PoolBackupLocation } from '../definitions/vm-backu
 import { findExposedNodes } from '../pools/backup-exposure';
 import { formatNames, type KnownPool } from '../pools/deps';
 import { notFoundError } from '../resources/writer';
-import { isTrustedNode } from '../trusted-hosts/choose-host';
 import type { BackupsDeps } from './deps';
 
 /** Describes a backup location for messages. */

@@ -1,7 +1,7 @@
 /** Decides which nodes may verify or browse a backup. Such a node can read every backup in the repository. */
 import { isInService, type NodeInfo } from '@quorate/core/compute/node';
+import { isTrustedNode } from '@quorate/core/compute/node-trust';
 import type { StoredVmBackup } from '../definitions/vm-backup';
-import { isTrustedNode } from '../trusted-hosts/choose-host';
 import type { BackupsDeps } from './deps';
 
 export type BackedUpVm = Pick<StoredVmBackup['vm'], 'id' | 'project'>;

@@ -1,6 +1,7 @@
 /** Finds, creates and opens the restic repositories. There is one for each project, location and lineage. */
 import { createHash, randomBytes } from 'node:crypto';
 import { withRemoteRepository } from '@quorate/agent/client/remote-repository';
+import { isTrustedNode } from '@quorate/core/compute/node-trust';
 import { getPoolCapabilities } from '@quorate/core/compute/pool-types';
 import {
   type RepositoryAccess,
@@ -13,7 +14,7 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { commit } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
 import type { RepositoryRecord } from '../definitions/vm-backup';
-import { chooseTrustedHost, isTrustedNode } from '../trusted-hosts/choose-host';
+import { chooseTrustedHost } from '../trusted-hosts/choose-host';
 import { removeStaleLocksFor, watchReader, watchTrust, watchVmOnNode } from './access-watch';
 import type { BackupsDeps } from './deps';
 import {

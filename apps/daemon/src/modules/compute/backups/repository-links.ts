@@ -4,8 +4,9 @@
  */
 import type { NodeLinks } from '@quorate/agent/client/links';
 import { withRemoteRepository } from '@quorate/agent/client/remote-repository';
+import { isTrustedNode } from '@quorate/core/compute/node-trust';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
-import { isTrustedNode, THIS_REPLICA } from '../trusted-hosts/choose-host';
+import { THIS_REPLICA } from '../trusted-hosts/choose-host';
 import { watchTrust } from './access-watch';
 import type { BackupsDeps } from './deps';
 import type { LocatedRepository, TrustedAccess } from './repositories';

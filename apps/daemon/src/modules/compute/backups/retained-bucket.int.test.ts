@@ -73,7 +73,7 @@ const setUp = async () => {
       rules: async () => ({ bytesPerSecond: 0 }),
     },
     queue: { jobFactory: { isFinished: async () => state.isJobFinished } },
-    isNeededByUnmanagedVm: () => false,
+    findUnmanagedReader: () => undefined,
     logger: { debug: () => undefined },
     failpoint: () => undefined,
   } as unknown as BackupsDeps;

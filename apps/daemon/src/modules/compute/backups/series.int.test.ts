@@ -55,7 +55,7 @@ const createDeps = () => {
     vms: createVmsStore(resources),
     queue: { jobs: { show: async () => ({ createdBy: 'ada', createdAt: new Date(NOW_MS).toISOString() }) } },
     policy: { rules: async () => ({ retention: KEEP_ONE }) },
-    isNeededByUnmanagedVm: () => false,
+    findUnmanagedReader: () => undefined,
   } as unknown as BackupsDeps;
 };
 

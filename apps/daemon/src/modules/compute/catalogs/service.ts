@@ -13,6 +13,8 @@ import {
 import type { ImageTask } from '@quorate/core/api/images';
 import { BUILT_IN_CATALOGS } from '@quorate/core/catalog/built-in-catalogs';
 import { mergeCatalogs, toBuildName } from '@quorate/core/catalog/catalogs';
+import { isInService } from '@quorate/core/compute/node';
+import { preferTrusted } from '@quorate/core/compute/node-trust';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { withTimeout } from '@quorate/kit/abort';
 import { findClosestMatch } from '@quorate/kit/closest-match';
@@ -148,7 +150,7 @@ const findImage = async (deps: CatalogsDeps, name: string, signal: AbortSignal):
 
 const downloadLatestBuild = async (
   deps: CatalogsDeps,
-  { image: name, arch, ...target }: DownloadRequest,
+  { image: name, arch, by, ...target }: DownloadRequest,
   run: JobRun,
 ) => {
   const image = await findImage(deps, name, run.signal);
@@ -171,8 +173,11 @@ const downloadLatestBuild = async (
   const buildName = toBuildName(name, arch, digest);
   const checksum = digest.length === SHA256_DIGITS ? { sha256: digest } : { sha512: digest };
   run.log(`the latest build of ${name} is ${url}, with the checksum ${digest}`, 'note');
+  // The importing node decides what the image contains for all other nodes.
+  const importers = (await deps.nodes(run.signal)).filter((node) => isInService(node) && node.qemuVersion !== null);
+  const mayImport = preferTrusted(importers).some((node) => node.name === target.node);
   await deps.pools.ensureImage(
-    { ...target, ...checksum, name: buildName, url, defaults: { ...image.defaults, arch } },
+    { ...(mayImport && target), ...checksum, by, name: buildName, url, defaults: { ...image.defaults, arch } },
     run,
   );
   return { image: buildName, isNew: findBuild(image, arch) !== buildName };

@@ -54,3 +54,12 @@ it('keeps reporting an unusable pool while its node does not respond, until the 
   monitor.setPools([{ ...NAS, nodes: ['n2'] }]);
   expect(monitor.getProblems()).toEqual(NO_PROBLEMS);
 });
+
+it('takes the space of a shared pool from a trusted node', async () => {
+  const { monitor, responses, checkAfter } = setUp();
+  monitor.setNodes([{ name: 'n1', isReplica: true }, { name: 'n2' }]);
+  responses.set('n2', 0);
+  await checkAfter(0);
+  expect(monitor.getProblems()).toEqual(NO_PROBLEMS);
+  expect(monitor.listUsage()).toMatchObject([{ usedBytes: 50 }]);
+});

@@ -1,6 +1,7 @@
 /** Asks the nodes for the state of their storage pools, and keeps the latest results for the health checks. */
 import type { NodeLinks } from '@quorate/agent/client/links';
 import type { NodeInfo } from '@quorate/core/compute/node';
+import { isTrustedNode, type NodeTrust } from '@quorate/core/compute/node-trust';
 import { type PoolSpace, poolCalls } from '@quorate/core/compute/pool-calls';
 import { findHaProblem, findMountProblem } from '@quorate/core/compute/pool-file-system';
 import type { PoolLocation } from '@quorate/core/compute/vm';
@@ -40,6 +41,19 @@ const MAX_CHECKS_PER_ROUND = 250;
 /** Creates the monitor. It does nothing until `checkDuePools` is called. */
 export const createPoolMonitor = ({ links, clock }: MonitorDeps) => {
   let targets = new Map<string, Target>();
+  let trustedNodes = new Set<string>();
+  /** Lists the targets whose space counts. For a shared pool, a connected trusted node overrules the others. */
+  const listMeasured = () => {
+    const connected = new Set(links.connectedNodes());
+    const measured = [...targets].flatMap(([key, { state, ...target }]) =>
+      state.space === null ? [] : { ...target, key, space: state.space, isConnected: connected.has(target.node) },
+    );
+    const trusted = measured.filter(
+      ({ isShared, isConnected, node }) => isShared && isConnected && trustedNodes.has(node),
+    );
+    const confirmed = new Set(trusted.map(({ pool }) => pool.name));
+    return measured.filter(({ pool, node }) => trustedNodes.has(node) || !confirmed.has(pool.name));
+  };
 
   const check = async ({ pool, node, state }: Target): Promise<void> => {
     state.dueAtMs = Number.POSITIVE_INFINITY;
@@ -68,8 +82,9 @@ export const createPoolMonitor = ({ links, clock }: MonitorDeps) => {
       );
       targets = new Map(entries);
     },
-    /** Makes the checks due whose last result lacks a pool that the node has since reported as lost. */
-    noteLostPools: (nodes: readonly Pick<NodeInfo, 'name' | 'lostPools'>[]): void => {
+    /** Notes the trusted nodes, and makes the checks due for the pools that a node has since reported as lost. */
+    setNodes: (nodes: readonly (NodeTrust & Pick<NodeInfo, 'name' | 'lostPools'>)[]): void => {
+      trustedNodes = new Set(nodes.filter(isTrustedNode).map(({ name }) => name));
       const lostPools = new Map(nodes.map((node) => [node.name, node.lostPools]));
       for (const { pool, node, state } of targets.values())
         if (state.problem === null && Number.isFinite(state.dueAtMs) && lostPools.get(node)?.includes(pool.name))
@@ -87,11 +102,10 @@ export const createPoolMonitor = ({ links, clock }: MonitorDeps) => {
     },
     /** Returns the latest results from the connected nodes. A shared pool is listed once. */
     listUsage: (): PoolUsage[] => {
-      const connected = new Set(links.connectedNodes());
       const usages = new Map<string, PoolUsage>();
-      for (const [key, { pool, isShared, node, state }] of targets) {
-        if (state.space === null || !connected.has(node)) continue;
-        const { freeBytes, totalBytes } = state.space;
+      for (const { key, pool, isShared, isConnected, node, space } of listMeasured()) {
+        if (!isConnected) continue;
+        const { freeBytes, totalBytes } = space;
         const usedBytes = Math.max(0, totalBytes - freeBytes);
         usages.set(isShared ? pool.name : key, { pool, node: isShared ? null : node, usedBytes, totalBytes });
       }
@@ -108,11 +122,12 @@ export const createPoolMonitor = ({ links, clock }: MonitorDeps) => {
     getProblems: (): Pick<ComputeFacts, 'POOL_NEARLY_FULL' | 'POOL_UNUSABLE'> => {
       const nearlyFull = new Map<string, ComputeFacts['POOL_NEARLY_FULL'][number]>();
       const unusable: ComputeFacts['POOL_UNUSABLE'][number][] = [];
-      for (const [key, { pool, isShared, node, state }] of targets) {
+      for (const { pool, node, state } of targets.values())
         if (state.problem !== null) unusable.push({ pool: pool.name, node, reason: state.problem });
-        if (state.space === null || evaluatePoolSpace(state.space) === 'fine') continue;
-        const isFull = evaluatePoolSpace(state.space) === 'full';
-        const directory = { pool: pool.name, node: isShared ? null : node, ...state.space, isFull };
+      for (const { key, pool, isShared, node, space } of listMeasured()) {
+        if (evaluatePoolSpace(space) === 'fine') continue;
+        const isFull = evaluatePoolSpace(space) === 'full';
+        const directory = { pool: pool.name, node: isShared ? null : node, ...space, isFull };
         if (!nearlyFull.get(pool.name)?.isFull) nearlyFull.set(isShared ? pool.name : key, directory);
       }
       const fullestFirst = [...nearlyFull.values()].sort(

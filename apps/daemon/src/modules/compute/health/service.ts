@@ -108,7 +108,7 @@ export const startComputeHealth = (context: HealthContext, deps: HealthDeps) => 
       // A node that is not ready has its own health check.
       const alive = new Set(nodes.filter(({ isAlive }) => isAlive).map(({ name }) => name));
       poolMonitor.setPools(pools.map((pool) => ({ ...pool, nodes: pool.nodes.filter((node) => alive.has(node)) })));
-      poolMonitor.noteLostPools(nodes);
+      poolMonitor.setNodes(nodes);
       haPools = new Set(resources.flatMap(({ value }) => listHaPools(value.spec)));
       evaluateVms();
       publishPools();

@@ -3,6 +3,7 @@ import type { NodeLinks } from '@quorate/agent/client/links';
 import { isPortInRanges } from '@quorate/core/compute/load-balancer';
 import { networkCalls } from '@quorate/core/compute/network-calls';
 import type { NodeInfo } from '@quorate/core/compute/node';
+import { isCorroborated, preferTrusted } from '@quorate/core/compute/node-trust';
 import type { Config } from '@quorate/core/config/schema';
 import { AppError } from '@quorate/core/errors/app-error';
 import { parseAddress } from '@quorate/core/text/address';
@@ -25,17 +26,19 @@ const isQuoratePort = (port: number, { listeners, node }: Config): boolean =>
   isPortInRanges(port, node.transfer_ports);
 
 /**
- * A node that does not respond is skipped. It reports a conflict later, in the load balancer's status.
+ * A node that does not respond is skipped, and so is an objection that is not corroborated. Such a node reports its
+ * conflict later, in the load balancer's status.
  *
  * @throws AppError `IN_USE`, or `INVALID_INPUT` if `node.forward_ports` excludes the port.
  */
 export const requirePublishablePort = async (deps: PortDeps, port: number, signal: AbortSignal): Promise<void> => {
   const { clock, config, links, nodes } = deps;
   if (isQuoratePort(port, config)) throw portInUseError(port, 'Quorate');
-  const restricted = nodes.find(
+  const objectors = nodes.filter(
     ({ forwardPorts }) => forwardPorts !== undefined && !isPortInRanges(port, forwardPorts),
   );
-  if (restricted !== undefined)
+  const [restricted] = preferTrusted(objectors);
+  if (restricted !== undefined && isCorroborated(objectors, nodes))
     throw new AppError('INVALID_INPUT', {
       message: `node ${restricted.name} does not allow publishing port ${port} (allowed ports: ${restricted.forwardPorts || 'none'})`,
       hint: 'Choose an allowed port, or add the port to node.forward_ports on every node.',
@@ -53,5 +56,6 @@ export const requirePublishablePort = async (deps: PortDeps, port: number, signa
     }),
   );
   const takenOn = results.flat();
-  if (takenOn.length > 0) throw portInUseError(port, `another process on ${formatNames(takenOn)}`);
+  const reporters = nodes.filter(({ name }) => takenOn.includes(name));
+  if (isCorroborated(reporters, nodes)) throw portInUseError(port, `another process on ${formatNames(takenOn)}`);
 };

@@ -1,25 +1,32 @@
 /** Compares the MTU of a bridge network with that of its bridge on the nodes. Pure. */
 import type { NetworkPlan } from '@quorate/core/compute/network';
 import { ETHERNET_MTU, type NodeBridges } from '@quorate/core/compute/nic-options';
+import { isCorroborated, type NodeTrust } from '@quorate/core/compute/node-trust';
 import { MtuSchema } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 
-export type BridgeReports = readonly { readonly node: string; readonly details: NodeBridges['details'] }[];
+export type BridgeReports = readonly (NodeTrust & {
+  readonly node: string;
+  readonly details: NodeBridges['details'];
+})[];
 
 /** All NIC models support this MTU. */
 const MAX_INHERITED_MTU = 9_000;
 
 const listMtus = ({ bridge }: NetworkPlan, reports: BridgeReports) =>
-  reports.flatMap(({ node, details }) =>
-    details.filter(({ name }) => name === bridge).map(({ mtu }) => ({ node, mtu })),
-  );
+  reports.flatMap(({ details, ...node }) => {
+    const found = details.find(({ name }) => name === bridge);
+    return found === undefined ? [] : { ...node, mtu: found.mtu };
+  });
 
 /**
- * Gives a bridge network without an MTU the smallest MTU that its bridge has on any node, so that its VMs can run on
- * all of them. A VLAN does not inherit jumbo frames, because the bridge may have them only for another VLAN.
+ * Gives a bridge network without an MTU the smallest corroborated MTU of its bridge. A VLAN does not inherit
+ * jumbo frames, because the bridge may have them only for another VLAN.
  */
 export const withBridgeMtu = (network: NetworkPlan, reports: BridgeReports): NetworkPlan => {
-  const mtus = listMtus(network, reports).map(({ mtu }) => mtu);
+  const bridges = listMtus(network, reports);
+  const listUpTo = (limit: number) => bridges.filter(({ mtu }) => mtu <= limit);
+  const mtus = bridges.map(({ mtu }) => mtu).filter((limit) => isCorroborated(listUpTo(limit), bridges));
   if (network.mtu !== undefined || mtus.length === 0) return network;
   const mtu = Math.min(...mtus, network.vlan === undefined ? MAX_INHERITED_MTU : ETHERNET_MTU);
   return mtu === ETHERNET_MTU || !MtuSchema.safeParse(mtu).success ? network : { ...network, mtu };

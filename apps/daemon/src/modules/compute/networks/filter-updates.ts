@@ -17,12 +17,11 @@ import { createHoldStore } from '../definitions/hold';
 import { createNodesStore } from '../definitions/node';
 import { poolResource } from '../definitions/pool';
 import {
+  mergeReported,
   type ObjectStoreAddress,
-  planNfsEndpoints,
   planNodeEndpoints,
   planPoolEndpoints,
   planProtection,
-  planStorageEndpoints,
 } from './protected-endpoints';
 import { FAILURES_BEFORE_WARNING } from './state-sender';
 
@@ -43,6 +42,7 @@ export type FilterUpdatesContext = Pick<
 export type FilterSources = {
   readonly links: Omit<NodeLinks, 'open'>;
   readonly nodes: (signal: AbortSignal) => Promise<readonly NodeInfo[]>;
+  readonly getLinkAddress: (node: string) => string | null;
   /** Resolves once the cluster's backup policy is known. */
   readonly objectStore: (signal: AbortSignal) => Promise<ObjectStoreAddress | undefined>;
 };
@@ -93,6 +93,7 @@ export const startFilterUpdates = (context: FilterUpdatesContext, sources: Filte
     }
     await context.untilServing(runSignal);
     const update = await buildUpdate(runSignal);
+    update.protection.endpoints = mergeReported(update.protection.endpoints);
     latestUpdate = update;
     const period = Math.floor(clock.monotonic() / RESEND_EVERY_MS);
     latest = JSON.stringify([update.members, update.protection, update.hold, period]);
@@ -116,7 +117,7 @@ export const startFilterUpdates = (context: FilterUpdatesContext, sources: Filte
     else void send(node, latestUpdate, latest);
   });
   return {
-    /** Returns the endpoints that this replica sends to the nodes. */
+    /** Returns the endpoints that this replica sends to the nodes, with the nodes that have reported them. */
     readProtectedEndpoints: async (readSignal: AbortSignal) => (await buildUpdate(readSignal)).protection.endpoints,
     /** Returns why the updates of a connected node keep failing, or undefined. */
     getFilterError: (node: string): string | undefined => {
@@ -126,7 +127,7 @@ export const startFilterUpdates = (context: FilterUpdatesContext, sources: Filte
   };
 };
 
-const createUpdateBuilder = (context: FilterUpdatesContext, { nodes, objectStore }: FilterSources) => {
+const createUpdateBuilder = (context: FilterUpdatesContext, { nodes, getLinkAddress, objectStore }: FilterSources) => {
   const { config, observer } = context;
   const resolveAddresses = createAddressHistory(context.clock);
   const records = createNodesStore(context.etcd, context.resources).cache;
@@ -150,19 +151,14 @@ const createUpdateBuilder = (context: FilterUpdatesContext, { nodes, objectStore
     const revision = String(poolCache.revision());
     const members = observer.members();
     const selfName = context.self().name;
-    const nodeAddresses = allNodes.flatMap(({ addresses }) => addresses ?? []);
-    const { ports, endpoints } = planProtection({
-      config,
-      selfName,
-      members,
-      ownAddresses,
-      nodeAddresses,
-      objectStore: bucket,
-    });
-    const tunnels = new Map(records.all().map(({ name, value }) => [name, value.overlay?.identity?.endpoint]));
+    const { ports, endpoints } = planProtection({ config, selfName, members, ownAddresses, objectStore: bucket });
     const pools = poolCache.all().map(({ value }) => value);
-    endpoints.push(...planNodeEndpoints(allNodes, tunnels), ...planPoolEndpoints(pools), ...planNfsEndpoints(allNodes));
-    endpoints.push(...planStorageEndpoints(allNodes));
+    for (const node of allNodes) {
+      const tunnel = records.get(node.name)?.value.overlay?.identity?.endpoint;
+      const reporting = { ...node, tunnel, linkAddress: getLinkAddress(node.name) };
+      endpoints.push(...planNodeEndpoints(reporting, { config, managementPorts: ports, pools }));
+    }
+    endpoints.push(...planPoolEndpoints(pools, allNodes));
     return {
       replica: selfName,
       members: members.map(({ name }) => name),

@@ -89,3 +89,13 @@ it("neither chooses nor accepts a subnet that hides a host's route", () => {
   expect(plan().cidr).toBe('10.93.2.0/24');
   expect(() => plan('10.93.1.0/24')).toThrow('would hide the route to 10.93.0.0/23 of node a');
 });
+
+it('avoids the routes of one untrusted node while it can, but rejects no subnet for them', () => {
+  const plan = (route: string, cidr?: string) => {
+    const routes = listHostRoutes([{ ...node('a'), isReplica: true }, node('b', { hostRoutes: [route, route] })]);
+    return planNetwork({ ...networkKind.spec.parse({ cidr }), project: 'default', name: 'lab' }, [], routes).cidr;
+  };
+  expect(plan('10.93.0.0/23')).toBe('10.93.2.0/24');
+  expect(plan('10.0.0.0/9')).toBe('10.93.0.0/24');
+  expect(plan('10.0.0.0/9', '10.1.0.0/24')).toBe('10.1.0.0/24');
+});

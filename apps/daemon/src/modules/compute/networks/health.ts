@@ -53,7 +53,7 @@ export const findNetworkProblems = (
     NETWORK_RANGE_CONFLICT: networks.flatMap(({ name, type, cidr }) => {
       if (type !== 'overlay' || cidr === null) return [];
       const hidden = findHiddenRoute(cidr, routes);
-      return hidden === undefined ? [] : [{ network: name, cidr, ...hidden }];
+      return hidden === undefined ? [] : [{ network: name, cidr, node: hidden.node, route: hidden.route }];
     }),
     NETWORK_PROXY_CONFLICT: vms
       .flatMap(({ node, spec }) =>

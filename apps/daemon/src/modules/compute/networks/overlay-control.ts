@@ -9,6 +9,7 @@ import { memoizeLast } from '@quorate/kit/memoize';
 import { createLoadBalancersStore } from '../definitions/load-balancer';
 import { createNodesStore, type NodeRecord } from '../definitions/node';
 import { createVmsStore, type VmResource } from '../definitions/vm';
+import { getNodeTrust } from '../nodes/info';
 import { createLastingProblemFilter, findNetworkProblems, renderNetworkMetrics } from './health';
 import { startNetworkReports } from './reports';
 import { type StateUpdatesContext, startStateUpdates } from './state-updates';
@@ -45,7 +46,7 @@ export const startOverlayControl = (
       failure === null ? [] : { network, project: 'unknown', ...enforcement.findNetwork(network), reason: failure },
     );
     const sendError = errors.find(({ network }) => network === PEERS_ID)?.reason ?? getFilterError(node.name);
-    return { ...node, report, sendError, failedNetworks };
+    return { ...node, ...getNodeTrust(node, context.generation), report, sendError, failedNetworks };
   };
   const listNodes = (): ReportingNode[] => nodes.cache.all().map(({ value }) => withReport(value));
 

@@ -11,6 +11,7 @@ import {
   subnetsOverlap,
 } from '@quorate/core/compute/network';
 import { OVERLAY_MTU } from '@quorate/core/compute/network-state';
+import { isCorroborated } from '@quorate/core/compute/node-trust';
 import { AppError } from '@quorate/core/errors/app-error';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { getLocalName } from '@quorate/core/resources/names';
@@ -20,7 +21,7 @@ import type { ReportingNode } from './topology';
 /** `name` is the full name. */
 type NetworkRequest = NetworkSpec & Pick<NetworkPlan, 'name' | 'project'>;
 type Subnet = Pick<NetworkPlan, 'name' | 'project' | 'cidr' | 'bridge'>;
-type HostRoute = { readonly node: string; readonly route: string };
+type HostRoute = { readonly node: string; readonly route: string; readonly isCorroborated: boolean };
 
 /** The address ranges that are not routed on the internet (RFC 1918 and RFC 6598). */
 const PRIVATE_BLOCKS = ['10.0.0.0/8', '172.16.0.0/12', '192.168.0.0/16', '100.64.0.0/10'];
@@ -30,10 +31,14 @@ const MIN_OVERLAY_MTU = 1_280;
 const MAX_SUMMARY_ROUTE_PREFIX = 8;
 
 /** Lists the distinct routes that the nodes report, each with one node that has it. */
-export const listHostRoutes = (nodes: readonly ReportingNode[]): HostRoute[] =>
-  [...new Map(nodes.flatMap(({ name, report }) => (report?.hostRoutes ?? []).map((route) => [route, name] as const)))]
+export const listHostRoutes = (nodes: readonly ReportingNode[]): HostRoute[] => {
+  const reporters = new Map<string, [ReportingNode, ...ReportingNode[]]>();
+  for (const node of nodes)
+    for (const route of new Set(node.report?.hostRoutes)) reporters.set(route, [node, ...(reporters.get(route) ?? [])]);
+  return [...reporters]
     .filter(([route]) => parseCidr(route).prefix > MAX_SUMMARY_ROUTE_PREFIX)
-    .map(([route, node]) => ({ node, route }));
+    .map(([route, by]) => ({ node: by[0].name, route, isCorroborated: isCorroborated(by, nodes) }));
+};
 
 /** Returns a route with addresses that the guests of a subnet could not reach. */
 export const findHiddenRoute = (cidr: string, routes: readonly HostRoute[]): HostRoute | undefined =>
@@ -41,7 +46,7 @@ export const findHiddenRoute = (cidr: string, routes: readonly HostRoute[]): Hos
 
 /**
  * Returns the network that the request describes. An overlay network without a subnet gets a free /24 in 10.93.0.0/16.
- * Overlay networks may overlap with each other, but not with a bridge network or a host's route.
+ * Overlay networks may overlap with each other, but not with a bridge network or a corroborated route.
  *
  * @throws AppError `INVALID_INPUT`, `CONFLICT` for a reserved name, or `IN_USE` for an overlap.
  */
@@ -74,7 +79,7 @@ export const planNetwork = (
     throw invalidInput(
       `the first address of the range (${range.first}) is higher than the last address (${range.last})`,
     );
-  const hidden = plan.type === 'overlay' ? findHiddenRoute(cidr, routes) : undefined;
+  const hidden = plan.type === 'overlay' ? findHiddenRoute(cidr, listCorroborated(routes)) : undefined;
   if (hidden)
     throw new AppError('IN_USE', {
       message: `${cidr} would hide the route to ${hidden.route} of node ${hidden.node} from the guests`,
@@ -105,6 +110,8 @@ export const planNetworkSettings = (current: NetworkPlan, changes: UpdateNetwork
     });
   return planNetwork({ ...spec, name, project, dns, searchDomains, ...removable }, []);
 };
+
+const listCorroborated = (routes: readonly HostRoute[]) => routes.filter((route) => route.isCorroborated);
 
 const requireUsableName = ({ name, project, type }: NetworkRequest, others: readonly Subnet[]): void => {
   if (type === 'bridge' && project !== DEFAULT_PROJECT)
@@ -137,11 +144,11 @@ const planOverlay = (
       message: `guests cannot reach the DNS server ${loopback}`,
       hint: 'To use the resolver of the node, specify no DNS server. For an existing network, use "--dns none".',
     });
-  const cidr =
-    input.cidr ??
+  const findFree = (avoided: readonly HostRoute[]) =>
     Array.from({ length: 256 }, (_, index) => `10.93.${index}.0/24`).find(
-      (free) => !others.some((other) => subnetsOverlap(other.cidr, free)) && !findHiddenRoute(free, routes),
+      (free) => !others.some((other) => subnetsOverlap(other.cidr, free)) && !findHiddenRoute(free, avoided),
     );
+  const cidr = input.cidr ?? findFree(routes) ?? findFree(listCorroborated(routes));
   if (cidr === undefined)
     throw invalidInput('no free subnet is left in 10.93.0.0/16; specify a subnet with the cidr option');
   if (!PRIVATE_BLOCKS.some((block) => subnetsOverlap(block, cidr)))

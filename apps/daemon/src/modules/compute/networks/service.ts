@@ -264,7 +264,7 @@ const requireNoVms = (name: string, { vms, unreadable }: Pick<VmInventory, 'vms'
   });
 };
 
-const createBridgeQueries = ({ clock, signal: serviceSignal }: NetworksContext, { links }: FilterSources) => {
+const createBridgeQueries = ({ clock, signal: serviceSignal }: NetworksContext, { links, nodes }: FilterSources) => {
   const cache = new Map<string, { readonly bridges: NodeBridges | null; readonly atMs: number }>();
   /** Returns a node's bridges, or null if the node does not respond. */
   const fetchBridges = (node: string, signal: AbortSignal): Promise<NodeBridges | null> =>
@@ -295,7 +295,11 @@ const createBridgeQueries = ({ clock, signal: serviceSignal }: NetworksContext, 
   const readBridgeReports = async ({ bridge }: NetworkPlan): Promise<BridgeReports> => {
     if (bridge === null) return [];
     const responses = await readBridges(0);
-    return [...links.connectedNodes()].map((node) => ({ node, details: responses.get(node)?.details ?? [] }));
+    return (await nodes(serviceSignal)).map((info) => ({
+      ...info,
+      node: info.name,
+      details: responses.get(info.name)?.details ?? [],
+    }));
   };
 
   return { getBridges, fetchAllBridges, readBridgeReports };

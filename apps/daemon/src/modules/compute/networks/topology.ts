@@ -4,17 +4,19 @@ import { isIpv6 } from '@quorate/core/compute/ip-ranges';
 import { type BackendVm, type BalancerResource, listBackends } from '@quorate/core/compute/load-balancer';
 import type { NetworkReport } from '@quorate/core/compute/network-report';
 import type { Peer } from '@quorate/core/compute/network-state';
+import type { NodeTrust } from '@quorate/core/compute/node-trust';
 import { getLocalName } from '@quorate/core/resources/names';
 import type { NodeRecord } from '../definitions/node';
 
 /** A node with its latest network report. A node that is not alive has no report. */
-export type ReportingNode = Pick<NodeRecord, 'name' | 'isAlive' | 'overlay'> & {
-  readonly report: NetworkReport | undefined;
-  /** Why this replica repeatedly fails to send the node its peers or the protected endpoints. */
-  readonly sendError?: string | undefined;
-  /** The networks that the node has failed to apply, or that this replica repeatedly fails to send. */
-  readonly failedNetworks?: readonly Readonly<Record<'network' | 'project' | 'reason', string>>[];
-};
+export type ReportingNode = Pick<NodeRecord, 'name' | 'isAlive' | 'overlay'> &
+  NodeTrust & {
+    readonly report: NetworkReport | undefined;
+    /** Why this replica repeatedly fails to send the node its peers or the protected endpoints. */
+    readonly sendError?: string | undefined;
+    /** The networks that the node has failed to apply, or that this replica repeatedly fails to send. */
+    readonly failedNetworks?: readonly Readonly<Record<'network' | 'project' | 'reason', string>>[];
+  };
 type TopologyInput = {
   readonly nodes: readonly ReportingNode[];
   readonly vms: readonly BackendVm[];

@@ -1,5 +1,7 @@
 import type { NodeInfo, NodeState } from '@quorate/core/compute/node';
+import { isBroadBlock } from '@quorate/core/compute/node-trust';
 import { getLabelFields } from '@quorate/core/resources/metadata';
+import { z } from 'zod';
 import type { NodeRecord } from '../definitions/node';
 
 const getNodeState = ({
@@ -11,6 +13,10 @@ const getNodeState = ({
   if (!isAlive) return 'not-ready';
   return isCordoned ? 'cordoned' : 'ready';
 };
+
+const CidrSchema = z.cidrv4();
+/** A record stores the addresses as the node has reported them. */
+const isHostBlock = (text: string): boolean => CidrSchema.safeParse(text).success && !isBroadBlock(text);
 
 /** Converts a node's stored record to the `NodeInfo` that the API and other services use. */
 export const toNodeInfo = ({
@@ -25,6 +31,7 @@ export const toNodeInfo = ({
   joinedAtMs,
 }: NodeRecord): NodeInfo => ({
   ...facts,
+  ...(facts.addresses && { addresses: facts.addresses.filter(isHostBlock) }),
   name,
   ...getLabelFields(metadata),
   state: getNodeState({ isDrained, isAlive, isCordoned }),
@@ -35,8 +42,14 @@ export const toNodeInfo = ({
   joinedAt: new Date(joinedAtMs).toISOString(),
 });
 
-/** Like `toNodeInfo`, with `isTrusted`, which counts only in the generation in which it was set. */
+/** An administrator's trust counts only in the generation in which it was set. */
+export const getNodeTrust = ({ publicKeyPem, trustedInGeneration }: NodeRecord, generation: number) => ({
+  isReplica: publicKeyPem === null,
+  ...(trustedInGeneration !== undefined && trustedInGeneration === generation && { isTrusted: true }),
+});
+
+/** Like `toNodeInfo`, with `isTrusted`. */
 export const toNodeInfoWithTrust = (record: NodeRecord, generation: number): NodeInfo => ({
   ...toNodeInfo(record),
-  ...(record.trustedInGeneration !== undefined && record.trustedInGeneration === generation && { isTrusted: true }),
+  ...getNodeTrust(record, generation),
 });

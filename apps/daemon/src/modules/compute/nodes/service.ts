@@ -2,11 +2,14 @@
  * The node service. It accepts the links from agents to this replica, keeps the node records, and tracks whether nodes
  * are alive. Other services send their own messages over these links. See DESIGN.md.
  */
+
+import { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { createLinks } from '@quorate/agent/client/links';
 import type { NodeInfo } from '@quorate/core/compute/node';
 import { MAX_REVOKED_SERIALS, type NodeGeneration, nodeCalls, nodeRequests } from '@quorate/core/compute/node-wire';
 import { AppError } from '@quorate/core/errors/app-error';
+import { canonicalAddress } from '@quorate/core/text/address';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { lazy } from '@quorate/kit/lazy';
@@ -86,6 +89,14 @@ const reportGeneration = async (context: NodesContext): Promise<NodeGeneration> 
   };
 };
 
+const fingerprintCluster = (context: NodesContext): string =>
+  JSON.stringify([
+    context.replicaUrls(),
+    context.isReplacingCa(),
+    context.ca().fingerprint,
+    context.revokedCertificates.serials().length,
+  ]);
+
 /** Exposes the cache behind `all`. It is empty before the first call of `all`, and its listeners must not throw. */
 export const createNodeCache = (store: NodesStore, generation: number) => ({
   get: (name: string): NodeInfo | undefined => {
@@ -109,6 +120,7 @@ export const startNodesService = (context: NodesContext, deps: NodesServiceDeps)
   const linked = new Map<Wire, NodeCaller>();
   /** The identity of each node's latest link. All links of one node have the same key. */
   const callers = new Map<string, NodeCaller>();
+  const linkAddresses = new Map<string, string | null>();
   const getRejection = (caller: NodeCaller): AppError | null => checkCaller(context, presence.getKnown(), caller);
   const closeRejectedLinks = (): void => {
     for (const [wire, caller] of linked) if (getRejection(caller) !== null) wire.close();
@@ -118,19 +130,12 @@ export const startNodesService = (context: NodesContext, deps: NodesServiceDeps)
 
   const sendClusterInfo = createClusterInfoSender(context, deps);
   const watchCluster = lazy(async (): Promise<void> => {
-    const fingerprintCluster = () =>
-      JSON.stringify([
-        context.replicaUrls(),
-        context.isReplacingCa(),
-        context.ca().fingerprint,
-        context.revokedCertificates.serials().length,
-      ]);
-    let lastSent = fingerprintCluster();
+    let lastSent = fingerprintCluster(context);
     const follow = async (changes: AsyncIterable<unknown>): Promise<void> => {
       for await (const _ of changes) {
         closeRejectedLinks();
-        if (lastSent === fingerprintCluster()) continue;
-        lastSent = fingerprintCluster();
+        if (lastSent === fingerprintCluster(context)) continue;
+        lastSent = fingerprintCluster(context);
         for (const [wire, { name }] of linked) void sendClusterInfo(name, wire);
       }
     };
@@ -175,6 +180,7 @@ export const startNodesService = (context: NodesContext, deps: NodesServiceDeps)
       const wire = attach(caller.name, socket, () => getRejection(caller));
       linked.set(wire, caller);
       callers.set(caller.name, caller);
+      if (socket instanceof Socket) linkAddresses.set(caller.name, canonicalAddress(socket.remoteAddress ?? ''));
       const end = (): void => {
         wire.close();
         linked.delete(wire);
@@ -188,6 +194,8 @@ export const startNodesService = (context: NodesContext, deps: NodesServiceDeps)
 
   return {
     links,
+    /** Returns the IP address from which a node last connected to this replica, or null. */
+    getLinkAddress: (node: string): string | null => linkAddresses.get(node) ?? null,
     /** Returns all nodes, sorted by name. The result includes every acknowledged write, and costs one small read. */
     all: async (readSignal: AbortSignal): Promise<readonly NodeInfo[]> =>
       (await store.list(readSignal)).map(getNodeInfo),

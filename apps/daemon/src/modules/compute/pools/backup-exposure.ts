@@ -1,9 +1,9 @@
 /** Finds the VM backups that root can delete on nodes that are not trusted. See "Pools with backups" in DESIGN.md. */
 import type { Warning } from '@quorate/core/api/warnings';
 import type { NodeInfo } from '@quorate/core/compute/node';
+import { isTrustedNode } from '@quorate/core/compute/node-trust';
 import { AppError } from '@quorate/core/errors/app-error';
 import { getVmBackupIndex } from '../definitions/vm-backup-index';
-import { isTrustedNode } from '../trusted-hosts/choose-host';
 import { formatNames, getDirectories, type KnownPool, listPools, type PoolsDeps } from './deps';
 
 type PoolAccess = Pick<KnownPool, 'place' | 'nodes' | 'isShared'>;

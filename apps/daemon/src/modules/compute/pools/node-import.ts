@@ -51,8 +51,8 @@ export const chooseImportTarget = async (
   signal: AbortSignal,
 ): Promise<NodePool> => {
   const pool = await findPool(deps, preferred.pool ?? LOCAL_POOL, signal);
-  const rank = ({ name, isReplica }: NodeInfo): number =>
-    [name === preferred.node, name === deps.config.etcd.name, isReplica, true].indexOf(true);
+  const rank = ({ name, isReplica, isTrusted }: NodeInfo): number =>
+    [name === preferred.node, name === deps.config.etcd.name, isReplica, isTrusted, true].indexOf(true);
   const [best] = (await deps.nodes(signal))
     .filter((node) => canImport(node) && isInService(node) && pool.nodes.includes(node.name))
     .sort((a, b) => rank(a) - rank(b));

@@ -3,6 +3,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { poolKind } from '@quorate/core/api/pools';
 import { type Endpoints, listPorts } from '@quorate/core/compute/network-rules';
+import { preferTrusted } from '@quorate/core/compute/node-trust';
 import {
   type CephConnection,
   cephConnectionRequest,
@@ -51,15 +52,21 @@ export const serveCephConnections = (deps: PoolsDeps): void =>
     return resolveConnection(deps, pool);
   });
 
+/** Returns the nodes among `names` that may report Ceph's daemons, which are then blocked for all guests. */
+const listReporters = async (deps: PoolsDeps, names: readonly string[], signal: AbortSignal): Promise<string[]> =>
+  preferTrusted((await deps.nodes(signal)).filter(({ name }) => names.includes(name))).map(({ name }) => name);
+
 /** Keeps `cephDaemons` of each RBD pool current, so that new Ceph hosts are protected from guests. */
 const startCephDiscovery = (deps: PoolsDeps): void => {
   const { clock, links, logger, signal, store } = deps;
   let round = 0;
   const discover = async ({ value, modRevision }: Resource<PoolRecord>): Promise<void> => {
-    const nodes = links.connectedNodes().filter((name) => value.nodes.includes(name));
+    if (value.ceph === undefined) return;
+    const reporters = await listReporters(deps, value.nodes, signal);
+    const nodes = links.connectedNodes().filter((name) => reporters.includes(name));
     // The nodes take turns, because one of them may be unable to reach Ceph.
     const node = nodes[round % nodes.length];
-    if (value.ceph === undefined || node === undefined) return;
+    if (node === undefined) return;
     const options = { signal: withTimeout(signal, TEST_TIMEOUT_MS) };
     const cephDaemons = await links.call({ node, call: cephDaemonsCall }, { pool: value.place }, options);
     if (isDeepStrictEqual(cephDaemons, value.cephDaemons)) return;
@@ -115,9 +122,11 @@ export const verifyRbdPool = async (
       hint: 'Choose another Ceph pool or an RBD namespace.',
     });
   const { secret, ...settings } = connection;
+  const [reporter = ''] = await listReporters(deps, nodes, signal);
   return {
     ceph: { fsid, ...settings },
-    cephDaemons: results[0]?.daemons,
+    // A change may have tested only an untrusted node, so the discovery updates an existing pool.
+    cephDaemons: pool.cephDaemons ?? results[nodes.indexOf(reporter)]?.daemons,
     encryptedSecret: requireCipher(deps).encrypt(secret, cephSecretContext(place.name)),
   };
 };

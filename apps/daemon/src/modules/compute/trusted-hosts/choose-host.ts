@@ -1,14 +1,12 @@
 /** Decides which hosts may hold the bucket's key and maintain backup repositories. See DESIGN.md. */
 import { hasCapability } from '@quorate/core/compute/capabilities';
 import type { NodeInfo } from '@quorate/core/compute/node';
+import { isTrustedNode } from '@quorate/core/compute/node-trust';
 
 type Candidate = Pick<NodeInfo, 'name' | 'isReplica' | 'isTrusted' | 'capabilities'>;
 
 /** The repository thread of the replica that runs the job. No node can have this name. */
 export const THIS_REPLICA = '(replica)';
-
-/** Both fields come from the node's record, which the node cannot change. */
-export const isTrustedNode = ({ isReplica, isTrusted }: Candidate): boolean => isReplica || isTrusted === true;
 
 /** Names a host for a message, such as "node rack-4". */
 export const describeHost = (host: string): string => (host === THIS_REPLICA ? 'a replica' : `node ${host}`);

@@ -136,7 +136,7 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
     kinds: createTaskKinds(context, handlers),
     drains: createDrainOperations(deps),
     countUnmanagedVms: (node: string): number => unmanaged.listOn(node).length,
-    isNeededByUnmanagedVm: unmanaged.needsBackup,
+    findUnmanagedReader: unmanaged.findBackupReader,
     guestShutdown: createGuestShutdown(deps),
     lostVms: createLostVmOperations(deps),
     predictFailovers: (exactNode: string | undefined, signal: AbortSignal) => predictFailovers(deps, exactNode, signal),

@@ -14,6 +14,7 @@ import {
 import { type HostNetworkReport, nodeAddressCall } from '@quorate/core/hosts/network/report';
 import { canonicalAddress, withoutBrackets } from '@quorate/core/text/address';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
+import { z } from 'zod';
 import type { ServiceContext } from '../../../platform/context';
 import type { HostCalls } from '../definitions/calls';
 import { type ClusterHost, findHost, type ListClusterHosts } from '../definitions/cluster-hosts';
@@ -41,6 +42,7 @@ export type Neighborhood = {
 /** The replicas are always witnesses. A few nodes are enough to test the paths between nodes. */
 const MAX_NODE_WITNESSES = 4;
 const LOOKUP_TIMEOUT_MS = 5_000;
+const CidrSchema = z.union([z.cidrv4(), z.cidrv6()]);
 
 /**
  * Reads the current addresses of a host and of its witnesses.
@@ -63,7 +65,11 @@ export const readNeighborhood = async (
       name: host.name,
       address: isNeeded ? await findAddress(deps, { host, url }, signal) : null,
       replicaPort: url && Number(url.port || 443),
-      links: records.get(host.name)?.report?.network.links ?? [],
+      // A malformed address in one report must not fail the changes of other hosts.
+      links: (records.get(host.name)?.report?.network.links ?? []).map((link) => ({
+        ...link,
+        addresses: link.addresses.filter((cidr) => CidrSchema.safeParse(cidr).success),
+      })),
     };
   };
   const [self, peers] = await Promise.all([toPeer(findHost(hosts, name)), Promise.all(others.map(toPeer))]);

@@ -6,7 +6,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { evaluateHostSafety, findHostWarnings, type HostSafety, listHostAddresses } from '@quorate/core/hosts/safety';
 import { poolResource } from '../../compute/definitions/pool';
 import { createVmsStore } from '../../compute/definitions/vm';
-import { planPoolEndpoints } from '../../compute/networks/protected-endpoints';
+import { hasMountedPool, planPoolEndpoints } from '../../compute/networks/protected-endpoints';
 import { type ClusterHost, findHost } from '../definitions/cluster-hosts';
 import type { HostRecord } from '../definitions/reports';
 import type { OperationsDeps } from './deps';
@@ -56,7 +56,8 @@ export const checkHost = async (
     members,
     healthChecks,
     quorum,
-    nodes,
+    // The mounts of a node without a pool serve no VM, and must not keep another host in service.
+    nodes: nodes.map((node) => (hasMountedPool(node.name, pools) ? node : { ...node, nfsServers: [] })),
     drain,
     vms: running,
   };
@@ -134,7 +135,7 @@ const findStorageServers = async (
   const pools = (await resources.of(poolResource).read(signal))
     .all()
     .flatMap(({ value }) => (managedFsid !== undefined && value.ceph?.fsid === managedFsid ? [] : [value]));
-  const addresses = new Set(planPoolEndpoints(pools).flatMap((endpoints) => endpoints.hosts));
+  const addresses = new Set(planPoolEndpoints(pools, []).flatMap((endpoints) => endpoints.hosts));
   return hosts
     .filter(({ node, member }) => listHostAddresses(node, member).some((address) => addresses.has(address)))
     .map(({ name }) => name);

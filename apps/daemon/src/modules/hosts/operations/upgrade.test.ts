@@ -74,6 +74,11 @@ describe('planHostUpgrade', () => {
     ['an offline replica', offline(createHost('replica-2')), 'the host is offline'],
     ['a replica without packages', createHost('replica-2', '0.6.0', null), 'apt does not offer'],
     ['outdated package lists', createHost('node', '0.6.0', { version: '0.6.0' }), 'do not offer Quorate 0.7.0'],
+    [
+      "a node's choice of the release",
+      createHost('node', '0.6.0', { version: '9.0.0' }),
+      'of node do not offer Quorate 0.7.0',
+    ],
     ['a downgrade', createHost('replica-2', '0.10.0'), 'newer than 0.7.0'],
     ['a version that is too old, even on an offline node', offline(createHost('node', '0.5.9')), 'requires 0.6'],
   ])('rejects %s', (_, host, reason) => {

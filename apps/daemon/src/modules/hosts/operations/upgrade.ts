@@ -40,14 +40,14 @@ export const readRollingPlan = async ({ upgrade }: OperationsDeps, signal: Abort
 };
 
 /**
- * Plans the installation of the latest release that a host is offered. Every replica must be able to install it. A node
- * that cannot is skipped, if the release supports the node's version.
+ * Plans the installation of the latest release that a replica is offered. Every replica must be able to install it.
+ * A node that cannot is skipped, if the release supports the node's version.
  *
  * @param candidates - The hosts in the order of installation. The last one also gets the blockers of the whole cluster.
  */
 export const planHostUpgrade = (candidates: readonly UpgradeCandidate[], rolling: RollingPlan): HostOperationPlan => {
   const release = candidates
-    .flatMap(({ problem, updates }) => (problem === null ? (updates?.release ?? []) : []))
+    .flatMap(({ member, problem, updates }) => (member !== null && problem === null ? (updates?.release ?? []) : []))
     .sort((a, b) => compareNatural(a.version, b.version))
     .at(-1);
   const hosts = candidates.map((host): PlannedHost => {
@@ -55,7 +55,7 @@ export const planHostUpgrade = (candidates: readonly UpgradeCandidate[], rolling
     const problem = host.problem ?? (updates?.release ? null : NO_RELEASE);
     const blockers = [
       problem !== null && member !== null ? `Quorate cannot upgrade ${name}: ${problem}.` : null,
-      problem === null && updates?.release?.version !== release?.version
+      release && problem === null && updates?.release?.version !== release?.version
         ? `The package sources of ${name} do not offer Quorate ${release?.version}. Check for updates, or install that version on the host.`
         : null,
       release ? findVersionBlocker(host, release) : null,

@@ -8,13 +8,14 @@ import {
 } from '@quorate/core/compute/capabilities';
 import { chooseVmSettings, validateVmSettings } from '@quorate/core/compute/hardware-rules';
 import type { NodeInfo } from '@quorate/core/compute/node';
+import type { NodeTrust } from '@quorate/core/compute/node-trust';
 import { getVmSettings, pickVmSettings, type SomeVmSettings, type VmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { VmRecord } from '../../definitions/vm';
 
-type Nodes = readonly (CapableNode & Pick<NodeInfo, 'name'>)[];
+type Nodes = readonly (CapableNode & NodeTrust & Pick<NodeInfo, 'name'>)[];
 type NewVm = {
-  readonly input: SomeVmSettings & { readonly image?: string | undefined };
+  readonly input: SomeVmSettings & { readonly image?: string | undefined; readonly node?: string | undefined };
   /** The settings that the VM's image needs. */
   readonly image?: SomeVmSettings | undefined;
   readonly nodes: Nodes;
@@ -32,7 +33,9 @@ export const planNewSettings = ({ input, image = {}, nodes }: NewVm): VmSettings
   const isNativeX86 = nodes.some((node) => hasCapability(node, 'native-x86_64'));
   const testImage = { arch: 'x86_64', emulate: !isNativeX86 } as const;
   const imageSettings = TEST_IMAGES.includes(input.image ?? '') ? { ...image, ...testImage } : image;
-  const settings = chooseVmSettings({ requested: input, image: imageSettings, nodes });
+  // A node's report always counts for a VM that is requested on that node.
+  const deciding = nodes.map((node) => (node.name === input.node ? { ...node, isTrusted: true } : node));
+  const settings = chooseVmSettings({ requested: input, image: imageSettings, nodes: deciding });
   validateVmSettings(settings);
   return settings;
 };

@@ -394,6 +394,12 @@ describe.each([true, false])('the start of a VM (HA: %s) that another node repor
     expect(await startVm()).toMatchObject(ha ? { state: 'applied' } : rejectedBy('n3'));
   });
 
+  it("does not wait for the copy of a node outside the VM's pool", async () => {
+    third.isOutsideSharedPool = true;
+    withholdCopy(third, Number.POSITIVE_INFINITY);
+    expect(await startVm()).toMatchObject({ state: 'applied' });
+  });
+
   it('does not wait for the copy of a former node', async () => {
     withholdCopy(former, Number.POSITIVE_INFINITY);
     expect(await startVm()).toMatchObject({ state: 'applied' });

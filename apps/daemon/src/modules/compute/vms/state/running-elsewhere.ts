@@ -52,6 +52,17 @@ const hasMigratedFrom = ({ generation }: VmsDeps, { formerNodes }: VmRecord, nod
   return entry !== undefined && !entry.isFailover && (entry.placedIn ?? 1) === generation;
 };
 
+/** Returns true if the node shares a pool with the VM, or if a restore may have lost that fact. */
+const mayHaveDisks = async (
+  { generation, pools }: VmsDeps,
+  { record, node }: { readonly record: VmRecord; readonly node: string },
+  signal: AbortSignal,
+): Promise<boolean> => {
+  if (record.generation !== generation || record.confirmedOn !== undefined || record.isForeign) return true;
+  const shared = (await pools.known(signal)).filter(({ isShared, nodes }) => isShared && nodes.includes(node));
+  return record.spec.disks.some(({ volume }) => shared.some(({ place }) => place.name === volume.pool.name));
+};
+
 /** Checks a node's report that it runs the VM. See "Former nodes" in DESIGN.md. */
 const isCredible = async (
   deps: VmsDeps,
@@ -62,7 +73,8 @@ const isCredible = async (
   const { copies, unreachable } = await fetchCopies(deps, { id, nodes: [node] }, signal);
   if (unreachable.length > 0) {
     // A node that really runs an HA VM has a claim, so a failover does not wait for any node that fails to respond.
-    if (ha || hasMigratedFrom(deps, record, node)) return false;
+    if (ha || hasMigratedFrom(deps, record, node) || !(await mayHaveDisks(deps, { record, node }, signal)))
+      return false;
     throw new AppError('VM_BUSY', {
       message: `node ${node} reports that it runs VM ${name}, and has not returned its record of the VM`,
       data: { isFinal: false },
@@ -71,6 +83,7 @@ const isCredible = async (
   const [copy] = copies;
   if (copy?.placement !== undefined) return mayBeRunning(copy, record);
   if (record.isForeign) return true;
+  if (ha || !(await mayHaveDisks(deps, { record, node }, signal))) return false;
   // The target of a migration can lack a signed copy after a restore. The source no longer has the VM in that case.
-  return !ha && !(await fetchVmStatuses(deps, [record.node], signal)).get(record.node)?.has(id);
+  return !(await fetchVmStatuses(deps, [record.node], signal)).get(record.node)?.has(id);
 };

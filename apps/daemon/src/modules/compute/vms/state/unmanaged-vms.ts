@@ -34,8 +34,8 @@ export const createUnmanagedVms = (
   return {
     listOn,
     listNodes,
-    /** Returns true if an unmanaged VM is still being restored from the backup with this ID. */
-    needsBackup: (id: string): boolean => [...byNode.keys()].flatMap(listOn).some(({ backup }) => backup === id),
+    /** Returns a node on which an unmanaged VM is still being restored from the backup with this ID. */
+    findBackupReader: (id: string) => [...byNode.keys()].flatMap(listOn).find(({ backup }) => backup === id)?.node,
     set: (node: string, vms: readonly UnmanagedVm[]): void => {
       if (vms.length > 0) byNode.set(node, vms);
       else if (!byNode.delete(node)) return;

@@ -70,6 +70,7 @@ export type FakeNode = {
   onRemoveVolume?: (volume: string) => void;
   /** True if the node does not see the file locks of other hosts. */
   hasLocalLocks?: boolean;
+  isOutsideSharedPool?: boolean;
   readonly vms: Map<string, FakeVm>;
   /** The marks by volume name. Nodes that share a pool need the same map. */
   readonly moveMarks: Map<string, MoveMark>;
@@ -266,7 +267,8 @@ const createFakeServices = ({ nodes, pools: otherPools = [], networks }: Replica
   pools: {
     known: async () => {
       const supportsLocks = !nodes.some((node) => node.hasLocalLocks);
-      const shared = { place: SHARED_POOL, isShared: true, supportsLocks, nodes: nodes.map(({ name }) => name) };
+      const members = nodes.filter((node) => !node.isOutsideSharedPool);
+      const shared = { place: SHARED_POOL, isShared: true, supportsLocks, nodes: members.map(({ name }) => name) };
       return [shared, ...otherPools];
     },
     findHaProblem: async (pool: { readonly nodes: readonly string[] }) =>
