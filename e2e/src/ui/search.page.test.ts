@@ -38,8 +38,8 @@ test.describe('search and overview', { tag: '@extended' }, () => {
     await saveScreenshot(page, 'overview-390');
     expect(await height()).toBeLessThanOrEqual(844 * 4.25);
     await page.setViewportSize(DESKTOP_VIEWPORT);
-    await page.getByRole('button', { name: 'Metrics' }).click();
-    await expect(page.locator('main figure canvas').first()).toBeInViewport();
+    await page.getByRole('button', { name: 'Topology' }).click();
+    await expect(page.getByRole('region', { name: 'Topology' })).toBeInViewport();
   });
 
   test('revokes join tokens in bulk, and then collapses them as inactive', async ({ page }) => {

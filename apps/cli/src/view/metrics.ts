@@ -1,54 +1,13 @@
 // Formats the output of `quorate metrics` as tables with sparklines.
 
 import type { TrendsOutput } from '@quorate/core/api/diagnostics';
-import type { MetricsOutput, MetricsPoint } from '@quorate/core/api/metrics';
 import { TREND_METRICS } from '@quorate/core/health/trend-metrics';
 import { formatDuration } from '@quorate/core/text/duration';
 import { formatTime } from '@quorate/core/text/format';
-import { formatBytes, formatSeconds } from './format';
+import { formatBytes } from './format';
 import { formatTable, sanitizeLine } from './table';
 
 const BARS = '▁▂▃▄▅▆▇█';
-
-type Metric = {
-  readonly title: string;
-  readonly getValue: (point: MetricsPoint) => number | null;
-  readonly format: (value: number) => string;
-};
-
-/**
- * Formats the `last` most recent points of each metric as a sparkline. The latest, minimum and maximum values are
- * printed as well, so the table is readable without the sparkline.
- */
-export const formatMetrics = ({ replica, stepSeconds, quotaBytes, points }: MetricsOutput, last: number): string => {
-  const recentPoints = points.slice(-last);
-  const newest = recentPoints.at(-1);
-  if (newest === undefined) return `${sanitizeLine(replica)} has not collected any metrics yet.\n`;
-  const head = `${sanitizeLine(replica)}: ${formatSeconds(recentPoints.length * stepSeconds)} ending at ${formatTime(newest.at)}, in ${stepSeconds} s steps\n`;
-  const rows = defineMetrics(stepSeconds, quotaBytes).map((metric) => ({
-    metric,
-    values: recentPoints.map(metric.getValue),
-  }));
-  const list = formatTable(
-    [
-      { title: 'METRIC', cell: ({ metric }) => metric.title },
-      { title: 'NOW', cell: ({ metric, values }) => formatValue(values.at(-1) ?? null, metric), align: 'right' },
-      {
-        title: 'MIN',
-        cell: ({ metric, values }) => formatValue(findExtreme(values, Math.min), metric),
-        align: 'right',
-      },
-      {
-        title: 'MAX',
-        cell: ({ metric, values }) => formatValue(findExtreme(values, Math.max), metric),
-        align: 'right',
-      },
-      { title: 'TREND', cell: ({ values }) => drawSparkline(values) },
-    ],
-    rows,
-  );
-  return `${head}\n${list}`;
-};
 
 /**
  * Formats one row per metric and replica, followed by the errors of replicas that returned no data. All rows of a
@@ -84,7 +43,7 @@ export const formatTrends = ({ from, stepSeconds, count, replicas }: TrendsOutpu
   return [
     `${count} steps of ${formatDuration(stepSeconds * 1_000)} starting at ${formatTime(from)}; a dot means no data\n\n`,
     list,
-    ...problems,
+    ...new Set(problems),
   ].join('');
 };
 
@@ -99,33 +58,10 @@ export const drawSparkline = (values: readonly (number | null)[], scale = values
 
 const formatMs = (value: number): string => `${value >= 100 ? Math.round(value) : value.toFixed(1)} ms`;
 
-const defineMetrics = (stepSeconds: number, quotaBytes: number): readonly Metric[] => [
-  {
-    title: 'writes per second',
-    getValue: ({ writes }) => (writes?.count ?? 0) / stepSeconds,
-    format: (value) => value.toFixed(1),
-  },
-  { title: 'write latency (p50)', getValue: ({ writes }) => writes?.p50Ms ?? null, format: formatMs },
-  { title: 'write latency (p99)', getValue: ({ writes }) => writes?.p99Ms ?? null, format: formatMs },
-  { title: 'linearizable read latency', getValue: ({ confirmedReadMs }) => confirmedReadMs, format: formatMs },
-  { title: 'fsync latency', getValue: ({ fsyncMs }) => fsyncMs, format: formatMs },
-  {
-    title: 'max replication lag',
-    getValue: ({ lag }) => findExtreme(Object.values(lag), Math.max),
-    format: (value) => `${value} entries`,
-  },
-  {
-    title: `database (quota ${formatBytes(quotaBytes)})`,
-    getValue: ({ dbSizeBytes }) => dbSizeBytes,
-    format: formatBytes,
-  },
-  { title: 'database in use', getValue: ({ dbInUseBytes }) => dbInUseBytes, format: formatBytes },
-];
-
 const findExtreme = (values: readonly (number | null)[], choose: (...numbers: number[]) => number): number | null => {
   const measured = values.filter((value) => value !== null);
   return measured.length === 0 ? null : choose(...measured);
 };
 
-const formatValue = (value: number | null, { format }: Pick<Metric, 'format'>): string =>
+const formatValue = (value: number | null, { format }: { readonly format: (value: number) => string }): string =>
   value === null ? '-' : format(value);

@@ -22,7 +22,7 @@ import { declaredProcedures } from './router';
 /** Maps each route that is not a procedure to the procedure that the route calls to check access. */
 const AUTHORIZING_PROCEDURES: Readonly<Record<string, string>> = {
   [`GET ${AUDIT_EXPORT_PATH}`]: 'audit.list',
-  [`GET ${METRICS_PATH}`]: 'metrics.history',
+  [`GET ${METRICS_PATH}`]: 'cluster.members',
   [`GET ${SNAPSHOT_FILE_PATH}`]: 'backups.download',
   [`GET ${SNAPSHOT_MANIFEST_PATH}`]: 'backups.download',
   [`PUT ${SNAPSHOT_FILE_PATH}`]: 'backups.upload',

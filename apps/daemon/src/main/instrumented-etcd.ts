@@ -1,6 +1,6 @@
 /**
- * Creates a replica's etcd client together with the components that depend on its measurements: the dashboard's time
- * series, the Prometheus metrics and the write window (backpressure). Also creates the cluster clock.
+ * Creates a replica's etcd client together with the components that depend on its measurements: the history's
+ * sampler, the Prometheus metrics and the write window (backpressure). Also creates the cluster clock.
  */
 
 import type { ClusterStatus } from '@quorate/core/api/cluster';
@@ -16,7 +16,7 @@ import type { Closer } from '@quorate/kit/closer';
 import { createClusterClock } from '@quorate/kit/cluster-clock';
 import { createCaStore } from '../modules/cluster/certificates/ca-store';
 import { createExposition } from '../modules/cluster/metrics/exposition';
-import { createRecorder, timeWrites } from '../modules/cluster/metrics/recorder';
+import { createSampler, timeWrites } from '../modules/cluster/metrics/sampler';
 import type { PreparedMember } from '../modules/cluster/supervisor/prepare-member';
 import { createQueueList } from '../modules/jobs/queue/queue-settings';
 import { createWriteWindow } from '../platform/backpressure/write-window';
@@ -25,7 +25,7 @@ import { trackConfirmedReads } from '../platform/store/local-reads';
 /** Getters for state that is created after the etcd client. */
 type StatusSources = {
   readonly status: () => ClusterStatus;
-  readonly etcdStatus: Parameters<typeof createRecorder>[0]['etcdStatus'];
+  readonly etcdStatus: Parameters<typeof createSampler>[0]['etcdStatus'];
   readonly unwatchedIdleMarker: () => bigint | null;
   readonly liveBytes: () => number;
   readonly backups: Parameters<typeof createExposition>[1]['backups'];
@@ -43,7 +43,7 @@ export const createInstrumentedEtcd = (
   const { transport, ...standbyRoute } = createStandbyTransport(createGrpcTransport(client));
   const { etcd: trackedClient, maxAgeMs } = trackConfirmedReads(createClientWithTransport(transport), systemClock);
   const etcd = timeWrites(trackedClient, systemClock, (durationMs) => {
-    recorder.recordWrite(durationMs);
+    sampler.recordWrite(durationMs);
     exposition.recordWrite(durationMs);
   });
   const metrics = createMetricsReader(client, flags.httpSocket ?? null);
@@ -57,21 +57,20 @@ export const createInstrumentedEtcd = (
     queues: createQueueList(etcd),
     backups: sources.backups,
     window: () => writeWindow,
-    fullInMs: () => recorder.fullInMs(),
+    fullInMs: () => sampler.fullInMs(),
     space: { quotaBytes: options.quotaBytes, inUseBytes: () => sources.etcdStatus()?.dbInUseBytes ?? null },
   });
   const writeWindow = createWriteWindow(
     { clock: systemClock, random: Math.random, notes: exposition.window },
     { max: options.windowMax },
   );
-  const recorder = createRecorder({
+  const sampler = createSampler({
     clock: systemClock,
     readMetrics: metrics.read,
     confirm: (signal) => caStore.get({ signal }),
     etcdStatus: sources.etcdStatus,
     status: sources.status,
     unwatchedIdleMarker: sources.unwatchedIdleMarker,
-    takeJobs: exposition.jobs.take,
     quotaBytes: options.quotaBytes,
     liveBytes: sources.liveBytes,
   });
@@ -84,7 +83,7 @@ export const createInstrumentedEtcd = (
     maxAgeMs,
     readMetrics: metrics.read,
     writeWindow,
-    recorder,
+    sampler,
   };
 };
 

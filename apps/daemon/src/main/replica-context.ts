@@ -69,7 +69,7 @@ export const createReplicaContext = (options: RunOptions, deps: ReplicaContextDe
   });
   const { base, instrumented, backupMonitor, reported } = baseContext;
   const { clock, self, stores } = base;
-  const { exposition, recorder, writeWindow } = instrumented;
+  const { exposition, sampler, writeWindow } = instrumented;
   const monitors = createMonitors(options, deps, baseContext);
   let undoGate: UndoGate | null = null;
   const getAwaitedReplica = (): string | null => undoGate?.getAwaitedReplica() ?? null;
@@ -115,7 +115,7 @@ export const createReplicaContext = (options: RunOptions, deps: ReplicaContextDe
       replica: self().name,
     }),
     exposition,
-    fullInMs: recorder.fullInMs,
+    fullInMs: sampler.fullInMs,
     jobMetrics: exposition.jobs,
     supervisorState: deps.supervisorState,
     logTail: options.logTail ?? null,
@@ -123,7 +123,7 @@ export const createReplicaContext = (options: RunOptions, deps: ReplicaContextDe
     maxAgeMs: instrumented.maxAgeMs,
     standbyRoute: instrumented.standbyRoute,
     connectEtcd: () => connectToMember(deps.prepared.client),
-    recorder,
+    sampler,
     report: deps.runLog.step,
     /** Marks the startup as complete. */
     setServing: baseContext.setServing,
@@ -305,7 +305,7 @@ const createReplicaObserver = (
   const { config, paths } = base;
   const { publicTls } = deps;
   const { clock, etcd, generation, self, stores } = base;
-  const { recorder } = instrumented;
+  const { sampler } = instrumented;
   const { corruptSnapshots, corrupt, disks, newestEvent, suspension, pendingWork } = monitors;
   const nodeVersion = releaseNodeVersion(options.programDir);
   return createObserver(
@@ -325,7 +325,7 @@ const createReplicaObserver = (
         acme: base.acmeCertificate.health(),
         generation,
         ...getLimits(config),
-        fullInMs: recorder.fullInMs(),
+        fullInMs: sampler.fullInMs(),
         isNearUserLimit: base.space.liveBytes() >= WARN_LIVE_RATIO * config.etcd.quota_backend_bytes,
         corrupt: corrupt.records(),
         corruptSnapshots: corruptSnapshots.now(),
@@ -338,7 +338,7 @@ const createReplicaObserver = (
         awaitedUndoReplica: getAwaitedReplica(),
         etcdRestarting: describeRestart(deps.supervisorState()),
         ...reported.getFacts(),
-        links: recorder.links(),
+        links: sampler.links(),
         lastEventId: newestEvent.id(),
         latestEventAtMs: newestEvent.latestAtMs(),
         backups: backupMonitor.health(),

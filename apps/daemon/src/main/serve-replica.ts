@@ -2,7 +2,6 @@
  * Takes a replica from a spawned etcd process to the serving state, and starts the loops that run while it serves.
  * `runReplica` calls it after the listeners have opened.
  */
-import { METRICS_STEPS } from '@quorate/core/api/metrics';
 import { leadershipRank } from '@quorate/core/cluster/member-actions';
 import { toAppError } from '@quorate/core/errors/app-error';
 import { QUORATE_VERSION } from '@quorate/core/version';
@@ -19,6 +18,7 @@ import { watchRevocations } from '../modules/cluster/certificates/revocations-st
 import { disconnectFormerMembers } from '../modules/cluster/membership/disconnect-removed-members';
 import { publishCertificateSerials, writeLocalReplicaRecord } from '../modules/cluster/membership/local-replica-record';
 import { watchDepartures } from '../modules/cluster/membership/service';
+import { SAMPLE_INTERVAL_MS } from '../modules/cluster/metrics/sampler';
 import type { EtcdSupervisor } from '../modules/cluster/supervisor/etcd-supervisor';
 import { transferLeadershipBeforeStop } from '../modules/cluster/supervisor/transfer-leadership';
 import { listVirtualUrls } from '../modules/cluster/supervisor/urls';
@@ -34,7 +34,6 @@ import type { ServeDeps } from './serve-deps';
 const EVENT_WATCH_RETRY_MS = 1_000;
 /** The minimum interval between cluster status updates that are triggered by new events. */
 const STATUS_UPDATE_INTERVAL_MS = 100;
-const METRICS_INTERVAL_MS = METRICS_STEPS.fine.stepSeconds * 1_000;
 /**
  * The check is cheap, because it reads only three files. A voter that received the CA key late renews soon afterwards.
  */
@@ -74,10 +73,10 @@ export const serveReplica = async (deps: ServeDeps): Promise<void> => {
   };
   runLoop({
     name: 'metrics',
-    everyMs: METRICS_INTERVAL_MS,
+    everyMs: SAMPLE_INTERVAL_MS,
     signal: backgroundSignal,
     logger,
-    run: context.recorder.measure,
+    run: context.sampler.measure,
   });
   loops.observer = runLoop({
     name: 'observer',

@@ -14,9 +14,6 @@ import { Skeleton } from '../ui/skeleton';
 const tokensPanel = createLazyComponent(() =>
   import('../features/join-tokens/tokens-panel').then((file) => file.TokensPanel),
 );
-const metricsPanel = createLazyComponent(() =>
-  import('../features/metrics/metrics-panel').then((file) => file.MetricsPanel),
-);
 
 /**
  * The collapsible sections at the end of the overview. A section sends no requests until it is opened. `?show=` selects
@@ -25,9 +22,8 @@ const metricsPanel = createLazyComponent(() =>
 export const OverviewSections = () => {
   const { status, disabledReasonFor } = usePageContext();
   const [query, updateQuery] = useQueryParams();
-  usePreloadDialogs(tokensPanel, metricsPanel);
+  usePreloadDialogs(tokensPanel);
   const sections = [
-    { name: 'metrics', label: 'Metrics', content: <metricsPanel.Component status={status} /> },
     {
       name: 'tokens',
       label: 'Join tokens',

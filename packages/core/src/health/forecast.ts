@@ -10,6 +10,14 @@ export const FORECAST_MIN_MS = 2 * 3_600_000;
 const FORECAST_MIN_POINTS = 30;
 /** A linear forecast beyond this time is meaningless. */
 export const FORECAST_MAX_MS = 365 * 86_400_000;
+const POINT_INTERVAL_MS = 120_000;
+const MAX_POINTS = 720;
+
+/** Adds a measurement to the input of `forecastFull`. It keeps one point every two minutes, for one day. */
+export const addSizePoint = (points: readonly SizePoint[], point: SizePoint): readonly SizePoint[] =>
+  Math.abs(point.atMs - (points.at(-1)?.atMs ?? 0)) < POINT_INTERVAL_MS
+    ? points
+    : [...points, point].slice(-MAX_POINTS);
 
 /**
  * Estimates the time until the used space reaches the quota, with a least-squares line through the points. The forecast

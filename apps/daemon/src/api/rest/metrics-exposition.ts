@@ -10,7 +10,7 @@ export const METRICS_PATH = '/metrics';
 
 /**
  * Registers `GET /metrics`, which returns this replica's metrics in the Prometheus text format. A procedure cannot
- * return this format, so the route is separate and calls `metrics.history` to check access.
+ * return this format, so the route is separate and calls `cluster.members` to check access.
  */
 export const registerMetricsExposition = (
   fastify: FastifyInstance,
@@ -18,11 +18,11 @@ export const registerMetricsExposition = (
 ): void => {
   fastify.get(METRICS_PATH, async (request, reply) => {
     const ctx = await deps.context(request);
-    const getRawInput = async () => ({ span: '30m' });
+    const getRawInput = async () => undefined;
     const signal = requestSignal(reply);
     await callTRPCProcedure({
       router: appRouter,
-      path: 'metrics.history',
+      path: 'cluster.members',
       type: 'query',
       ctx,
       signal,

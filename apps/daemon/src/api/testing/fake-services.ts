@@ -303,7 +303,6 @@ export const fakeServices = (overrides: Partial<ApiServices> = {}): FakeServices
       }),
     },
     metrics: {
-      history: () => ({ replica: 'n1', stepSeconds: 5, quotaBytes: 2_147_483_648, points: [] }),
       exposition: async () => ({ contentType: 'text/plain; version=0.0.4', text: 'quorate_voters 3\n' }),
     },
     events: {

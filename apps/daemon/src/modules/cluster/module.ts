@@ -115,7 +115,7 @@ export const openClusterModule = (context: ClusterContext, deps: ClusterDeps) =>
       disks: context.disks.now,
       etcdData: () => etcdData(databaseFilePath(paths.etcdDataDir)),
       getEtcdFailure: () => getCrashLoopError(keeperState()),
-      links: context.recorder.links,
+      links: context.sampler.links,
       programs: upgrades.programStatus,
       reclaim: maintenance.reportedState,
     },

@@ -8,7 +8,6 @@ import { diagnosticsRouter } from './diagnostics/router';
 import type { Readiness } from './health/readiness';
 import { hostRouter } from './join/host-router';
 import { joinTokensRouter } from './join/tokens-router';
-import { metricsRouter } from './metrics/router';
 import { clusterRouter } from './router';
 import { settingsRouter } from './settings/router';
 import { setupRouter } from './setup/router';
@@ -34,7 +33,6 @@ export const clusterRoutes = {
   clusterKey: clusterKeyRouter,
   upgrade: upgradeRouter,
   settings: settingsRouter,
-  metrics: metricsRouter,
   database: databaseRouter,
   recoveryKit: recoveryKitRouter,
   alerts: alertsRouter,

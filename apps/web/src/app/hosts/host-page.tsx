@@ -13,7 +13,6 @@ import { ReplacementPanels } from '../../features/hosts/replacement-panel';
 import { SystemPanel } from '../../features/hosts/system-panel';
 import { useHostActions } from '../../features/hosts/use-host-actions';
 import { useHostProblems } from '../../features/hosts/use-host-problems';
-import { LagSparkline } from '../../features/metrics/lag-sparkline';
 import { lazyHostCharts } from '../../features/metrics/lazy-host-charts';
 import { HostView } from '../../features/nodes/host-view';
 import { ReplicaPanel, useReplicaMenu } from '../../features/replicas/host-replica';
@@ -64,11 +63,7 @@ export const HostPage = ({ name }: { readonly name: string }) => {
         logs={<LogPanel host={name} />}
         renderReplica={(member) => (
           <>
-            <ReplicaPanel
-              member={member}
-              lagChart={<LagSparkline memberId={member.id} />}
-              onAction={replica.onAction}
-            />
+            <ReplicaPanel member={member} onAction={replica.onAction} />
             <ReplicaHostsPanel replica={name} />
           </>
         )}

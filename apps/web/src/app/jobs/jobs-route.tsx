@@ -2,10 +2,8 @@
 
 import { Plus } from 'lucide-react';
 import { useSearchParams } from 'next/navigation';
-import { Suspense } from 'react';
 import { JobsPanel } from '../../features/jobs/jobs-panel';
 import { QueuesPanel } from '../../features/jobs/queues-panel';
-import { lazyJobCharts } from '../../features/metrics/lazy-job-charts';
 import { SchedulesPanel } from '../../features/schedules/schedules-panel';
 import { WorkersPanel } from '../../features/workers/workers-panel';
 import { navigate } from '../../lib/navigate';
@@ -41,16 +39,7 @@ const JobsPage = () => {
   const tab = TABS.find((candidate) => candidate === requestedTab) ?? null;
   return (
     <>
-      {tab === null && (
-        <JobsPanel
-          key={project}
-          charts={
-            <Suspense>
-              <lazyJobCharts.Component />
-            </Suspense>
-          }
-        />
-      )}
+      {tab === null && <JobsPanel key={project} />}
       {tab === 'queues' && <QueuesPanel />}
       {tab === 'schedules' && <SchedulesPanel />}
       {tab === 'workers' && <WorkersPanel />}

@@ -3,7 +3,6 @@
 import { Plus } from 'lucide-react';
 import { Suspense } from 'react';
 import { QuorumStrip } from '../../components/quorum-strip';
-import { LagSparkline } from '../../features/metrics/lag-sparkline';
 import { lazyRejoinsPanel } from '../../features/replicas/lazy-rejoins-panel';
 import { ReplicasPanel } from '../../features/replicas/replicas-panel';
 import { SingleReplicaNotice } from '../../features/replicas/single-replica-notice';
@@ -12,7 +11,7 @@ import { navigate } from '../../lib/navigate';
 import { Button } from '../../ui/button';
 import { AppFrame } from '../app-frame';
 
-/** The Replicas page, with the etcd members, their metrics and actions, rejoin requests and upgrades. */
+/** The Replicas page, with the etcd members, their actions, rejoin requests and upgrades. */
 export const ReplicasRoute = () => (
   <AppFrame
     title="Replicas"
@@ -32,11 +31,7 @@ export const ReplicasRoute = () => (
       <>
         <QuorumStrip quorum={status.quorum} />
         {status.members.length === 1 && <SingleReplicaNotice />}
-        <ReplicasPanel
-          status={status}
-          disabledReason={disabledReasonFor('operator')}
-          renderLagChart={(member) => <LagSparkline memberId={member.id} />}
-        />
+        <ReplicasPanel status={status} disabledReason={disabledReasonFor('operator')} />
         <Suspense>
           <lazyRejoinsPanel.Component disabledReason={disabledReasonFor('operator')} />
           <lazyUpgradePanel.Component disabledReason={disabledReasonFor('admin')} />

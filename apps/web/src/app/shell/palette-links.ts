@@ -58,7 +58,6 @@ export const TABS: readonly PaletteLink[] = [
   ['Metrics history of all replicas', '/diagnostics?tab=trends', 'charts graphs hosts'],
   ['Devices', '/hosts?tab=devices', 'pci usb gpu passthrough vfio iommu'],
   ['Database usage', '/diagnostics?tab=database', 'budgets retention'],
-  ['Cluster metrics', '/?show=metrics', 'charts graphs'],
 ];
 
 export const ACTIONS: readonly PaletteLink[] = [

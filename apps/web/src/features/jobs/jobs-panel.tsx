@@ -2,7 +2,7 @@
 
 import type { JobPhase } from '@quorate/core/jobs/phase';
 import { useQuery } from '@tanstack/react-query';
-import { type ReactNode, useState } from 'react';
+import { useState } from 'react';
 import { JOB_PHASE_ORDER, JOB_PHASE_STYLES } from '../../components/jobs/job-phase';
 import { createLazyDialog, usePreloadDialogs } from '../../components/lazy-dialog';
 import { usePageContext } from '../../components/page-context';
@@ -21,10 +21,10 @@ import { useJobList } from './use-job-list';
 const newJobDialog = createLazyDialog(() => import('./new-job-dialog').then((file) => file.NewJobDialog));
 
 /**
- * The main content of the Jobs page: counts by phase, the job list and charts. In the URL, `?id=` opens a job and
+ * The main content of the Jobs page: counts by phase and the job list. In the URL, `?id=` opens a job and
  * `?new=1` opens the dialog that creates one.
  */
-export const JobsPanel = ({ charts }: { /** The job throughput charts. */ readonly charts: ReactNode }) => {
+export const JobsPanel = () => {
   const { disabledReasonFor } = usePageContext();
   const [searchParams, updateSearchParams] = useQueryParams();
   const list = useJobList();
@@ -48,7 +48,7 @@ export const JobsPanel = ({ charts }: { /** The job throughput charts. */ readon
       )}
       {list.project !== undefined && (
         <p className="text-xs text-soft">
-          The list shows the jobs of project {list.project}. The counts and charts cover the whole cluster.
+          The list shows the jobs of project {list.project}. The counts cover the whole cluster.
         </p>
       )}
       <PhaseTiles
@@ -56,13 +56,7 @@ export const JobsPanel = ({ charts }: { /** The job throughput charts. */ readon
         phase={list.filter.phase}
         onSelect={(phase) => updateSearchParams({ phase, stranded: null })}
       />
-      {/*
-       * The charts appear only when there is data. They are never placed above the list, because the list would jump.
-       */}
-      <div className="grid grid-cols-1 items-start gap-4 wide:has-[>section:nth-child(2)]:grid-cols-[minmax(0,1fr)_30rem]">
-        <JobListPanel list={list} queues={queues} onOpen={(id) => updateSearchParams({ id })} />
-        {charts}
-      </div>
+      <JobListPanel list={list} queues={queues} onOpen={(id) => updateSearchParams({ id })} />
       {openId !== null && (
         <JobDrawer
           key={openId}

@@ -1,6 +1,6 @@
 'use client';
 
-import { type ReactNode, useId, useState } from 'react';
+import { useId, useState } from 'react';
 import { formatClock, formatDate } from '../../lib/format';
 import { usePreference } from '../../lib/preference';
 import { timeZonePreference } from '../../lib/time-zone';
@@ -16,25 +16,18 @@ type ChartFigureProps = {
   readonly chart: Chart;
   /** The range of the time axis, in Unix seconds. */
   readonly range: readonly [number, number];
-  /**
-   * Called with the time range that the user has dragged across. A zoomable chart can show any past range, so its times
-   * include the date.
-   */
-  readonly onZoom?: (range: readonly [number, number]) => void;
+  /** Called with the time range that the user has dragged across. */
+  readonly onZoom: (range: readonly [number, number]) => void;
   readonly marks?: readonly Mark[] | undefined;
-  /** Additional content about the current value, shown below the chart. */
-  readonly children?: ReactNode;
 };
 
 /** Shows a line chart with a legend of the values under the crosshair, a text summary, and the same data as a table. */
-export const ChartFigure = ({ chart, range, onZoom, marks, children }: ChartFigureProps) => {
+export const ChartFigure = ({ chart, range, onZoom, marks }: ChartFigureProps) => {
   const zone = usePreference(timeZonePreference);
   const [index, setIndex] = useState<number | null>(null);
   const headingId = useId();
   const formatTime = (seconds: number): string =>
-    onZoom
-      ? `${formatDate(seconds * 1000, zone)} ${formatClock(seconds * 1000, zone).slice(0, 5)}`
-      : formatClock(seconds * 1000, zone);
+    `${formatDate(seconds * 1000, zone)} ${formatClock(seconds * 1000, zone).slice(0, 5)}`;
   const hoveredTime = index === null ? undefined : chart.times[index];
   return (
     <figure aria-labelledby={headingId} className="flex min-w-0 flex-col gap-2 bg-surface p-4">
@@ -44,7 +37,7 @@ export const ChartFigure = ({ chart, range, onZoom, marks, children }: ChartFigu
         </h3>
         <span aria-hidden className="text-xs text-faint tabular-nums">
           {hoveredTime === undefined
-            ? `${chart.isPast ? 'last' : 'latest'} ${chart.pointLabel ?? 'values'}`
+            ? `${chart.isPast ? 'last' : 'latest'} ${chart.pointLabel}`
             : `${formatTime(hoveredTime)}${zone === 'utc' ? ' UTC' : ''}`}
         </span>
       </div>
@@ -70,7 +63,6 @@ export const ChartFigure = ({ chart, range, onZoom, marks, children }: ChartFigu
         })}
       </ul>
       <LineChart chart={chart} range={range} zone={zone} marks={marks} onPoint={setIndex} onZoom={onZoom} />
-      {children}
       <figcaption className="text-xs text-soft">
         {/* Each sentence describes one line of the chart and gets its own row. */}
         {summarizeChart(chart, formatTime)

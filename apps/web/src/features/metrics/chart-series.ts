@@ -1,18 +1,13 @@
 /**
- * Defines the data model of the dashboard's charts, builds the charts of a replica's metrics, and converts a chart to a
- * text summary or a table. A missing measurement is always a gap (null), never a zero.
+ * Defines the data model of the dashboard's charts, and converts a chart to a text summary or a table. A missing
+ * measurement is always a gap (null), never a zero.
  */
 
 import type { HistoryUnit } from '@quorate/core/api/history-metrics';
-import type { MetricsOutput, MetricsPoint } from '@quorate/core/api/metrics';
-import { formatBytes, formatCount, formatPlural, formatRoundTrip } from '../../lib/format';
-
-/** The charts of a replica's metrics, in display order. */
-export const CHART_IDS = ['write', 'read', 'lag', 'database'] as const;
-export type ChartId = (typeof CHART_IDS)[number];
+import { formatBytes, formatPlural, formatRoundTrip } from '../../lib/format';
 
 /** One line of a chart. `values` has one entry per element of the chart's `times`, with null for a gap. */
-export type ChartLine = {
+type ChartLine = {
   readonly key: string;
   readonly label: string;
   readonly values: readonly (number | null)[];
@@ -40,38 +35,10 @@ export type Chart = {
   readonly isLowWorse?: boolean;
   /** Whether the chart ends in the past, so that its last value is not the current value. */
   readonly isPast?: boolean;
-  /** What a point represents if it covers an interval, such as "30 min average". */
-  readonly pointLabel?: string;
+  /** What a point represents, such as "30 min average". */
+  readonly pointLabel: string;
   /** Whether there is no value while the subject is idle, as with latency. If so, the summary reports no gaps. */
   readonly isEmptyWhenIdle?: boolean;
-};
-
-/**
- * Builds the write latency, read latency, commit lag and database size charts from a replica's history.
- * @param members - The members to draw in the lag chart, in order. The leader's lag is always 0.
- */
-export const buildCharts = (
-  history: MetricsOutput,
-  members: readonly { readonly id: string; readonly label: string }[],
-): Record<ChartId, Chart> => {
-  const rows = insertGaps(history);
-  const times = rows.map(({ time }) => time);
-  const line = (key: string, label: string, pick: (point: MetricsPoint) => number | null | undefined): ChartLine => ({
-    key,
-    label,
-    values: rows.map(({ point }) => (point ? (pick(point) ?? null) : null)),
-  });
-  const lines: Record<ChartId, ChartLine[]> = {
-    write: [line('p50', 'p50', (point) => point.writes?.p50Ms), line('p99', 'p99', (point) => point.writes?.p99Ms)],
-    read: [line('read', 'Read latency', (point) => point.confirmedReadMs)],
-    lag: members.map(({ id, label }) => line(id, label, (point) => point.lag[id])),
-    database: [
-      line('size', 'On disk', (point) => point.dbSizeBytes),
-      line('use', 'In use', (point) => point.dbInUseBytes),
-    ],
-  };
-  const chart = (id: ChartId): Chart => ({ id, ...CHART_DEFINITIONS[id], times, lines: lines[id] });
-  return { write: chart('write'), read: chart('read'), lag: chart('lag'), database: chart('database') };
 };
 
 /** Tick intervals for whole numbers: 1, 2, 5, 10, 20, 50 and so on. */
@@ -88,32 +55,6 @@ export const UNITS = {
   count: { format: (value) => String(Number(value.toFixed(value < 1 ? 2 : 1))), minAxisMax: 4, steps: INTEGER_STEPS },
   ms: { format: formatRoundTrip, minAxisMax: 1 },
 } as const satisfies Record<HistoryUnit, Pick<Chart, 'format' | 'minAxisMax' | 'steps'>>;
-
-const CHART_DEFINITIONS = {
-  write: {
-    title: 'Write latency',
-    meaning: 'Time for a write on this replica to be committed. p50 is the median, and p99 is the 99th percentile.',
-    isEmptyWhenIdle: true,
-    ...UNITS.ms,
-  },
-  read: {
-    title: 'Read latency',
-    meaning: 'Time for a linearizable read on this replica, which a majority of the voters must confirm.',
-    ...UNITS.ms,
-  },
-  lag: {
-    title: 'Commit lag',
-    meaning: 'Number of Raft log entries by which each member lags behind the leader.',
-    format: (value: number) => formatCount(Math.round(value)),
-    minAxisMax: 4,
-    steps: INTEGER_STEPS,
-  },
-  database: {
-    title: 'Database size',
-    meaning: "Size of this replica's etcd database, which must stay below the quota.",
-    ...UNITS.bytes,
-  },
-} as const satisfies Record<ChartId, Omit<Chart, 'id' | 'times' | 'lines'>>;
 
 /** Returns the value of the last interval, or null if nothing was measured in that interval. */
 const getLastValue = (line: ChartLine): number | null => line.values.at(-1) ?? null;
@@ -191,23 +132,3 @@ const countGaps = (chart: Chart): number => {
   const end = Math.max(lastMeasured, chart.times.length - MAX_PENDING_POINTS);
   return chart.times.filter((_, index) => index < end && isEmpty(index) && !isEmpty(index - 1)).length;
 };
-
-/**
- * Returns one row per point, with times in Unix seconds. An empty row is inserted where the replica recorded nothing
- * for more than 1.5 steps, because it was suspended or not running.
- */
-export const insertGaps = ({
-  points,
-  stepSeconds,
-}: Pick<MetricsOutput, 'points' | 'stepSeconds'>): { readonly time: number; readonly point: MetricsPoint | null }[] =>
-  points.flatMap((point, index) => {
-    const time = Date.parse(point.at) / 1000;
-    const previous = points[index - 1];
-    const isGap = previous !== undefined && time - Date.parse(previous.at) / 1000 > stepSeconds * 1.5;
-    return isGap
-      ? [
-          { time: Date.parse(previous.at) / 1000 + stepSeconds, point: null },
-          { time, point },
-        ]
-      : [{ time, point }];
-  });

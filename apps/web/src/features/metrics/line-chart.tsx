@@ -24,8 +24,8 @@ type LineChartProps = {
   readonly marks: readonly Mark[] | undefined;
   /** Called with the index of the point under the crosshair, or null if there is none. */
   readonly onPoint: (index: number | null) => void;
-  /** Called with the time range that the user has dragged across. Without this callback, dragging is disabled. */
-  readonly onZoom?: ((range: readonly [number, number]) => void) | undefined;
+  /** Called with the time range that the user has dragged across. */
+  readonly onZoom: (range: readonly [number, number]) => void;
 };
 
 /**
@@ -100,7 +100,7 @@ const buildPlotOptions = ({ chart, zone, width, container, latest }: OptionsInpu
     legend: { show: false },
     cursor: {
       y: false,
-      drag: { x: latest.current.onZoom !== undefined, y: false, setScale: false },
+      drag: { x: true, y: false, setScale: false },
       sync: { key: SYNC_KEY, filters: { pub: (type) => type === 'mousemove' } },
       points: { size: 7 },
     },
@@ -194,7 +194,7 @@ const MIN_DRAG_PIXELS = 6;
 const handleZoom = (plot: uPlot, onZoom: LineChartProps['onZoom']): void => {
   const { left, width } = plot.select;
   plot.setSelect({ left: 0, top: 0, width: 0, height: 0 }, false);
-  if (width >= MIN_DRAG_PIXELS) onZoom?.([plot.posToVal(left, 'x'), plot.posToVal(left + width, 'x')]);
+  if (width >= MIN_DRAG_PIXELS) onZoom([plot.posToVal(left, 'x'), plot.posToVal(left + width, 'x')]);
 };
 
 /** Formats a tick on the time axis as the time of day, or as the date at midnight. */

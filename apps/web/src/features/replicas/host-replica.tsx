@@ -3,7 +3,6 @@
 // The parts of the Hosts pages that concern a host's replica.
 
 import type { Member } from '@quorate/core/cluster/member';
-import type { ReactNode } from 'react';
 import { MemberPhaseLabel } from '../../components/member-phase-label';
 import { usePageContext } from '../../components/page-context';
 import type { MenuAction } from '../../ui/action-menu';
@@ -46,7 +45,6 @@ export const useReplicaMenu = () => {
 
 type ReplicaPanelProps = {
   readonly member: Member;
-  readonly lagChart: ReactNode;
   readonly onAction: MemberActionHandler;
 };
 

@@ -31,8 +31,6 @@ type MemberDrawerProps = {
   /** The member to show, or null if the drawer is closed. */
   readonly member: Member | null;
   readonly disabledReason: string | null;
-  /** The chart of the member's replication lag, which the metrics feature provides. */
-  readonly lagChart: ReactNode;
   readonly onAction: MemberActionHandler;
   readonly onClose: () => void;
 };
@@ -70,7 +68,7 @@ export const MemberDrawer = ({ member, onClose, ...details }: MemberDrawerProps)
 type MemberDetailsProps = Omit<MemberDrawerProps, 'member' | 'onClose'> & { readonly member: Member };
 
 /** The sections that describe one replica, in the drawer and on the page of its host. */
-export const MemberDetails = ({ status, member, disabledReason, lagChart, onAction }: MemberDetailsProps) => (
+export const MemberDetails = ({ status, member, disabledReason, onAction }: MemberDetailsProps) => (
   <>
     {member.join && <JoinProgressView join={member.join} />}
     <StuckLearnerWarning member={member} />
@@ -78,7 +76,6 @@ export const MemberDetails = ({ status, member, disabledReason, lagChart, onActi
     <Section title="Raft links">
       <RaftLinks status={status} member={member} />
     </Section>
-    {!member.isLeader && <Section title="Replication lag (last 30 minutes)">{lagChart}</Section>}
     <Section title="Actions">
       <MemberActionList
         options={listMemberActions(status.members, member, disabledReason)}

@@ -1,8 +1,6 @@
 'use client';
 
 import type { ClusterStatus } from '@quorate/core/api/cluster';
-import type { Member } from '@quorate/core/cluster/member';
-import type { ReactNode } from 'react';
 import { sortMembers } from '../../components/member-label';
 import { useMediaQuery } from '../../lib/use-media-query';
 import { useQueryParams } from '../../lib/use-query-params';
@@ -23,15 +21,13 @@ const CARDS_MEDIA_QUERY = '(width < 90rem)';
 type ReplicasPanelProps = {
   readonly status: ClusterStatus;
   readonly disabledReason: string | null;
-  /** Renders the chart of a member's replication lag. */
-  readonly renderLagChart: (member: Member) => ReactNode;
 };
 
 /**
  * The content of the Replicas page: all replicas with their status and actions. The `id` URL parameter opens the
  * details of one replica.
  */
-export const ReplicasPanel = ({ status, disabledReason, renderLagChart }: ReplicasPanelProps) => {
+export const ReplicasPanel = ({ status, disabledReason }: ReplicasPanelProps) => {
   const [query, updateQuery] = useQueryParams();
   const { onAction, notice, dialog } = useMemberActions(disabledReason, () => updateQuery({ id: null }));
   const selectedId = query.get('id');
@@ -69,7 +65,6 @@ export const ReplicasPanel = ({ status, disabledReason, renderLagChart }: Replic
         status={status}
         member={selectedMember}
         disabledReason={disabledReason}
-        lagChart={selectedMember && renderLagChart(selectedMember)}
         onAction={onAction}
         onClose={() => updateQuery({ id: null })}
       />

@@ -33,7 +33,6 @@ describe('fake replica', () => {
       'backups',
       'certificates',
       'settings',
-      'metrics',
       ...Object.values(RESOURCE_KINDS).map(({ plural }) => plural),
     ];
     for (const list of lists) expect([list, await fetchStatus(fake, `/v1/${list}`)]).toEqual([list, 200]);

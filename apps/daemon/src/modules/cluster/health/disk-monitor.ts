@@ -3,7 +3,7 @@
  * space.
  */
 import type { Disk } from '@quorate/core/cluster/disk';
-import { forecastFull, type SizePoint } from '@quorate/core/health/forecast';
+import { addSizePoint, forecastFull, type SizePoint } from '@quorate/core/health/forecast';
 import { inspectDisk } from '@quorate/host/disk';
 import { type Clock, systemClock } from '@quorate/kit/clock';
 import { runLoop } from '@quorate/kit/loop';
@@ -22,22 +22,17 @@ type DiskMonitorDeps = {
   readonly inspect: (path: string) => Promise<DiskUsage>;
 };
 
-/** The forecast uses one sample every two minutes and keeps one day of samples. */
-const SAMPLE_INTERVAL_MS = 120_000;
-const MAX_SAMPLES = 720;
 const POLL_INTERVAL_MS = 10_000;
 
 /** Creates a disk monitor. It reports no disks until it is refreshed for the first time. */
 export const createDiskMonitor = ({ clock, directories, inspect }: DiskMonitorDeps) => {
-  const history = new Map<string, SizePoint[]>();
+  const history = new Map<string, readonly SizePoint[]>();
   let disks: readonly Disk[] = [];
 
   const forecast = (path: string, { totalBytes, freeBytes }: DiskUsage): number | null => {
-    const points = history.get(path) ?? [];
-    const point = { atMs: clock.now(), inUseBytes: totalBytes - freeBytes };
-    if (Math.abs(point.atMs - (points.at(-1)?.atMs ?? 0)) >= SAMPLE_INTERVAL_MS)
-      history.set(path, [...points, point].slice(-MAX_SAMPLES));
-    return forecastFull(history.get(path) ?? [], totalBytes);
+    const points = addSizePoint(history.get(path) ?? [], { atMs: clock.now(), inUseBytes: totalBytes - freeBytes });
+    history.set(path, points);
+    return forecastFull(points, totalBytes);
   };
 
   return {

@@ -1,14 +1,13 @@
 /** Converts between the metrics of a replica (`TREND_METRICS`) and the values that the history stores. */
 import type { TrendValues } from '@quorate/core/api/diagnostics';
 import type { HistoryOutput } from '@quorate/core/api/history';
-import { METRICS_STEPS, type MetricsPoint } from '@quorate/core/api/metrics';
 import { TREND_METRICS, type TrendMetric } from '@quorate/core/health/trend-metrics';
 import type { HostUsage } from '@quorate/host/host-stats';
 import { getIncrease, getRatio, type MetricValues } from '@quorate/kit/metric-summary';
+import type { EtcdSample } from '../metrics/sampler';
 
 type ReplicaSample = {
-  readonly point: MetricsPoint;
-  readonly memberId: string;
+  readonly etcd: EtcdSample;
   readonly diskFreeBytes: number | null;
   readonly usage: HostUsage;
   readonly previousUsage: HostUsage;
@@ -18,26 +17,15 @@ type ReplicaSample = {
 const toStored = (value: number | null, { aggregation }: TrendMetric): number | null =>
   value !== null && aggregation === 'least' ? 0 - value : value;
 
-/** Returns the values to record for one point of the metrics recorder. */
-export const toReplicaValues = ({
-  point,
-  memberId,
-  diskFreeBytes,
-  usage,
-  previousUsage,
-}: ReplicaSample): MetricValues => {
+/** Returns the values to record for one sample. */
+export const toReplicaValues = ({ etcd, diskFreeBytes, usage, previousUsage }: ReplicaSample): MetricValues => {
   const idlePercent = getRatio(getIncrease(previousUsage.idleMs, usage.idleMs), usage.allMs - previousUsage.allMs, 100);
   const values: Record<TrendMetric['id'], number | null> = {
     cpuPercent: idlePercent === null ? null : Math.max(0, 100 - idlePercent),
     memoryFreeBytes: usage.availableBytes,
     diskFreeBytes,
     daemonBytes: usage.residentBytes,
-    writesPerSecond: (point.writes?.count ?? 0) / METRICS_STEPS.fine.stepSeconds,
-    writeP99Ms: point.writes?.p99Ms ?? null,
-    confirmedReadMs: point.confirmedReadMs,
-    fsyncMs: point.fsyncMs,
-    lagEntries: point.lag[memberId] ?? null,
-    dbSizeBytes: point.dbSizeBytes,
+    ...etcd,
   };
   return TREND_METRICS.map((metric) => toStored(values[metric.id], metric));
 };

@@ -7,7 +7,6 @@ import { getAgentDir } from '@quorate/agent/agent-dir';
 import type { TrendsOutput } from '@quorate/core/api/diagnostics';
 import type { HistoryOutput, HistoryRange, HostLoadOutput } from '@quorate/core/api/history';
 import { HOST_METRICS, VM_METRICS } from '@quorate/core/api/history-metrics';
-import type { MetricsPoint } from '@quorate/core/api/metrics';
 import type { Disk } from '@quorate/core/cluster/disk';
 import { TREND_METRICS } from '@quorate/core/health/trend-metrics';
 import { describeGrid, MINUTE_MS, planGrid } from '@quorate/core/history/grid';
@@ -24,6 +23,7 @@ import { runLoop } from '@quorate/kit/loop';
 import { parseSummary, readSummary } from '@quorate/kit/metric-summary';
 import type { z } from 'zod';
 import type { ServiceContext } from '../../../platform/context';
+import type { Sampler } from '../metrics/sampler';
 import { COLLECT_EVERY_MS, createCollector, type HostReport } from './collector';
 import { fillGaps, type HistoryPeer } from './fill-gaps';
 import { toReplicaValues, toTrendValues } from './replica-metrics';
@@ -36,7 +36,7 @@ type HistoryContext = Pick<
   'client' | 'clock' | 'closer' | 'config' | 'logger' | 'observer' | 'paths' | 'self' | 'signal'
 > & {
   readonly disks: { readonly now: () => readonly Disk[] };
-  readonly recorder: { readonly onPoint: (listener: (point: MetricsPoint) => void) => void };
+  readonly sampler: Sampler;
 };
 type SeriesQuery = HistoryWindow & { readonly metrics: readonly { readonly id: string }[] };
 
@@ -77,11 +77,10 @@ const createLoadCache = ({ clock }: HistoryContext) => {
 const startRecordingReplica = (context: HistoryContext) => {
   const recorder = startMetricsRecorder(context);
   let previousUsage = readHostUsage();
-  context.recorder.onPoint((point) => {
+  context.sampler.onSample((etcd) => {
     const usage = readHostUsage();
     const diskFreeBytes = context.disks.now().find(({ use }) => use === 'data')?.freeBytes ?? null;
-    const { memberId } = context.self();
-    recorder.record('replica', toReplicaValues({ point, memberId, diskFreeBytes, usage, previousUsage }));
+    recorder.record('replica', toReplicaValues({ etcd, diskFreeBytes, usage, previousUsage }));
     previousUsage = usage;
   });
   return recorder;

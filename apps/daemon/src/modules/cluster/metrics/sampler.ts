@@ -1,20 +1,21 @@
 /**
- * Samples this replica every few seconds and keeps a day of history in memory, for the dashboard charts and the
- * database size forecast. It also tracks the state of this member's Raft links. It never writes to the cluster, and
- * each sample costs at most one scrape of etcd's metrics and one linearizable read.
+ * Samples this replica every few seconds for the metrics history, the database size forecast and the state of its Raft
+ * links. It never writes to the cluster, and each sample costs at most one scrape of etcd's metrics and one
+ * linearizable read.
  */
 import type { ClusterStatus } from '@quorate/core/api/cluster';
-import { METRICS_STEPS, type MetricsOutput, type MetricsPoint } from '@quorate/core/api/metrics';
 import type { PeerLink } from '@quorate/core/cluster/links';
 import { FORECAST_LIVE_RATIO } from '@quorate/core/health/database-space';
-import { forecastFull, type SizePoint } from '@quorate/core/health/forecast';
+import { addSizePoint, forecastFull, type SizePoint } from '@quorate/core/health/forecast';
 import type { EtcdClient, EtcdStatus } from '@quorate/etcd/api';
 import { computePeerLinks, type EtcdMetrics } from '@quorate/etcd/parse-metrics';
+import { percentile } from '@quorate/host/percentile';
 import { withTimeout } from '@quorate/kit/abort';
 import type { Clock } from '@quorate/kit/clock';
-import type { JobsInterval } from './job-metrics';
-import { createSeries, MAX_WRITES } from './series';
 
+export const SAMPLE_INTERVAL_MS = 5_000;
+/** The number of write durations kept per sample. It is enough for a 99th percentile and bounds memory use. */
+const MAX_WRITES = 512;
 /** A linearizable read that takes longer than this counts as failed, like any other etcd call. */
 const READ_TIMEOUT_MS = 5_000;
 /**
@@ -23,7 +24,7 @@ const READ_TIMEOUT_MS = 5_000;
  */
 const IDLE_SAMPLES_PER_SCRAPE = 6;
 
-export type RecorderDeps = {
+type SamplerDeps = {
   readonly clock: Clock;
   readonly readMetrics: (signal: AbortSignal) => Promise<EtcdMetrics>;
   /** Performs any linearizable read. */
@@ -35,19 +36,21 @@ export type RecorderDeps = {
    * Returns null otherwise.
    */
   readonly unwatchedIdleMarker?: () => bigint | null;
-  /** Returns the job activity since the previous call. */
-  readonly takeJobs: () => JobsInterval;
   readonly quotaBytes: number;
   /** Returns the space that compaction and eviction could not free. */
   readonly liveBytes: () => number;
 };
 
-/** The in-memory metrics history of this replica. */
-export type Recorder = {
+/** The measurements of one interval, as `TREND_METRICS` defines them. Null means that nothing was measured. */
+export type EtcdSample = Readonly<
+  Record<'writesPerSecond' | 'writeP99Ms' | 'confirmedReadMs' | 'fsyncMs' | 'lagEntries' | 'dbSizeBytes', number | null>
+>;
+
+export type Sampler = {
   /** Takes one sample. The caller runs the loop. */
   readonly measure: (signal: AbortSignal) => Promise<void>;
-  /** Sets the only listener for new fine-grained points. */
-  readonly onPoint: (listener: (point: MetricsPoint) => void) => void;
+  /** Sets the only listener for new samples. */
+  readonly onSample: (listener: (sample: EtcdSample) => void) => void;
   readonly links: () => readonly PeerLink[];
   readonly recordWrite: (durationMs: number) => void;
   /**
@@ -55,18 +58,16 @@ export type Recorder = {
    * database is not growing. Each sample updates the estimate.
    */
   readonly fullInMs: () => number | null;
-  readonly history: (span: '30m' | '24h', metadata: { replica: string; quotaBytes: number }) => MetricsOutput;
 };
 
-/** Creates a recorder with an empty history. */
-export const createRecorder = (deps: RecorderDeps): Recorder => {
-  const series = createSeries();
+export const createSampler = (deps: SamplerDeps): Sampler => {
+  let sizes: readonly SizePoint[] = [];
   let links: readonly PeerLink[] = [];
   let previousMetrics: EtcdMetrics | null = null;
   let writesMs: number[] = [];
   let writeCount = 0;
   let fullInMs: number | null = null;
-  let pointListener: (point: MetricsPoint) => void = () => undefined;
+  let sampleListener: (sample: EtcdSample) => void = () => undefined;
   let lastScrape: { readonly marker: bigint | null; samplesSince: number } = { marker: null, samplesSince: 0 };
   const readMetrics = async (signal: AbortSignal): Promise<EtcdMetrics | null> => {
     const marker = deps.unwatchedIdleMarker?.() ?? null;
@@ -85,8 +86,8 @@ export const createRecorder = (deps: RecorderDeps): Recorder => {
 
   return {
     fullInMs: () => fullInMs,
-    onPoint: (listener) => {
-      pointListener = listener;
+    onSample: (listener) => {
+      sampleListener = listener;
     },
     links: () => links,
     recordWrite: (durationMs) => {
@@ -99,7 +100,6 @@ export const createRecorder = (deps: RecorderDeps): Recorder => {
       }
     },
     measure: async (signal) => {
-      const at = new Date(deps.clock.now()).toISOString();
       const metrics = await readMetrics(signal);
       signal.throwIfAborted();
       const fsyncMs = metrics && previousMetrics ? meanFsyncMs(metrics, previousMetrics) : null;
@@ -109,43 +109,24 @@ export const createRecorder = (deps: RecorderDeps): Recorder => {
       const confirmedReadMs = await timeRead(deps, signal);
       signal.throwIfAborted();
       const etcd = deps.etcdStatus();
-      const writes = { writesMs, writeCount };
-      writesMs = [];
-      writeCount = 0;
-      series.add({
-        at,
-        ...writes,
+      sampleListener({
+        writesPerSecond: writeCount / (SAMPLE_INTERVAL_MS / 1_000),
+        writeP99Ms: writeCount === 0 ? null : percentile(writesMs, 0.99),
         confirmedReadMs,
         fsyncMs,
-        lag: Object.fromEntries(
-          deps.status().members.flatMap(({ id, lagEntries }) => (lagEntries === null ? [] : [[id, lagEntries]])),
-        ),
+        lagEntries: deps.status().members.find(({ isSelf }) => isSelf)?.lagEntries ?? null,
         dbSizeBytes: etcd === null ? null : Number(etcd.dbSizeBytes),
-        dbInUseBytes: etcd === null ? null : Number(etcd.dbInUseBytes),
-        leaderId: deps.status().leaderId,
-        jobs: deps.takeJobs(),
       });
-      series.fine().slice(-1).forEach(pointListener);
+      writesMs = [];
+      writeCount = 0;
+      if (etcd !== null) sizes = addSizePoint(sizes, { atMs: deps.clock.now(), inUseBytes: Number(etcd.dbInUseBytes) });
       const isBounded = deps.liveBytes() < FORECAST_LIVE_RATIO * deps.quotaBytes;
-      fullInMs = isBounded ? null : forecastFull(toSizePoints(series.coarse()), deps.quotaBytes);
-    },
-    history: (span, metadata) => {
-      const isFine = span === '30m';
-      return {
-        ...metadata,
-        stepSeconds: METRICS_STEPS[isFine ? 'fine' : 'coarse'].stepSeconds,
-        points: [...(isFine ? series.fine() : series.coarse())],
-      };
+      fullInMs = isBounded ? null : forecastFull(sizes, deps.quotaBytes);
     },
   };
 };
 
-const toSizePoints = (points: readonly MetricsPoint[]): SizePoint[] =>
-  points.flatMap(({ at, dbInUseBytes }) =>
-    dbInUseBytes === null ? [] : [{ atMs: Date.parse(at), inUseBytes: dbInUseBytes }],
-  );
-
-const timeRead = async (deps: RecorderDeps, signal: AbortSignal): Promise<number | null> => {
+const timeRead = async (deps: SamplerDeps, signal: AbortSignal): Promise<number | null> => {
   const startedAt = deps.clock.monotonic();
   try {
     await deps.confirm(withTimeout(signal, READ_TIMEOUT_MS));
