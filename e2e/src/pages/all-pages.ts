@@ -43,7 +43,6 @@ export const ALL_PAGES: readonly PageSpec[] = [
     writeAction: { button: /^(Create|Make).*(token|invitation)/, role: 'admin' },
   },
   { name: 'join-pull', path: '/join?way=pull', heading: /^Hosts: Add replica$/, title: /^Add replica · / },
-  { name: 'simulator', path: '/simulator', heading: /^Hosts: Failure simulator$/, title: /^Failure simulator · / },
   {
     name: 'alerts',
     path: '/alerts',

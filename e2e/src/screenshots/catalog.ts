@@ -95,7 +95,6 @@ export const SCREENSHOTS: readonly Screenshot[] = [
   { name: 'restart-replica', path: ({ memberId }) => `/replicas?do=restart&of=${memberId}` },
   { name: 'upgrade', path: '/replicas', prepare: clickButton(/^Plan upgrade/), height: TALL },
   { name: 'add-replica', path: '/join' },
-  { name: 'failure-simulator', path: '/simulator', prepare: clickButton(/^Fail the leader/) },
   { name: 'cluster-backups', path: '/backups' },
   { name: 'backup-policy', path: '/backups', prepare: enableContinuousBackup, height: TALL },
   { name: 'compare-backup', path: ({ backupName }) => `/backups?browse=${backupName}&view=compare` },

@@ -83,7 +83,6 @@ const GROUPS: readonly (readonly NavEntry[])[] = [
         { href: '/hosts?tab=devices', label: 'Devices' },
         { href: '/replicas', label: 'Replicas', startsGroup: true },
         { href: '/join', label: 'Add replica' },
-        { href: '/simulator', label: 'Failure simulator' },
         { href: '/diagnostics', label: 'Diagnostics', startsGroup: true },
         { href: '/diagnostics?tab=trends', label: 'Metrics history' },
         { href: '/diagnostics?tab=database', label: 'Database' },

@@ -30,7 +30,6 @@ import {
   PlugZap,
   Server,
   Settings,
-  SlidersHorizontal,
   UserCog,
   Users,
 } from 'lucide-react';
@@ -160,14 +159,6 @@ export const routes: readonly Route[] = [
     key: 'c',
     help: 'guides/tls-certificates',
     page: createLazyComponent(() => import('./certificates/certificates-route').then((file) => file.CertificatesRoute)),
-  },
-  {
-    path: '/simulator',
-    label: 'Failure simulator',
-    icon: SlidersHorizontal,
-    key: 's',
-    help: 'getting-started/requirements#number-of-replicas',
-    page: createLazyComponent(() => import('./simulator/simulator-route').then((file) => file.SimulatorRoute)),
   },
   {
     path: '/jobs',

@@ -24,7 +24,6 @@ export const PAGE_KEYWORDS: Readonly<Record<string, string>> = {
   '/backups': 'etcd snapshots restore verify browse retention s3',
   '/recovery': 'lost quorum recover dr',
   '/certificates': 'tls ssl ca pki expiry renew',
-  '/simulator': 'what if partition failure fault tolerance',
   '/jobs': 'tasks queue background',
   '/keys': 'kv data',
   '/files': 'upload download data',

@@ -9,20 +9,16 @@ type TopologyDrawingProps = {
   /** The replicas, in layout order. */
   readonly nodes: readonly DrawnNode[];
   readonly links: readonly DrawnLink[];
-  /**
-   * The text alternative of the diagram, or null to hide it from screen readers because an adjacent list has the same
-   * content and controls.
-   */
-  readonly label: string | null;
-  readonly onNode?: (id: string) => void;
-  readonly onLink?: (fromId: string, toId: string) => void;
+  /** The text alternative of the diagram. */
+  readonly label: string;
+  readonly onNode: (id: string) => void;
 };
 
 /**
  * An SVG diagram of the replicas and the links between them. Callers also provide the same information as a list or
  * table.
  */
-export const TopologyDrawing = ({ nodes, links, label, onNode, onLink }: TopologyDrawingProps) => {
+export const TopologyDrawing = ({ nodes, links, label, onNode }: TopologyDrawingProps) => {
   const [ref, size] = useElementSize();
   const layout = size && placeNodes(nodes, size);
   const names =
@@ -32,7 +28,6 @@ export const TopologyDrawing = ({ nodes, links, label, onNode, onLink }: Topolog
           layout.nodes.map(({ node }) => node.label),
           maxNameLength(layout.nodeWidth),
         );
-  const ariaProps = label === null ? ({ 'aria-hidden': true } as const) : { role: 'img', 'aria-label': label };
   const segments = layout
     ? links.flatMap((link) => {
         const from = findNode(layout.nodes, link.fromId);
@@ -45,10 +40,9 @@ export const TopologyDrawing = ({ nodes, links, label, onNode, onLink }: Topolog
       {/* Reserves the minimum height. The diagram itself fills the available space. */}
       <svg aria-hidden="true" width="0" height={requiredHeight(nodes.length, size?.width ?? 0)} className="block" />
       {layout && (
-        // biome-ignore lint/a11y/noSvgWithoutTitle: the element has an aria-label or is hidden
-        <svg {...ariaProps} width={layout.width} height={layout.height} className="absolute inset-0">
+        <svg role="img" aria-label={label} width={layout.width} height={layout.height} className="absolute inset-0">
           {segments.map(({ key, link, ...line }) => (
-            <TopologyLine key={key} link={link} {...line} onPress={onLink && (() => onLink(link.fromId, link.toId))} />
+            <TopologyLine key={key} link={link} {...line} />
           ))}
           {segments.map(({ key, link, from, to }) =>
             layout.isCrowded && link.state === 'up' ? null : (
@@ -61,7 +55,7 @@ export const TopologyDrawing = ({ nodes, links, label, onNode, onLink }: Topolog
               placed={placed}
               name={names[index] ?? placed.node.label}
               width={layout.nodeWidth}
-              onPress={onNode && (() => onNode(placed.node.id))}
+              onPress={() => onNode(placed.node.id)}
             />
           ))}
         </svg>

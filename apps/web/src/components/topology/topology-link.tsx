@@ -54,29 +54,19 @@ const LINK_STYLES = {
 
 type LinkProps = { readonly link: DrawnLink; readonly from: Point; readonly to: Point };
 
-/** The line of a link. A clickable link also has a wide, invisible line as its pointer target. */
-export const TopologyLine = ({
-  link,
-  from,
-  to,
-  onPress,
-}: LinkProps & { readonly onPress?: (() => void) | undefined }) => {
+export const TopologyLine = ({ link, from, to }: LinkProps) => {
   const style: LinkStyle = LINK_STYLES[link.state];
-  const coordinates = { x1: from.x, y1: from.y, x2: to.x, y2: to.y };
   return (
-    // biome-ignore lint/a11y/noStaticElementInteractions: the list next to the diagram has an equivalent switch
-    <g onClick={onPress} className={onPress ? 'group cursor-pointer' : undefined}>
-      {onPress && (
-        <line {...coordinates} strokeWidth="22" className="stroke-transparent group-hover:stroke-accent-soft" />
-      )}
-      <line
-        {...coordinates}
-        strokeWidth={style.width}
-        strokeDasharray={style.dash}
-        strokeLinecap="round"
-        className={style.line}
-      />
-    </g>
+    <line
+      x1={from.x}
+      y1={from.y}
+      x2={to.x}
+      y2={to.y}
+      strokeWidth={style.width}
+      strokeDasharray={style.dash}
+      strokeLinecap="round"
+      className={style.line}
+    />
   );
 };
 

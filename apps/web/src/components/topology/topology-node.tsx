@@ -22,10 +22,6 @@ export type DrawnNode = {
   readonly variant: 'leader' | 'voter' | 'learner' | 'stalled' | 'down';
   /** A learner's replication progress from 0 to 100, or null if it is unknown or does not apply. */
   readonly percent: number | null;
-  /** True for a hypothetical replica that does not exist yet. */
-  readonly isGhost?: boolean;
-  /** True if the replica is running but cannot serve requests. */
-  readonly isMuted?: boolean;
 };
 
 type TopologyNodeViewProps = {
@@ -33,7 +29,7 @@ type TopologyNodeViewProps = {
   /** The name, shortened to fit. */
   readonly name: string;
   readonly width: number;
-  readonly onPress?: (() => void) | undefined;
+  readonly onPress: () => void;
 };
 
 /**
@@ -45,15 +41,15 @@ export const TopologyNodeView = ({ placed: { node, x, y }, name, width, onPress 
   <g
     transform={`translate(${x - width / 2} ${y - NODE.height / 2})`}
     onClick={onPress}
-    className={onPress ? 'group cursor-pointer' : undefined}
+    className="group cursor-pointer"
   >
     <rect
       width={width}
       height={NODE.height}
       rx="10"
       strokeWidth={node.variant === 'leader' ? 1.75 : 1}
-      strokeDasharray={node.variant === 'down' || node.isGhost ? '4 4' : undefined}
-      className={`${node.isMuted ? 'fill-warning-soft' : 'fill-surface'} ${getBorderClass(node)} group-hover:stroke-2`}
+      strokeDasharray={node.variant === 'down' ? '4 4' : undefined}
+      className={`fill-surface ${getBorderClass(node)} group-hover:stroke-2`}
     />
     <g transform={`translate(27 ${NODE.height / 2})`}>
       <Glyph node={node} />
@@ -64,7 +60,7 @@ export const TopologyNodeView = ({ placed: { node, x, y }, name, width, onPress 
     <text
       x={TEXT_X}
       y="40"
-      className={`text-[11px] tabular-nums select-none ${node.variant === 'down' ? 'fill-critical' : node.isMuted ? 'fill-warning' : 'fill-soft'}`}
+      className={`text-[11px] tabular-nums select-none ${node.variant === 'down' ? 'fill-critical' : 'fill-soft'}`}
     >
       {fitCaption(node.caption, Math.floor((width - TEXT_X - 6) / CAPTION_LETTER_WIDTH))}
     </text>
@@ -73,7 +69,6 @@ export const TopologyNodeView = ({ placed: { node, x, y }, name, width, onPress 
 
 const getBorderClass = (node: DrawnNode): string => {
   if (node.variant === 'down') return 'stroke-critical';
-  if (node.isMuted) return 'stroke-warning';
   if (node.variant === 'leader') return 'stroke-accent';
   return node.variant === 'voter' ? 'stroke-field' : 'stroke-info-line';
 };

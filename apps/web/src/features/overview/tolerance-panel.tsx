@@ -42,8 +42,8 @@ export const TolerancePanel = ({ status, isStale }: { readonly status: ClusterSt
             <Unlink aria-hidden className="mt-0.5 size-4 shrink-0" />
             <span>
               Some Raft links are down. Current failure tolerance: {partitionSummary}.{' '}
-              <PageLink href="/simulator" className="underline underline-offset-4">
-                Open the failure simulator
+              <PageLink href="/?show=topology" className="underline underline-offset-4">
+                Show the links
               </PageLink>
             </span>
           </p>

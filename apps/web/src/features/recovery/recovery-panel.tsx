@@ -62,8 +62,8 @@ const HasQuorumPanel = () => (
       </p>
       <p>
         To prepare, you can{' '}
-        <PageLink href="/simulator" className={linkClasses}>
-          simulate failures
+        <PageLink href="/" className={linkClasses}>
+          see what happens if a host fails
         </PageLink>{' '}
         and{' '}
         <PageLink href="/backups" className={linkClasses}>

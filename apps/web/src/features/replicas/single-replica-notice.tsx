@@ -1,7 +1,7 @@
 import { PageLink } from '../../components/page-link';
 import { StatusMessage } from '../../components/status-line';
 
-/** Warns that the cluster has only one replica, and links to the pages that add or simulate more replicas. */
+/** Warns that the cluster has only one replica, and links to the page that adds replicas. */
 export const SingleReplicaNotice = () => (
   <StatusMessage
     tone="info"
@@ -12,10 +12,6 @@ export const SingleReplicaNotice = () => (
       command, receives the data as a learner, and is promoted to voter automatically.{' '}
       <PageLink href="/join" className="font-medium text-accent underline underline-offset-4">
         Add a replica
-      </PageLink>{' '}
-      or{' '}
-      <PageLink href="/simulator?add=2" className="font-medium text-accent underline underline-offset-4">
-        simulate a cluster with three replicas
       </PageLink>
       .
     </p>
