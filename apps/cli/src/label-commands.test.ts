@@ -19,10 +19,10 @@ describe('labels', () => {
     const quorate = await connect({ vms: fakeVms(true) });
     expect((await quorate('vm label web1 env=prod app=web')).out).toBe('Updated VM web1. Labels: app=web,env=prod\n');
     await quorate('vm label web1 env- --description Shop');
-    const { kind, metadata } = JSON.parse((await quorate('resource show vm web1 -o json')).out);
+    const { kind, metadata } = JSON.parse((await quorate('vm show web1 -o json')).out);
     expect([kind, metadata.labels, metadata.description]).toEqual(['VM', { app: 'web' }, 'Shop']);
-    expect((await quorate('resource list vm -l app=web')).out).toMatch(/^web1 .*app=web/m);
-    expect((await quorate('resource list vm -l env')).out).toMatch(/^No results match the selector/);
+    expect((await quorate('vm list -l app=web -o wide')).out).toMatch(/^web1 .*app=web/m);
+    expect((await quorate('vm list -l env')).out).toMatch(/^No results match the selector/);
   });
 
   it.each([

@@ -35,7 +35,6 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, CommandLoader>>>> 
     project: async () => (await import('./commands/project')).projectCommand,
     'load-balancer': async () => (await import('./commands/load-balancer')).loadBalancerCommand,
     'ssh-key': async () => (await import('./commands/ssh-key')).sshKeyCommand,
-    resource: async () => (await import('./commands/resource')).resourceCommand,
   },
   'Manifests:': {
     apply: async () => (await import('./commands/manifest')).applyCommand,

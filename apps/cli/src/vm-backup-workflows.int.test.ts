@@ -182,7 +182,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backup w
       const { resourceVersion, generation } = metadata;
       await outputOf('vm backup policy label often team=ops');
       await outputOf('vm backup policy set often --keep-daily 5 --zone Asia/Tokyo', ...YEARLY);
-      expect(await jsonOf('resource show vm-backup-policy often')).toMatchObject({
+      expect(await jsonOf('vm backup policy show often')).toMatchObject({
         metadata: { labels: { team: 'ops' }, generation: generation + 1 },
         spec: { selector: 'env=prod', retention: { newest: 1, daily: 5 }, verify: false, isPaused: true },
       });

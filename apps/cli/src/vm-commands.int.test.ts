@@ -228,7 +228,7 @@ describe.skipIf(installedQemu === null)('quorate vm', () => {
       { state: 'stopped', task: null },
       { task: null, failure: null },
     ]);
-    expect(await outputOf('resource list vm -l app=test')).toMatch(/^copy .*\ndeaf /m);
+    expect(await outputOf('vm list -l app=test')).toMatch(/^copy .*\ndeaf /m);
     expect(await (await restRequest('DELETE', '/v1/vms/copy')).json()).toMatchObject({ code: 'CONFIRMATION_REQUIRED' });
     for (const name of ['copy', 'deaf']) await outputOf(`vm delete ${name} --yes`);
     expect([await listVmNames(), await countVolumes('copy'), await countVolumes('deaf')]).toEqual([['web'], 0, 0]);

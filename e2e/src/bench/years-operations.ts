@@ -39,10 +39,7 @@ export const timeRequest =
     return response.durationMs;
   };
 
-/**
- * Times a search without matches through all pages of a log. Afterward, it waits until the index is built and the
- * search needs only one request.
- */
+/** Times a search without matches through all pages of a log. */
 export const timeFullSearch =
   (route: string): TimedOperation =>
   async (cluster) => {
@@ -50,15 +47,9 @@ export const timeFullSearch =
       PageSchema.parse(
         await getJson(cluster, cluster.replica(1), `${route}${cursor && `&cursor=${encodeURIComponent(cursor)}`}`),
       ).nextCursor;
-    const tookMs = await measureMs(async () => {
+    return measureMs(async () => {
       for (let cursor: string | null = ''; cursor !== null; ) cursor = await next(cursor);
     });
-    await waitFor(async () => (await next('')) === null, {
-      timeoutMs: LONG_TIMEOUT_MS,
-      everyMs: 1_000,
-      description: `the index for ${route} to be ready`,
-    });
-    return tookMs;
   };
 const PageSchema = z.object({ nextCursor: z.string().nullable() });
 

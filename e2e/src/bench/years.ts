@@ -77,7 +77,6 @@ const SEARCHES = [
     'schedules?search=report-47',
     'backups?search=on-demand',
   ],
-  ...LOG_SEARCHES,
 ];
 const ROUTES = [...LISTS, ...SUMMARIES, ...SEARCHES].map((route) => `/v1/${route}`);
 
@@ -126,10 +125,7 @@ async function* measure(bench: Bench, amounts: Amounts): AsyncGenerator<ResultRo
   yield row('time to join as a voter, faster of two joins', { filled: filledSetup.joinMs, empty: emptySetup.joinMs });
   yield row('first count of the database usage by record type', await timeOnBothClusters(bench, timeRecordCount, 1));
   for (const route of LOG_SEARCHES)
-    yield row(
-      `first search of a whole log, which builds the index: ${route}`,
-      await timeOnBothClusters(bench, timeFullSearch(`/v1/${route}`), 1),
-    );
+    yield row(`search of a whole log: ${route}`, await timeOnBothClusters(bench, timeFullSearch(`/v1/${route}`), 1));
   const routeTimes = new Map<string, Pair>();
   for (const route of ROUTES) routeTimes.set(route, await timeRoute(bench, route));
   yield* await measureIdle(bench);

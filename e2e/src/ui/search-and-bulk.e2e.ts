@@ -1,10 +1,6 @@
-/**
- * Tests list search, bulk actions and restoring a deleted user in Chromium against a real replica. Each test builds on
- * the previous one.
- */
+/** Tests list search and bulk actions in Chromium against a real replica. Each test builds on the previous one. */
 
 import { expect, type Page } from '@playwright/test';
-import { CreateUserOutputSchema } from '@quorate/core/api/access';
 import { ListSnapshotsOutputSchema } from '@quorate/core/api/backups';
 import { ListJobsOutputSchema } from '@quorate/core/api/jobs';
 import { saveScreenshot } from '../harness/browser';
@@ -44,7 +40,6 @@ test.describe('search and bulk actions', () => {
   const press = (page: Page, name: string) => page.getByRole('button', { name, exact: true }).click();
   const createBackup = async (cluster: Cluster) =>
     expectSuccess('quorate backup create', await cluster.replica(0).quorate(['backup', 'create', '--wait']));
-  let graceId = '';
 
   test('searches jobs, schedules, keys, tokens and users, but does not match secrets', async ({ page, cluster }) => {
     await cluster.bootstrap();
@@ -62,9 +57,8 @@ test.describe('search and bulk actions', () => {
       await call(cluster, `PUT /v1/kv/keys/db/${name}`, 200, { value: job.payload.to });
       await call(cluster, 'POST /v1/api-tokens', 201, { name: `script ${name}`, role: 'viewer' });
     }
-    graceId = CreateUserOutputSchema.parse(
-      await call(cluster, 'POST /v1/users', 201, { userName: 'grace', role: 'operator', password: PASSWORD }),
-    ).user.id;
+
+    await call(cluster, 'POST /v1/users', 201, { userName: 'grace', role: 'operator', password: PASSWORD });
     expect(await listJobs(cluster, 'search=customer-77')).toMatchObject([{ payload: { for: 'customer-77' } }]);
     expect([
       await listJobs(cluster, 'search=xyzzy'),
@@ -124,33 +118,9 @@ test.describe('search and bulk actions', () => {
     });
   });
 
-  test('restores a deleted user from an older backup in three clicks, without showing the user ID', async ({
-    page,
-    cluster,
-  }) => {
-    await createBackup(cluster);
-    await call(cluster, `DELETE /v1/users/${graceId}`);
-    await createBackup(cluster);
-    await resetAndGoTo(page, '/access');
-    await press(page, 'Restore deleted user…');
-    await page.getByRole('button', { name: 'Restore grace…' }).waitFor(slow);
-    await saveScreenshot(page, 'removed-users');
-    await expectAccessible(page);
-    await expect(page.locator('body')).not.toContainText(graceId);
-    await press(page, 'Restore grace…');
-    await expect(page.getByRole('alertdialog')).toContainText('with the operator role');
-    await expect(page.locator('body')).not.toContainText(graceId);
-    await press(page, 'Restore');
-    await expect(page.getByRole('row', { name: 'grace' })).toContainText('Operator');
-    const signIn = (password: string | null) =>
-      cluster.replica(0).call({ method: 'POST', path: '/v1/session', body: { userName: 'grace', password } });
-    // The deletion has revoked the old password.
-    expectStatus('signing in with the old password', await signIn(PASSWORD), 401);
-    const reset = CreateUserOutputSchema.parse(await call(cluster, `POST /v1/users/${graceId}/reset-password`));
-    expectStatus('signing in after a password reset', await signIn(reset.password), 201);
-  });
-
   test('deletes backups in bulk, but keeps the latest verified backup and explains why', async ({ page, cluster }) => {
+    await createBackup(cluster);
+    await createBackup(cluster);
     const listBackupStates = async () =>
       ListSnapshotsOutputSchema.parse(await call(cluster, 'GET /v1/backups?search=on-demand')).snapshots.map(
         ({ state }) => state,

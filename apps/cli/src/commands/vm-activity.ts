@@ -24,7 +24,7 @@ const formatActivity = ({ items, nextCursor, isIncomplete }: VmActivity): string
   );
   return [
     items.length === 0 ? 'No activity found.\n' : table,
-    isIncomplete ? '\nSome items may be missing, because the logs are still being indexed.\n' : '',
+    isIncomplete ? '\nSome items may be missing, because only the newest part of a long log is searched.\n' : '',
     nextCursor === null ? '' : `\nTo show older items, add --cursor ${nextCursor}\n`,
   ].join('');
 };

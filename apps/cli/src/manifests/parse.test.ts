@@ -10,6 +10,16 @@ describe('parseManifests', () => {
     expect(document?.value).toEqual({ a: { b: 'no', c: '2026-01-01' }, d: { b: 'hunter2', c: '2026-01-01' } });
   });
 
+  it('keeps a value that is too large for a number as text', () => {
+    expect(parse('commit: 12345e678')[0]?.value).toEqual({ commit: '12345e678' });
+  });
+
+  it('prefers own keys and earlier merges, and reports a field behind an alias where it is used', () => {
+    const [document] = parse('%YAML 1.1\n---\na: &x { b: no, c: 1 }\nd: { c: 2, <<: [*x, { b: 3 }] }\ne: *x');
+    expect(document?.value).toMatchObject({ d: { b: 'no', c: 2 } });
+    expect(document?.locate(['e', 'b'])).toMatchObject({ line: 5, column: 1 });
+  });
+
   it.each([
     [[], 6, 1],
     [['spec', 'nics', 1, 'network'], 10, 9],
@@ -25,13 +35,19 @@ describe('parseManifests', () => {
 describe('quorate apply before it connects', () => {
   const repeatedAlias = `a: &a ${'x'.repeat(100_000)}\nb: [${'*a,'.repeat(200)}]`;
   it.each([
-    ['a syntax error', 'a: hunter2\nb: c: d', '<stdin>:2:5: invalid YAML'],
+    ['a syntax error', 'a: hunter2\nb: c: d', '<stdin>:2:4: invalid YAML'],
     ['a duplicate key', 'a: hunter2\na: 2', '<stdin>:2:1: invalid YAML: duplicated'],
     ['a variable without the prefix', 'a:\n  b: !secret TOKEN', '<stdin>:2:3: a.b: the secret TOKEN is missing'],
     ['an empty secret', 'a: !secret EMPTY', 'the secret EMPTY is missing or empty'],
     ['a number that JSON cannot hold', 'a: [1, .inf]', '<stdin>:1:8: a[1] must be a finite number'],
     ['a circular alias', 'a: &a [*a]', 'is nested too deeply'],
     ['aliases that expand too far', repeatedAlias, 'expand beyond the limit of 16.0 MiB'],
+    ['an unknown tag', 'a: !hunter2 b', '<stdin>:1:4: invalid YAML: Unresolved tag'],
+    ['an alias of another document', 'a: &hunter2 1\n---\nb: *hunter2', '<stdin>:3:4: invalid YAML: the alias'],
+    ['an unquoted secret', 'a: |hunter2', 'invalid YAML'],
+    ['a merged number', 'a: { <<: 1 }', '<stdin>:1:6: invalid YAML: << can only merge mappings'],
+    ['deep nesting', `${'['.repeat(101)}${']'.repeat(101)}`, 'the document is nested too deeply'],
+    ['a null byte', 'a: b\0', 'save it as UTF-8'],
     ['empty input', '# nothing\n---\n', 'contain 0 documents'],
   ])('rejects %s', async (_, input, message) => {
     const env = { TOKEN: 'hunter2', QUORATE_SECRET_EMPTY: '' };

@@ -1,8 +1,8 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { readEnvironment } from '@quorate/kit/environment';
 import { Ajv } from 'ajv';
-import { loadAll } from 'js-yaml';
 import { expect, it } from 'vitest';
+import { parseAllDocuments } from 'yaml';
 import { runCommand } from '../testing/run-command';
 
 const SCHEMA = new URL('../../../../docs/reference/manifest.schema.json', import.meta.url);
@@ -19,7 +19,8 @@ it('lets an independent validator accept the example and reject mistakes in it',
   const validate = new Ajv({ formats: { uri: true }, allowUnionTypes: true }).compile(
     JSON.parse(readFileSync(SCHEMA, 'utf8')),
   );
-  const countInvalid = (text: string) => loadAll(text).filter((document) => !validate(document)).length;
+  const countInvalid = (text: string) =>
+    parseAllDocuments(text).filter((document) => !validate(document.toJS())).length;
   const example = readFileSync(EXAMPLE, 'utf8');
   expect(countInvalid(example)).toBe(0);
   expect(countInvalid(readFileSync(new URL('demo.yaml', EXAMPLE), 'utf8'))).toBe(0);

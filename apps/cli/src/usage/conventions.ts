@@ -38,7 +38,6 @@ const PROJECT_LISTS = [
   'status',
   'vm list',
   'vm backup list',
-  'resource list',
   'job list',
   'cluster events',
   'storage move-vms',

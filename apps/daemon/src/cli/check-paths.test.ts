@@ -22,7 +22,7 @@ const check = async (text: string, units: readonly string[]) => {
 
 it('reports paths that the systemd unit cannot access, with the drop-in that fixes them', async () => {
   const text =
-    'data_dir: /opt/quorate\nworkers:\n  pools: /home/isos,/media/isos\n  backup:\n    dir: /media/backups\n';
+    'data_dir: /opt/quorate\nworkers:\n  commands: /home/tool,/media/tool\n  backup:\n    dir: /media/backups\n';
   await expect(check(text, [SHIPPED_UNITS_DIR])).rejects.toMatchObject({
     code: 'CONFIG_INVALID',
     message: expect.stringMatching(
@@ -31,7 +31,7 @@ it('reports paths that the systemd unit cannot access, with the drop-in that fix
     hint: expect.stringContaining('mkdir -p -m 0700 /opt/quorate /media/backups'),
     data: {
       dropIn:
-        '[Service]\nProtectHome=tmpfs\nReadWritePaths=/opt/quorate\nReadWritePaths=/media/backups\nBindReadOnlyPaths=/home/isos',
+        '[Service]\nProtectHome=tmpfs\nReadWritePaths=/opt/quorate\nReadWritePaths=/media/backups\nBindReadOnlyPaths=/home/tool',
     },
   });
 });

@@ -35,7 +35,6 @@ const listConfiguredPaths = ({ config }: LoadedConfig): readonly ConfiguredPath[
     { key: 'data_dir', path: dataDir, access: 'write' },
     ...(hasOwnEtcdDir ? [{ key: 'etcd.data_dir', path: etcdDataDir, access: 'write' } as const] : []),
     ...(dir === '' ? [] : [{ key: 'workers.backup.dir', path: dir, access: 'write' } as const]),
-    ...splitList(workers.pools).flatMap((path) => read('workers.pools', path)),
     ...splitList(workers.commands).flatMap((path) => read('workers.commands', path)),
     ...read('workers.backup.s3.secret_access_key_path', s3?.secret_access_key_path),
     ...read('workers.backup.s3.ca_file', s3?.ca_file),

@@ -41,6 +41,15 @@ const loadProblems = async (sources: Sources): Promise<string[]> => {
 };
 
 describe('loadConfig', () => {
+  it('ignores a retired key in every source', async () => {
+    const { config } = await load({
+      yaml: 'workers:\n  pools: /srv/a\n',
+      env: { QUORATE_WORKERS__POOLS: '/srv/b' },
+      flags: { 'workers.pools': '/srv/c' },
+    });
+    expect(config).toEqual((await load({})).config);
+  });
+
   it('uses all defaults when the default file is missing', async () => {
     const { config, file, sources } = await load({});
     expect(config.etcd).toMatchObject({ mode: 'single', name: 'quorate-0', peer_url: 'auto' });

@@ -13,7 +13,7 @@ import { plainErrorMap } from '@quorate/core/text/validation';
 import type { Environment } from '@quorate/kit/environment';
 import { type ConfigGroup, type ConfigKey, listConfigKeys } from './config-keys';
 import { type ConfigOrigin, type ConfigProblem, configInvalidError, describeProblem } from './config-problem';
-import { type Override, overlayEnvironment, overlayFlags } from './overlay';
+import { type Override, overlayEnvironment, overlayFlags, RETIRED_KEYS } from './overlay';
 import { checkPaths } from './paths';
 import { toSchemaProblems } from './schema-problems';
 import { getAt, isTree, listKeys, type Tree, without, withValue } from './tree';
@@ -64,7 +64,7 @@ export const loadConfig = async (options: LoadConfigOptions): Promise<LoadedConf
   const flags = overlayFlags(options.flags, catalog.keys);
   const overrides = [...environment.overrides, ...flags.overrides];
   const input: Input = {
-    values: applyOverrides(withoutNulls(yaml.values, catalog), overrides),
+    values: applyOverrides(withoutNulls(RETIRED_KEYS.reduce(without, yaml.values), catalog), overrides),
     overrides,
     lines: yaml.lines,
     file,

@@ -10,6 +10,9 @@ export type Override = { readonly key: string; readonly value: unknown; readonly
 /** The overrides from one source, and the unknown names that the source contained. */
 export type Overlay = { readonly overrides: readonly Override[]; readonly problems: readonly ConfigProblem[] };
 
+/** Keys of earlier versions that are accepted and ignored, so that an upgraded replica starts. */
+export const RETIRED_KEYS: readonly string[] = ['workers.pools'];
+
 const PREFIX = 'QUORATE_';
 /** `QUORATE_` variables that the command-line tools read, and that are not configuration keys. */
 export const COMMAND_VARIABLES = [
@@ -34,6 +37,7 @@ export const overlayEnvironment = (environment: Environment, keys: readonly Conf
   const problems: ConfigProblem[] = [];
   for (const [variable, text] of Object.entries(environment)) {
     if (!variable.startsWith(PREFIX) || text === undefined || isCommandVariable(variable)) continue;
+    if (RETIRED_KEYS.map(toEnvVariable).includes(variable)) continue;
     const key = keysByVariable.get(variable);
     // Deployment templates produce an empty string for an unset value, so treat it like null in the file.
     if (key !== undefined ? text === '' : isServiceVariable(variable, text)) continue;
@@ -51,6 +55,7 @@ export const overlayFlags = (flags: Readonly<Record<string, string>>, keys: read
   const overrides: Override[] = [];
   const problems: ConfigProblem[] = [];
   for (const [name, text] of Object.entries(flags)) {
+    if (RETIRED_KEYS.includes(name)) continue;
     const key = keys.find((candidate) => candidate.key === name);
     const origin: ConfigOrigin = { from: 'flag', flag: '--set' };
     if (key) overrides.push({ key: key.key, value: parseText(text, key), origin });

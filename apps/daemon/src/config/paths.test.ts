@@ -12,7 +12,6 @@ describe('resolvePaths', () => {
       caKeyFile: '/srv/q/ca/cluster-ca.key',
       clusterKeyFile: '/srv/q/ca/cluster.key',
       adminSocket: '/srv/q/admin.sock',
-      scans: '/srv/q/scans',
       backups: '/srv/q/backups',
     });
   });

@@ -12,8 +12,6 @@ export type ReplicaPaths = {
   /** In the same directory as the CA key, because the two keys are distributed and stored together. */
   readonly clusterKeyFile: string;
   readonly adminSocket: string;
-  /** The directory for the inventories of storage pools. */
-  readonly scans: string;
   /** The default directory for etcd snapshots. */
   readonly backups: string;
 };
@@ -43,7 +41,6 @@ export const resolvePaths = (
     adminSocket: resolve(
       config.listeners.admin_socket.path ?? (isInstalled ? '/run/quorate/admin.sock' : join(dataDir, 'admin.sock')),
     ),
-    scans: join(dataDir, 'scans'),
     backups: join(dataDir, 'backups'),
   };
 };

@@ -39,7 +39,6 @@ import type { RunLog } from '../modules/cluster/supervisor/run-log';
 import { listVirtualUrls } from '../modules/cluster/supervisor/urls';
 import { createReplicaSuspension } from '../modules/cluster/suspension/service';
 import { createAuditLog } from '../platform/audit/audit-log';
-import { mapAuditClasses } from '../platform/audit/classes';
 import type { ServiceContext } from '../platform/context';
 import { type ReplicaSpace, startDatabaseSpace } from '../platform/database-space';
 import { createEventLog } from '../platform/events/event-log';
@@ -47,7 +46,6 @@ import { createNewestEvent } from '../platform/events/newest-event';
 import { shareEvents } from '../platform/events/share-events';
 import { createResources } from '../platform/resources/resource-store';
 import { readSpareBytes } from '../platform/spare-space';
-import { createAuditIndex, createEventsIndex } from '../platform/store/log-indexes';
 import type { Host } from './host';
 import { createInstrumentedEtcd, withSnapshotGate } from './instrumented-etcd';
 import { createReportedState } from './reported-state';
@@ -110,7 +108,6 @@ export const createReplicaContext = (options: RunOptions, deps: ReplicaContextDe
     journal: deps.journal,
     auditLog: createAuditLog({
       stores: stores.audit,
-      indexes: mapAuditClasses((name) => createAuditIndex({ etcd: base.etcd, logger, signal: base.signal }, name)),
       clock,
       replica: self().name,
     }),
@@ -201,7 +198,6 @@ const createBaseContext = (options: RunOptions, deps: ReplicaContextDeps, source
     etcd,
     events: createEventLog({
       store: stores.events,
-      index: createEventsIndex({ etcd, logger, signal }),
       clock,
       logger: logger.child({ component: 'events' }),
       memberName,

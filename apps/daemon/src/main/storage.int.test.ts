@@ -77,7 +77,7 @@ describe.skipIf(installedQemu === null)('storage pools and images', () => {
     mkdirSync(path);
     await once(server.listen(8099, ADDRESS), 'listening');
     replica = await createLocalReplica(ADDRESS, 'n1');
-    await replica.serve({ node: { enabled: true, accel: 'tcg' }, workers: { http_allow_local: true, pools: path } });
+    await replica.serve({ node: { enabled: true, accel: 'tcg' }, workers: { http_allow_local: true } });
     await mutate('access.init', { userName: 'ada', password: 'a password that is long enough' });
     await waitForReadyNodes(1);
   }, 100_000);
@@ -126,13 +126,10 @@ describe.skipIf(installedQemu === null)('storage pools and images', () => {
       .toEqual(['pool.created', 'pool.volumes-discovered', 'pool.volumes-missing']);
   });
 
-  it('still scans a directory of workers.pools by its path', async () => {
-    const { job: enqueued } = z
-      .object({ job: z.object({ id: z.string() }) })
-      .parse(await mutate('jobs.enqueue', { kind: 'storage-pool.scan', payload: { pool: path } }));
-    await expect
-      .poll(() => replica.call('query', 'jobs.show', enqueued), POLL_OPTIONS)
-      .toMatchObject({ phase: 'succeeded', result: { pool: path, isFirst: true } });
+  it('rejects the scan of a path', async () => {
+    await expect(mutate('jobs.enqueue', { kind: 'storage-pool.scan', payload: { pool: path } })).rejects.toThrow(
+      /pool/,
+    );
   });
 
   it('reports no volumes as missing while the pool is unmounted', async () => {

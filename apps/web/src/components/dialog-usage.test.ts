@@ -19,7 +19,6 @@ const BARE_DIALOGS = {
   'features/nodes/drain-node-dialog.tsx': 'Shows the VMs that remain after a drain.',
   'features/nodes/node-dialogs.tsx': 'Shows a secret once.',
   'features/projects/members-dialog.tsx': 'A list that stays open for any number of changes.',
-  'features/record-restore/removed-users-dialog.tsx': 'A search, whose results open a ConfirmDialog.',
   'features/record-restore/restore-records-dialog.tsx': 'A wizard: preview, restore and undo.',
   'features/restore/restore-dialog.tsx': 'A wizard: review the plan, check again and confirm.',
   'features/session/two-factor-dialog.tsx': 'Shows a secret once.',

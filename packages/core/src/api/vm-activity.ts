@@ -42,6 +42,6 @@ export type VmActivityItem = z.infer<typeof VmActivityItemSchema>;
 export const VmActivitySchema = z.object({
   items: z.array(VmActivityItemSchema),
   nextCursor: z.string().nullable(),
-  isIncomplete: z.boolean().describe('True if items may be missing, because a log is still being indexed.'),
+  isIncomplete: z.boolean().describe('True if items may be missing, because a log is too long to search completely.'),
 });
 export type VmActivity = z.infer<typeof VmActivitySchema>;

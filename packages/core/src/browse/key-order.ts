@@ -24,9 +24,6 @@ export const compareKeys = (first: string, second: string): number => {
 /** Returns the smallest key that sorts after this key. */
 export const keyAfter = (key: string): string => `${key}\0`;
 
-/** Returns the ASCII string that sorts last. */
-export const maxKey = (a: string, b: string): string => [a, b].sort()[1] ?? b;
-
 /**
  * Returns the smallest key that sorts after all keys with this prefix. Returns null if the prefix is empty, or if
  * incrementing its last character would leave ASCII.

@@ -346,12 +346,6 @@ describe('checkRules rejects', () => {
       /promote_interval = "0ms": must be between 100ms and 10m/,
     ],
     [
-      'a relative pool path',
-      { workers: { pools: '/srv/a, srv/b' } },
-      /workers\.pools = "srv\/b": must be an absolute directory path/,
-    ],
-    ['a pool path with ".."', { workers: { pools: '/srv/../etc' } }, /must be an absolute directory path/],
-    [
       'a backup interval of zero',
       { workers: { backup: { interval: '0s' } } },
       /workers\.backup\.interval = "0ms": must be greater than zero/,

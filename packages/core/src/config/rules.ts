@@ -6,7 +6,7 @@
  */
 import { FINGERPRINT_RULE, isFingerprint } from '../join/fingerprint';
 import { parseJoinToken } from '../join/token';
-import { parsePlainUrl, splitList } from '../text/address';
+import { parsePlainUrl } from '../text/address';
 import { formatDuration } from '../text/duration';
 import type { RuleProblem } from './rule-problem';
 import { checkAccess } from './rules-access';
@@ -26,7 +26,6 @@ export const checkRules = (config: Config): RuleProblem[] => [
   ...checkFiles(config),
   ...checkMembership(config),
   ...checkAccess(config),
-  ...checkPools(config),
   ...checkBackup(config),
   ...checkOffSite(config),
 ];
@@ -170,12 +169,5 @@ const checkMembership = ({ membership }: Config): RuleProblem[] => {
     });
   return problems;
 };
-
-const checkPools = ({ workers: { pools } }: Config): RuleProblem[] =>
-  splitList(pools).flatMap((path) =>
-    path.startsWith('/') && !path.split('/').includes('..')
-      ? []
-      : [{ key: 'workers.pools', value: path, rule: 'must be an absolute directory path', related: [] }],
-  );
 
 const trimSlash = (path: string): string => path.replace(/\/+$/, '');

@@ -361,12 +361,6 @@ export const ConfigSchema = z.strictObject({
         .describe(
           'Comma-separated absolute paths of the commands that command.run jobs are allowed to run on this replica.',
         ),
-      pools: z
-        .string()
-        .default('')
-        .describe(
-          'Comma-separated absolute paths of the directories that storage-pool.scan jobs are allowed to scan on this replica.',
-        ),
       http_allow_local: z
         .boolean()
         .default(false)

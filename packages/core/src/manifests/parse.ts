@@ -1,13 +1,9 @@
-/**
- * Converts manifest files to the JSON documents that the API takes. The replica validates their contents.
- *
- * This file uses js-yaml, because the `yaml` package needs about five times as long for a manifest of 1,000 VMs.
- */
-import { CORE_SCHEMA, constructFromEvents, defineScalarTag, mergeTag, parseEvents, YAMLException } from 'js-yaml';
+// Converts manifest files to the JSON documents that the API takes. The replica validates their contents.
+
 import { z } from 'zod';
 import type { FieldPath, ManifestProblem } from '../api/manifests';
 import { AppError } from '../errors/app-error';
-import { createPositionFinder } from './positions';
+import { readYamlDocuments, SecretReference } from './read-yaml';
 
 /** The limit for the text of all manifest files together, and for their size once aliases are resolved. */
 export const MAX_MANIFEST_TEXT_BYTES = 16 * 2 ** 20;
@@ -39,18 +35,6 @@ const DocumentProjectSchema = z.object({ metadata: z.object({ project: z.string(
 
 /** Deeper than any valid manifest. The limit also stops an alias that refers to its own parent. */
 const MAX_DEPTH = 32;
-
-class SecretReference {
-  readonly name: string;
-  constructor(name: string) {
-    this.name = name;
-  }
-}
-
-const SCHEMA = CORE_SCHEMA.withTags(
-  mergeTag,
-  defineScalarTag('!secret', { resolve: (name) => new SecretReference(name), identify: () => false }),
-);
 
 /**
  * Parses multi-document YAML files, expands aliases and inserts secrets. Empty documents are left out.
@@ -90,14 +74,13 @@ export const parseManifestFiles = (files: readonly ManifestFile[], secrets: Secr
     if (Array.isArray(value)) return value.map((item, index) => toJson(item, [...path, index], locate));
     return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, toJson(item, [...path, key], locate)]));
   };
-  const documents = files.flatMap((file): ParsedDocument[] => {
-    try {
-      return parseFile(file).map(({ value, locate }) => ({ value: toJson(value, [], locate), locate }));
-    } catch (error) {
-      if (!(error instanceof YAMLException)) throw error;
-      problems.push(toSyntaxProblem(file, error));
-      return [];
-    }
+  const documents = files.flatMap(({ name: file, text }): ParsedDocument[] => {
+    const { documents, error } = readYamlDocuments(text);
+    if (error !== null) problems.push({ code: 'INVALID_INPUT', ...error, file, path: [] });
+    return documents.flatMap(({ value, findPosition }) => {
+      const locate = (path: FieldPath) => ({ file, ...findPosition(path), path });
+      return value === null ? [] : [{ value: toJson(value, [], locate), locate }];
+    });
   });
   return { documents, problems };
 };
@@ -111,27 +94,6 @@ export const locateProblem = (
 /** Returns the value of a document's `metadata.project`, or undefined if the document names no project. */
 export const getDocumentProject = ({ value }: ParsedDocument): string | undefined =>
   DocumentProjectSchema.safeParse(value).data?.metadata.project;
-
-const parseFile = ({ name, text }: ManifestFile): ParsedDocument[] => {
-  const events = parseEvents(text, {});
-  const findPosition = createPositionFinder(text, events);
-  return constructFromEvents(events, { source: text, schema: SCHEMA })
-    .map((value, index) => ({
-      value,
-      locate: (path: FieldPath) => ({ file: name, ...findPosition(index, path), path }),
-    }))
-    .filter(({ value }) => value !== null);
-};
-
-/** Uses the reason and not the message of the error, because the message quotes lines that can contain secrets. */
-const toSyntaxProblem = ({ name }: ManifestFile, { reason, mark }: YAMLException): Problem => ({
-  code: 'INVALID_INPUT',
-  message: `invalid YAML: ${reason}`,
-  file: name,
-  line: (mark?.line ?? 0) + 1,
-  column: (mark?.column ?? 0) + 1,
-  path: [],
-});
 
 const describeMissingSecret = (name: string, { describeSource }: Secrets): string =>
   /^\w+$/.test(name)

@@ -92,6 +92,6 @@ const toAddress = (host: string, port: string): Address | null => {
   return number <= 65_535 ? { host: withoutBrackets(host).toLowerCase(), port: number } : null;
 };
 
-/** Splits a comma-separated setting, such as `workers.pools`, into trimmed, non-empty items. */
+/** Splits a comma-separated setting, such as `workers.commands`, into trimmed, non-empty items. */
 export const splitList = (list: string): readonly string[] =>
   list.split(',').flatMap((item) => (item.trim() === '' ? [] : [item.trim()]));

@@ -15,7 +15,14 @@ const FIXTURES = join(REPOSITORY, 'fixtures');
  * The reports of `findBreaks` that do not break anything, such as a wider pattern. Give each entry a comment that says
  * why the old data is still read correctly.
  */
-const ACCEPTED_CHANGES: readonly string[] = [];
+const ACCEPTED_CHANGES: readonly string[] = [
+  // Directory scans were removed. The key is in `RETIRED_KEYS`, and nothing reads the inventories.
+  'configuration.workers.pools: was removed',
+  'data/scans/header: was removed',
+  'data/scans/line: was removed',
+  // 0.5.0 also accepted these names. A job with a path fails because of its invalid payload.
+  'storage-pool.scan.pool: pattern changed to "^[a-z]([a-z0-9-]{0,38}[a-z0-9])?$"',
+];
 
 /** The secrets of the frozen clusters. They protect only the fixtures, and later versions need them to read those. */
 export const TEST_PASSWORD = 'test-only password of the fixtures';

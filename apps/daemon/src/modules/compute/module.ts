@@ -1,5 +1,3 @@
-/** The entry point of the compute module, which manages nodes, storage pools, images, networks, VMs and VM backups. */
-import { splitList } from '@quorate/core/text/address';
 import { lazy } from '@quorate/kit/lazy';
 import type { ContextOf } from '../../platform/context';
 import type { Parsing } from '../../platform/parsing/service';
@@ -25,7 +23,6 @@ import { createNodesApi, type NodesApi } from './node-operations/api';
 import { watchDepartures } from './node-operations/departed-replicas';
 import { createNodeReplacement } from './node-operations/replacement';
 import { createNodeCache, type NodesService, startNodesService } from './nodes/service';
-import { storagePoolScanKind, withDirectoryScans } from './pools/jobs/storage-pool-scan';
 import { createPoolsService } from './pools/service';
 import { startHistoryTrimming } from './projects/history';
 import { renderProjectMetrics } from './projects/metrics';
@@ -208,11 +205,7 @@ export const startComputeModule = (context: ComputeContext, deps: ComputeDeps) =
     metricsText: async () =>
       (await renderMetrics(nodes, [vms, backups, networks, loadBalancers, projectMetrics, ha])) +
       (await history.metricsText()),
-    jobKinds: withVmBindings(
-      context,
-      backups,
-      withDirectoryScans([createDirectoryScanKind(context), policies.kind, ...kinds]),
-    ),
+    jobKinds: withVmBindings(context, backups, [policies.kind, ...kinds]),
     services: {
       budgets,
       consoles: createConsolesService(context, links),
@@ -308,10 +301,3 @@ const renderMetrics = async (
   services: readonly { readonly metricsText: () => Promise<string> | string }[],
 ): Promise<string> =>
   nodes.last()?.length === 0 ? '' : (await Promise.all(services.map((service) => service.metricsText()))).join('');
-
-const createDirectoryScanKind = (context: ComputeContext) =>
-  storagePoolScanKind({
-    pools: splitList(context.config.workers.pools),
-    directory: context.paths.scans,
-    clock: context.clock,
-  });

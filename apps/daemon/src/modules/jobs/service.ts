@@ -18,7 +18,6 @@ import { createJobsService, type JobsService } from './queue/jobs-service';
 import { createQueueSettings } from './queue/queue-settings';
 import { createSpaceCheck } from './queue/space-check';
 import { createPayloadVault } from './store/payload-vault';
-import { createJobsIndex } from './store/search-index';
 
 const LEASE_MIN_SECONDS = 2;
 /** The shutdown deadline. Handlers get five seconds to stop, and then their jobs are released. */
@@ -110,7 +109,6 @@ export const startJobQueue = (context: JobQueueContext) => {
     clock,
     engine,
     replica,
-    index: createJobsIndex({ etcd, logger: context.logger, signal }),
     admitJobs,
   });
   const canClaim = () => context.gate.isOpen() && context.fencing.current() !== null;

@@ -15,7 +15,6 @@ import type { ErrorCode } from '@quorate/core/errors/codes';
 import type { Op } from '@quorate/etcd/api';
 import { isEtcdFailure } from '@quorate/etcd/errors';
 import type { Clock } from '@quorate/kit/clock';
-import type { AuditIndex } from '../store/log-indexes';
 import type { CommitOptions } from '../store/txn';
 import { type ByAuditClass, getAuditClass, mayMatchClass } from './classes';
 import { BATCH_SIZE, listEntries } from './list-entries';
@@ -34,8 +33,6 @@ export type AuditRecord = Pick<
 export type AuditLogStore = Omit<AuditStore, 'trim' | 'markPending' | 'chainRecent' | 'knownBytes'>;
 type AuditLogDeps = {
   readonly stores: ByAuditClass<AuditLogStore>;
-  /** Without indexes, a search scans the log. */
-  readonly indexes?: ByAuditClass<AuditIndex>;
   readonly clock: Pick<Clock, 'now'>;
   /** The name of this replica. */
   readonly replica: string;

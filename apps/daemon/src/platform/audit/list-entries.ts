@@ -4,12 +4,11 @@ import type { ListAuditInput, ListAuditOutput } from '@quorate/core/api/audit';
 import { AUDIT_CLASSES, type AuditEntry } from '@quorate/core/audit/entry';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { z } from 'zod';
-import type { AuditIndex } from '../store/log-indexes';
 import { type ByAuditClass, mayMatchClass } from './classes';
 import type { AuditStore } from './store';
 
 type SearchStore = Pick<AuditStore, 'anchor' | 'head' | 'search'>;
-type ListDeps = { readonly stores: ByAuditClass<SearchStore>; readonly indexes?: ByAuditClass<AuditIndex> };
+type ListDeps = { readonly stores: ByAuditClass<SearchStore> };
 
 /** The result of searching one class. */
 type Scan = {
@@ -35,7 +34,7 @@ const SEARCH_LIMIT = 2_000;
  * no more matches.
  */
 export const listEntries = async (
-  { stores, indexes }: ListDeps,
+  { stores }: ListDeps,
   input: ListAuditInput,
   signal: AbortSignal,
 ): Promise<ListAuditOutput> => {
@@ -44,7 +43,7 @@ export const listEntries = async (
     AUDIT_CLASSES.map(async (name, index) => {
       const beforeSeq = positions === undefined ? Number.POSITIVE_INFINITY : (positions[index] ?? 0);
       if (beforeSeq === 0 || !mayMatchClass(name, input)) return NO_SCAN;
-      return scanClass({ store: stores[name], index: indexes?.[name] }, { input, beforeSeq }, signal);
+      return scanClass(stores[name], { input, beforeSeq }, signal);
     }),
   );
   return mergeScans(scans, input.limit);
@@ -71,17 +70,13 @@ const mergeScans = (scans: readonly Scan[], limit: number): ListAuditOutput => {
 };
 
 const scanClass = async (
-  { store, index }: { readonly store: SearchStore; readonly index: AuditIndex | undefined },
+  store: SearchStore,
   { input, beforeSeq }: { readonly input: ListAuditInput; readonly beforeSeq: number },
   signal: AbortSignal,
 ): Promise<Scan> => {
   const matches = createMatcher(input);
   const searchTexts = [input.text, input.actor, input.action, input.target, input.result];
-  const [head, { start }, candidateSpans] = await Promise.all([
-    store.head({ signal }),
-    store.anchor({ signal }),
-    index?.find(searchTexts, signal),
-  ]);
+  const [head, { start }] = await Promise.all([store.head({ signal }), store.anchor({ signal })]);
   const newest = head?.seq ?? 0;
   const endSeq = Math.min(beforeSeq, newest + 1);
   const entries: AuditEntry[] = [];
@@ -93,27 +88,21 @@ const scanClass = async (
     stoppedAt: hasMore ? examinedAt : null,
   });
   let readCount = 0;
-  for (const span of (candidateSpans ?? [{ first: start.firstSeq, last: newest }]).toReversed()) {
-    const first = Math.max(start.firstSeq, span.first);
-    for (let before = Math.min(endSeq, span.last + 1); before > first; ) {
-      if (readCount >= SEARCH_LIMIT) {
-        index?.requestBuild(searchTexts);
-        return stopAt(before);
-      }
-      // Read only `limit` entries first, which fills the page if all of them match.
-      const from = Math.max(
-        first,
-        before - Math.min(readCount === 0 ? input.limit : BATCH_SIZE, SEARCH_LIMIT - readCount),
-      );
-      for (const entry of (await store.search(from, before - from, { searchTexts, signal })).toReversed()) {
-        examinedAt = entry.at;
-        const verdict = matches(entry);
-        if (verdict === 'stop') return stopAt(entry.seq, false);
-        if (verdict === 'yes' && entries.push(entry) === input.limit) return stopAt(entry.seq);
-      }
-      readCount += before - from;
-      before = from;
+  for (let before = endSeq; before > start.firstSeq; ) {
+    if (readCount >= SEARCH_LIMIT) return stopAt(before);
+    // Read only `limit` entries first, which fills the page if all of them match.
+    const from = Math.max(
+      start.firstSeq,
+      before - Math.min(readCount === 0 ? input.limit : BATCH_SIZE, SEARCH_LIMIT - readCount),
+    );
+    for (const entry of (await store.search(from, before - from, { searchTexts, signal })).toReversed()) {
+      examinedAt = entry.at;
+      const verdict = matches(entry);
+      if (verdict === 'stop') return stopAt(entry.seq, false);
+      if (verdict === 'yes' && entries.push(entry) === input.limit) return stopAt(entry.seq);
     }
+    readCount += before - from;
+    before = from;
   }
   return stopAt(start.firstSeq);
 };

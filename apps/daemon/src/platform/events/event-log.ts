@@ -8,13 +8,10 @@ import type { Op } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
 import { createEventId } from '@quorate/kit/ids';
 import type { Logger } from '@quorate/kit/logger';
-import type { EventsIndex } from '../store/log-indexes';
 import type { EventPage, EventsStore } from './store';
 
 type EventLogDeps = {
   readonly store: EventsStore;
-  /** Without an index, a search scans the log. */
-  readonly index?: EventsIndex;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly memberName: string;
@@ -86,15 +83,13 @@ type ListInput = EventFilter & {
 
 /** The number of records in the first read of a search, in each later read, and in total for one request. */
 const SEARCH_LIMITS = { first: 200, next: 900, all: 2_000 };
-/** The number of records that the last read of a span is charged against the total. */
-const SPAN_COST = 200;
 
 /**
  * Returns one page of a filtered search. The cursor is the last event that was examined, whether or not it matched, so
  * no event is repeated or skipped.
  */
 const searchPage = async (
-  { store, index }: EventLogDeps,
+  { store }: EventLogDeps,
   input: ListInput,
   signal: AbortSignal,
 ): Promise<ListEventsOutput> => {
@@ -102,32 +97,22 @@ const searchPage = async (
   const matches = (event: QuorateEvent): boolean => input.isVisible?.(event) !== false && matchesFilter(event);
   const { text, subject, subjectId, replica, type } = input;
   const filterTexts = [text, subject, subjectId, replica, type?.includes(',') ? undefined : type];
-  // If the search skipped ahead to matching text, the cursor would reveal whether a hidden event contains that text.
+  // With the prefilter, the cursor could reveal whether a hidden event contains the text.
   const searchTexts = input.isVisible === undefined ? filterTexts : [];
   const found: QuorateEvent[] = [];
   let before = input.cursor;
-  let readCount = 0;
-  for (const within of (await index?.find(searchTexts, signal)) ?? [undefined])
-    for (let hasMore = true; hasMore; ) {
-      if (readCount >= SEARCH_LIMITS.all) {
-        index?.requestBuild(searchTexts);
-        return { events: found, nextCursor: before ?? null };
-      }
-      const limit = readCount === 0 ? SEARCH_LIMITS.first : SEARCH_LIMITS.next;
-      const page = await store.page({ limit, before, searchTexts, within }, signal);
-      const last = page.events.find((event) => matches(event) && found.push(event) === input.limit);
-      if (last !== undefined) return { events: found, nextCursor: cursorAfter(last, page, within === undefined) };
-      if (page.lastId === undefined) break;
-      before = page.lastId;
-      hasMore = page.more;
-      readCount += hasMore ? limit : SPAN_COST;
-    }
-  return { events: found, nextCursor: null };
+  for (let readCount = 0; readCount < SEARCH_LIMITS.all; ) {
+    const limit = readCount === 0 ? SEARCH_LIMITS.first : SEARCH_LIMITS.next;
+    const page = await store.page({ limit, before, searchTexts }, signal);
+    const last = page.events.find((event) => matches(event) && found.push(event) === input.limit);
+    if (last !== undefined) return { events: found, nextCursor: cursorAfter(last, page) };
+    if (!page.more || page.lastId === undefined) return { events: found, nextCursor: null };
+    before = page.lastId;
+    readCount += limit;
+  }
+  return { events: found, nextCursor: before ?? null };
 };
 
-/**
- * Returns the cursor after `event`, or null at the end of the log. `isWholeLog` is true if the page was not limited to
- * an index span, so that `more: false` means the end of the log.
- */
-const cursorAfter = (event: QuorateEvent, { events, more: hasMore }: EventPage, isWholeLog: boolean): string | null =>
-  isWholeLog && !hasMore && event === events.at(-1) ? null : event.id;
+/** Returns the cursor after `event`, or null at the end of the log. */
+const cursorAfter = (event: QuorateEvent, { events, more: hasMore }: EventPage): string | null =>
+  !hasMore && event === events.at(-1) ? null : event.id;

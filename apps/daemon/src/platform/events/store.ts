@@ -1,6 +1,6 @@
 // Stores cluster events in etcd. The keys sort newest first, and events expire with their lease.
 
-import { keyAfter, maxKey } from '@quorate/core/browse/key-order';
+import { keyAfter } from '@quorate/core/browse/key-order';
 import { EventSchema, type QuorateEvent } from '@quorate/core/events/event';
 import type { EtcdClient, KeyValue, Op, WatchBatch } from '@quorate/etcd/api';
 import { MAX_TXN_OPS } from '@quorate/etcd/arguments';
@@ -9,7 +9,6 @@ import { confirmedRead } from '../store/confirmed-read';
 import { keys } from '../store/keys';
 import { watchRecent } from '../store/recent-watch';
 import { createRecords, createSharedLease, createTextPrefilter, type RecordsEtcd } from '../store/records';
-import type { Span } from '../store/search-index';
 import type { CommitOptions } from '../store/txn';
 
 /**
@@ -71,31 +70,24 @@ export const createEventsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGra
       lease: await sharedLease.now(write),
     }),
     /**
-     * Returns up to `limit` events that are older than the ID `before` and inside the index span `within`, newest
-     * first. Unreadable events are skipped. Events that lack a term of `searchTexts` may be skipped.
+     * Returns up to `limit` events that are older than the ID `before`, newest first. Unreadable events are skipped.
+     * Events that lack a term of `searchTexts` may be skipped.
      */
     page: async (
       options: {
         limit: number;
         before?: string | undefined;
         searchTexts?: readonly (string | undefined)[];
-        within?: Span | undefined;
       },
       signal?: AbortSignal,
     ): Promise<EventPage> => {
-      const { limit, within } = options;
+      const { limit } = options;
       const startKey = options.before === undefined ? keys.events : keyAfter(keys.event(newestFirst(options.before)));
-      if (within !== undefined && within.last < startKey) return { events: [], more: false, revision: 0n };
-      const bounds =
-        within === undefined
-          ? { from: startKey }
-          : { from: maxKey(within.first, startKey), before: keyAfter(within.last) };
       const { kvs, more, revision } = await confirmedRead(etcd, () =>
-        bounded.range({ prefix: keys.events, limit, ...bounds }, signal ? { signal } : {}),
+        bounded.range({ prefix: keys.events, limit, from: startKey }, signal ? { signal } : {}),
       );
       const events = kvs.filter(createTextPrefilter(options.searchTexts ?? [])).flatMap(decodeOrSkip);
-      // Advance to the end of a fully read span, because all of its events may have expired.
-      const last = ((more ? undefined : within?.last) ?? kvs.at(-1)?.key)?.slice(keys.events.length);
+      const last = kvs.at(-1)?.key.slice(keys.events.length);
       return {
         events,
         more,

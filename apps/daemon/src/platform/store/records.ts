@@ -167,10 +167,10 @@ export const tryDecode = <T>(codec: Codec<T>, kv: KeyValue): T | null => {
 const UNESCAPED_RUN = /[!#-[\]-~]+/g;
 
 /** Splits search texts into lower-case terms that appear literally in the JSON of every matching record. */
-export const toSearchTerms = (texts: readonly (string | undefined)[]): readonly string[] =>
+const toSearchTerms = (texts: readonly (string | undefined)[]): readonly string[] =>
   texts.join(' ').toLowerCase().match(UNESCAPED_RUN) ?? [];
 /** Returns the stored value as lower-case text, for searching. */
-export const toSearchText = ({ value }: KeyValue): string => UTF_8.decode(value).toLowerCase();
+const toSearchText = ({ value }: KeyValue): string => UTF_8.decode(value).toLowerCase();
 
 /**
  * Creates a fast filter that rules out records for a search without decoding them. The filter returns true if the raw

@@ -1,16 +1,11 @@
 'use client';
 
-import { createLazyDialog, usePreloadDialogs } from '../../components/lazy-dialog';
 import type { PageContext } from '../../components/page-context';
 import { ApiTokensPanel } from '../../features/access/api-tokens-panel';
 import { SessionsPanel } from '../../features/access/sessions-panel';
 import { UsersPanel } from '../../features/access/users-panel';
 import { useQueryParams } from '../../lib/use-query-params';
 import { AppFrame } from '../app-frame';
-
-const removedUsers = createLazyDialog(() =>
-  import('../../features/record-restore/removed-users-dialog').then((file) => file.RemovedUsersDialog),
-);
 
 const tabs = [
   { name: 'users', Component: UsersPanel },
@@ -26,19 +21,8 @@ export const AccessRoute = () => (
 );
 
 const Access = ({ page }: { readonly page: PageContext }) => {
-  const [query, updateQuery] = useQueryParams();
-  usePreloadDialogs(removedUsers);
+  const [query] = useQueryParams();
   const requestedTab = query.get('tab');
   const current = tabs.find(({ name }) => name === requestedTab) ?? tabs[0];
-  return (
-    <>
-      <current.Component {...page} />
-      {query.has('removed') && (
-        <removedUsers.Component
-          onClose={() => updateQuery({ removed: null })}
-          onDone={(search) => updateQuery({ removed: null, search })}
-        />
-      )}
-    </>
-  );
+  return <current.Component {...page} />;
 };

@@ -88,7 +88,6 @@ export const ACTIONS: readonly PaletteLink[] = [
   ],
   ['Mute an alert or test a channel', '/alerts', 'silence', 'operator'],
   ['Create user', '/access?new=1', 'new add', 'admin'],
-  ['Restore deleted user', '/access?removed=1', 'removed undelete', 'admin'],
   ['Create API token', '/access?tab=tokens&new=1', 'new add', 'member'],
   ['Create recovery kit', '/certificates?kit=new', 'new', 'admin'],
   ['Rotate the CA or the cluster key', '/certificates', 'replace', 'admin'],

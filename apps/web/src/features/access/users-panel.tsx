@@ -1,7 +1,7 @@
 'use client';
 
 import { useInfiniteQuery, useQuery } from '@tanstack/react-query';
-import { ArchiveRestore, UserPlus, Users } from 'lucide-react';
+import { UserPlus, Users } from 'lucide-react';
 import { useSearchParams } from 'next/navigation';
 import { ReadFailure } from '../../components/failure-notice';
 import { formatListCount, ListSearch, NothingFound, useSearch } from '../../components/list-search';
@@ -64,20 +64,15 @@ const AllUsers = ({ disabledReasonFor }: UsersPanelProps) => {
       title="Users"
       note={formatListCount(query.data, { read: users.length, search })}
       actions={
-        <>
-          <Button size="small" icon={ArchiveRestore} onClick={() => setQuery({ removed: '1', user: null })}>
-            Restore deleted user…
-          </Button>
-          <Button
-            size="small"
-            variant="primary"
-            icon={UserPlus}
-            disabledReason={disabledReason}
-            onClick={() => setIsCreating(true)}
-          >
-            Create user
-          </Button>
-        </>
+        <Button
+          size="small"
+          variant="primary"
+          icon={UserPlus}
+          disabledReason={disabledReason}
+          onClick={() => setIsCreating(true)}
+        >
+          Create user
+        </Button>
       }
       flush
     >
@@ -117,7 +112,7 @@ const UserLoadError = ({ error }: { readonly error: unknown }) => (
   <div className="border-b border-line p-4">
     {toApiFailure(error).code === 'NOT_FOUND' ? (
       <Notice tone="neutral" role="status" title="User not found">
-        <p className="text-soft">To restore a deleted user from a cluster backup, click “Restore deleted user”.</p>
+        <p className="text-soft">To restore a deleted user, browse a cluster backup and restore the user’s record.</p>
       </Notice>
     ) : (
       <ReadFailure error={error} subject="The user" />

@@ -38,7 +38,7 @@ export const VmActivityPanel = ({ name }: { readonly name: string }) => {
     <Panel title="Activity" note="newest first" actions={filter} flush>
       {pages.some(({ isIncomplete }) => isIncomplete) && (
         <p role="status" className="border-b border-line px-4 py-2 text-xs text-soft">
-          Some items may be missing, because the logs are still being indexed.
+          Some items may be missing, because only the newest part of a long log is searched.
         </p>
       )}
       <ListState

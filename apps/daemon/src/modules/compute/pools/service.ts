@@ -71,6 +71,8 @@ export const createPoolsService = (context: PoolsContext, services: PoolsService
       defineVmJobKind({
         kind: 'storage-pool.scan',
         schema: z.strictObject({ pool: ComputeNameSchema }),
+        concurrency: 1,
+        timeoutMs: 6 * 3_600_000,
         run: ({ pool }, run) => scanPool(deps, pool, run),
       }),
       defineVmJobKind({

@@ -12,7 +12,6 @@ import { createRecordLeases } from '../../../platform/idempotency/retention';
 import { withBoundedRanges } from '../../../platform/store/bounded-ranges';
 import { withConsistency } from '../../../platform/store/local-reads';
 import { createQueuesReader, findJobs } from '../store/read-store';
-import type { JobsIndex } from '../store/search-index';
 import type { JobsEtcd } from '../store/worker-store';
 import { readJobLog, watchJobLog } from '../worker/job-log';
 import { type BatchCaller, type BatchItem, type BatchResult, createAcceptBatch } from './accept-batch';
@@ -33,8 +32,6 @@ type ServiceDeps = {
   readonly clock: Clock;
   readonly engine: JobsEngine;
   readonly replica: string;
-  /** The index that speeds up searches. */
-  readonly index?: JobsIndex;
   /** Throws `NO_SPACE` if the database is too full for these jobs. By default, all jobs are accepted. */
   readonly admitJobs?: SpaceCheck['admitJobs'];
 };
@@ -70,7 +67,7 @@ export type JobsService = {
   readonly queues: (signal: AbortSignal) => Promise<readonly Queue[]>;
 };
 
-export const createJobsService = ({ etcd, clock, engine, replica, index, admitJobs }: ServiceDeps): JobsService => {
+export const createJobsService = ({ etcd, clock, engine, replica, admitJobs }: ServiceDeps): JobsService => {
   const leases = createRecordLeases(etcd, clock);
   const { find, cancel, retry, remove } = createChangeJobs({ etcd, clock, engine, replica });
 
@@ -95,7 +92,7 @@ export const createJobsService = ({ etcd, clock, engine, replica, index, admitJo
       listJobs(
         {
           etcd: withConsistency(nearEtcd, input.consistency),
-          ...(input.consistency === 'local' ? { counts: readLocalQueueCounts } : { counts: readQueueCounts, index }),
+          counts: input.consistency === 'local' ? readLocalQueueCounts : readQueueCounts,
         },
         input,
         signal,

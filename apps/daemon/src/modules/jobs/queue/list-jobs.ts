@@ -1,6 +1,6 @@
 /**
  * Lists jobs with cursor-based pagination. The keys of each phase are already in list order, so only filters and
- * searches have to scan. A search index, if present, skips ranges without matches.
+ * searches have to scan.
  */
 
 import type { Job, ListJobsInputSchema, ListJobsOutputSchema } from '@quorate/core/api/jobs';
@@ -15,15 +15,12 @@ import { keys } from '../../../platform/store/keys';
 import { readPage } from '../store/list-store';
 import { readProgress } from '../store/progress-store';
 import { atOneRevision, type FoundJob, type QueueCounts, readClasses } from '../store/read-store';
-import type { JobsIndex, SkipJobs } from '../store/search-index';
 import type { JobsEtcd } from '../store/worker-store';
 import { toJob, withProgress } from './job-view';
 
 export type ListInput = z.output<typeof ListJobsInputSchema> & {
   /** Restricts the list to the job classes for which this returns true. */
   readonly isOfClass?: (record: QueueRecord) => boolean;
-  /** If false, a search ignores the index, with which the cursor would reveal whether a hidden job matches. */
-  readonly usesIndex?: boolean;
   /** Hides the jobs that the caller may not read. */
   readonly isVisible?: (job: Job) => boolean;
 };
@@ -31,8 +28,6 @@ export type ListInput = z.output<typeof ListJobsInputSchema> & {
 type ListDeps = {
   readonly etcd: JobsEtcd;
   readonly counts: (signal: AbortSignal) => Promise<readonly QueueCounts[]>;
-  /** Without an index, a search reads every job. */
-  readonly index?: JobsIndex | undefined;
 };
 
 /** The order of phases in a list without a phase filter. */
@@ -86,20 +81,14 @@ export const listJobs = async (deps: ListDeps, input: ListInput, signal: AbortSi
 };
 
 const listAt = async (
-  { etcd: latest, counts, index: searchIndex }: ListDeps,
+  { etcd: latest, counts }: ListDeps,
   { input, cursor }: { input: ListInput; cursor: Cursor },
   signal: AbortSignal,
 ): Promise<Page> => {
   const { phase: cursorPhase, after: cursorAfter, revision } = cursor;
   const etcd: JobsEtcd = { ...latest, range: (options, call) => latest.range({ ...options, revision }, call) };
-  const index = input.usesIndex === false ? undefined : searchIndex;
   const order = input.phase === undefined ? LIST_ORDER : [input.phase];
-  const [allClasses, indexSkip] = await Promise.all([readClasses(etcd, signal), index?.find([input.search], signal)]);
-  // An index that was built after the first page lacks jobs that have left their phase since then. Succeeded jobs never
-  // leave their phase.
-  const isIndexComplete = index?.coversRevision(revision) === true;
-  const skip: SkipJobs = (phase, after) =>
-    indexSkip && (isIndexComplete || phase === 'succeeded') ? indexSkip(phase, after) : after;
+  const allClasses = await readClasses(etcd, signal);
   const classes = allClasses.filter(
     ({ record }) => classMatchesFilters(input, record) && input.isOfClass?.(record) !== false,
   );
@@ -128,7 +117,7 @@ const listAt = async (
   let scanned = 0;
   const from = Math.max(0, order.indexOf(cursorPhase as JobPhase));
   for (const [phaseOffset, phase] of order.slice(from).entries()) {
-    for (let after = skip(phase, phase === cursorPhase ? cursorAfter : ''); after !== null; ) {
+    for (let after: string | null = phase === cursorPhase ? cursorAfter : ''; after !== null; ) {
       const limit = input.limit - jobs.length;
       const page = await readPage(etcd, { phase, queueIds, limit, after: after || null }, signal);
       scanned += readCost(input, limit);
@@ -136,9 +125,7 @@ const listAt = async (
         matchesFilters(input, job),
       );
       jobs.push(...filterBySearch(matching, input.search, getSearchTexts));
-      after =
-        page.next === null || (matching.length === 0 && (await canSkipPhase(phase))) ? null : skip(phase, page.next);
-      if (scanned >= MAX_SCANNED_RECORDS) index?.requestBuild([input.search]);
+      after = page.next === null || (matching.length === 0 && (await canSkipPhase(phase))) ? null : page.next;
       if (after !== null && (jobs.length > 0 || scanned >= MAX_SCANNED_RECORDS))
         return { jobs, nextCursor: formatCursor({ phase, after, revision }) };
     }

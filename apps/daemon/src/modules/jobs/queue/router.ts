@@ -192,10 +192,7 @@ const listJobs = viewerProcedure
       canReadKind(ctx.actor, job.kind) && includesOwner(ctx.projects, withOwner(job).project);
     return {
       ...getReadAge(ctx, input),
-      ...(await ctx.services.jobs.list(
-        { ...input, isVisible, usesIndex: !ctx.projects.isRestricted },
-        signal ?? ctx.closing,
-      )),
+      ...(await ctx.services.jobs.list({ ...input, isVisible }, signal ?? ctx.closing)),
     };
   });
 

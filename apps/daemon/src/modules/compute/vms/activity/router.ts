@@ -18,10 +18,9 @@ const CLOCK_SLACK_MS = 3_600_000;
 /** An event's ID starts with its time in this many hexadecimal digits. */
 const EVENT_TIME_DIGITS = 12;
 
-/**
- * A member sees what happened while the VM was in one of the member's projects. The sources' cursors never reach the
- * caller, so the sources can use their search indexes.
- */
+const toEventCursor = (atMs: number): string => atMs.toString(16).padStart(EVENT_TIME_DIGITS, '0');
+
+/** A member sees what happened while the VM was in one of the member's projects. */
 export const vmActivity = viewerProcedure
   .meta({
     project: BY_NAME,
@@ -59,9 +58,11 @@ export const vmActivity = viewerProcedure
         const items = page.entries.filter(({ subject, at }) => subject?.id === id && isVisible(subject.project, at));
         return { items, nextCursor: page.nextCursor };
       },
-      events: async (cursor = endMs?.toString(16).padStart(EVENT_TIME_DIGITS, '0')) => {
+      events: async (cursor = endMs === undefined ? undefined : toEventCursor(endMs)) => {
         const page = await services.events.list({ subjectId: id, limit: PAGE_SIZE, cursor }, signal);
-        return { items: page.events.filter(({ project, at }) => isVisible(project, at)), nextCursor: page.nextCursor };
+        const isBeforeVm = page.nextCursor !== null && page.nextCursor < toEventCursor(Date.parse(period.since));
+        const items = page.events.filter(({ project, at }) => isVisible(project, at));
+        return { items, nextCursor: isBeforeVm ? null : page.nextCursor };
       },
       jobs: async (cursor) => {
         const isOfVm = (job: Job): boolean =>
