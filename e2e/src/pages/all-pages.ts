@@ -207,7 +207,6 @@ export const ALL_PAGES: readonly PageSpec[] = [
     writeAction: { button: /^Create backup/, role: 'operator' },
   },
   { name: 'events', path: '/events', heading: /^Activity: Events$/, title: /^Events · / },
-  { name: 'timeline', path: '/events?tab=timeline', heading: /^Activity: Timeline$/, title: /^Events · / },
   { name: 'audit', path: '/events?tab=audit', heading: /^Activity: Audit log$/, title: /^Events · / },
   { name: 'access', path: '/access', heading: /^Access: Users$/, title: /^Access control · / },
   { name: 'api-tokens', path: '/access?tab=tokens', heading: /^Access: API tokens$/, title: /^Access control · / },

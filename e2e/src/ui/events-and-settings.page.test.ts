@@ -1,5 +1,5 @@
 /**
- * Tests the Events, Certificates and Settings pages, including the timeline and the audit log, in Chromium against a
+ * Tests the Events, Certificates and Settings pages, including the audit log, in Chromium against a
  * fake replica. The tests share one page and depend on their order.
  */
 import { readFileSync } from 'node:fs';
@@ -59,18 +59,6 @@ test.describe('events, audit log, certificates and settings', { tag: '@extended'
     await expect(eventRow(eventsPage, 'Join token')).toHaveCount(0);
     await page.getByRole('button', { name: 'Clear' }).click();
     await expect(eventRow(eventsPage, 'Join token').first()).toBeVisible();
-  });
-
-  test('shows the membership and leader history as a timeline and as tables', async ({ page }) => {
-    await goTo(page, '/events?tab=timeline');
-    await page.getByText('Show the timeline as tables').click();
-    await expect(page).toHaveURL(/tables=1/);
-    await page.reload();
-    await expect(page.getByRole('table', { name: 'Leader history' }).getByRole('row')).not.toHaveCount(1);
-    await expect(page.getByRole('table', { name: 'Membership changes' })).toContainText(
-      'quorate-2 was promoted to voter',
-    );
-    await expect(page.getByRole('region', { name: 'Membership and leadership' })).toContainText('4 membership changes');
   });
 
   test('shows an audit entry with its input and hash, and verifies the hash chain', async ({

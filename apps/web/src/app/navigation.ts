@@ -116,7 +116,6 @@ const GROUPS: readonly (readonly NavEntry[])[] = [
       icon: History,
       views: [
         projectView('/events', 'Events'),
-        { href: '/events?tab=timeline', label: 'Timeline' },
         projectView('/events?tab=audit', 'Audit log'),
         { href: '/alerts', label: 'Alerts' },
       ],

@@ -5,14 +5,13 @@ import { useSearchParams } from 'next/navigation';
 import type { PageContext } from '../../components/page-context';
 import { AuditPanel } from '../../features/audit/audit-panel';
 import { EventLogPanel } from '../../features/events/event-log-panel';
-import { TimelinePanel } from '../../features/events/timeline/timeline-panel';
 import { useProject } from '../../lib/project-context';
 import { Notice } from '../../ui/notice';
 import { AppFrame } from '../app-frame';
 
-const TABS = ['timeline', 'audit'] as const;
+const TABS = ['audit'] as const;
 
-/** The Events page, with tabs for the event log, the timeline and the audit log. */
+/** The Events page, with tabs for the event log and the audit log. */
 export const EventsRoute = () => (
   <AppFrame title="Events" description="What happened in the cluster, and who changed what.">
     {(page) => <EventsPage page={page} />}
@@ -26,7 +25,6 @@ const EventsPage = ({ page }: { readonly page: PageContext }) => {
   return (
     <>
       {tab === null && <EventLogPanel key={project} />}
-      {tab === 'timeline' && <TimelinePanel />}
       {tab === 'audit' &&
         (roleAllows(page.currentUser.role, 'operator') ? <AuditPanel /> : <AuditAccessNotice page={page} />)}
     </>

@@ -48,7 +48,6 @@ export const TABS: readonly PaletteLink[] = [
   ['Workers', '/jobs?tab=workers', 'jobs kinds'],
   ['Failed jobs', '/jobs?phase=failed', 'retry delete'],
   ['Jobs without a worker', '/jobs?stranded=1', 'stranded stuck cancel'],
-  ['Leader and membership timeline', '/events?tab=timeline', 'history elections'],
   ['Audit log', '/events?tab=audit', 'verify export who changed', 'operator'],
   ['Users', '/access', 'people roles reset password disable delete', 'admin'],
   ['API tokens', '/access?tab=tokens', 'revoke'],
