@@ -1,36 +1,16 @@
-/** Tests the Create VM page in Chromium against a fake replica, and runs the command that the page offers. */
+/** Tests the Create VM page in Chromium against a fake replica. */
 
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import path from 'node:path';
 import { expect, type Page } from '@playwright/test';
 import type { CreateVmInput } from '@quorate/core/api/vms';
-import { childEnv, executable } from '../harness/paths';
-import { runCommand } from '../harness/run-command';
 import { resetAndGoTo } from '../pages/all-pages';
 import { expectAccessibleAndResponsive } from '../pages/page-assertions';
-import { type TestReplica, test } from './testing/page-fixtures';
+import { test } from './testing/page-fixtures';
 
 const SSH_KEY = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAABAgMEBQYHCAkKCwwNDg8QERITFBUWFxgZGhscHR4f ada@laptop';
 
 const field = (page: Page, label: string) => page.getByLabel(label, { exact: true });
 const fact = (page: Page, name: string) =>
   page.getByRole('region', { name: 'Summary' }).locator(`dt:text-is("${name}") + dd`);
-
-/** Runs a script in a shell, in a directory that has the file `password.txt`. */
-const runInShell = async (replica: TestReplica, script: string, password: string) => {
-  const dir = await mkdtemp(path.join(tmpdir(), 'quorate-create-vm-'));
-  try {
-    await writeFile(path.join(dir, 'password.txt'), `${password}\n`);
-    const cli = `"${process.execPath}" "${executable('quorate')}" --endpoint ${replica.url}`;
-    const prelude = `cd "${dir}"; quorate() { ${cli} "$@" --no-wait; }`;
-    return await runCommand(['sh', '-c', `${prelude}\n${script}`], {
-      env: childEnv({ QUORATE_TOKEN: replica.apiToken }),
-    });
-  } finally {
-    await rm(dir, { recursive: true });
-  }
-};
 
 test.describe('the Create VM page', () => {
   const requests: CreateVmInput[] = [];
@@ -60,11 +40,7 @@ test.describe('the Create VM page', () => {
     cluster.hasSharedPool = true;
   });
 
-  test('offers a command that sends the same request as the form, without the password', async ({
-    page,
-    replica,
-    vmsPage,
-  }) => {
+  test('sends every part of the form in its request', async ({ page, vmsPage }) => {
     await resetAndGoTo(page, '/vms?new=1');
     await field(page, 'Name').fill('shop-1');
     await page.getByRole('radio', { name: 'Ubuntu' }).check();
@@ -91,18 +67,10 @@ test.describe('the Create VM page', () => {
     await field(page, 'Boot order').fill('cdrom,disk');
     const password = await field(page, 'Password').inputValue();
 
-    await vmsPage.press('Show command and manifest');
-    const command = await page.getByRole('group', { name: 'Command', exact: true }).locator('code').textContent();
-    await expect(page.getByRole('group', { name: 'Manifest' })).toContainText('password: !secret VM_PASSWORD');
-    await expect(page.getByRole('dialog')).not.toContainText(password);
-    await page.keyboard.press('Escape');
     await vmsPage.press('Create and start');
     await expect(page).toHaveURL(/name=shop-1/);
-    expect(await runInShell(replica, command ?? '', password)).toMatchObject({ code: 0 });
 
-    const [fromPage, fromCommand] = requests;
-    expect(fromCommand).toEqual(fromPage);
-    expect(fromPage).toMatchObject({
+    expect(requests[0]).toMatchObject({
       metadata: { labels: { app: 'web', env: 'prod' } },
       spec: {
         cpus: 2,

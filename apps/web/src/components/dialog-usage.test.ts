@@ -23,7 +23,6 @@ const BARE_DIALOGS = {
   'features/restore/restore-dialog.tsx': 'A wizard: review the plan, check again and confirm.',
   'features/session/two-factor-dialog.tsx': 'Shows a secret once.',
   'features/vms/backup-repositories-panel.tsx': 'Shows a secret.',
-  'features/vms/create-vm-equivalents-dialog.tsx': 'Shows a command and a manifest.',
   'features/vms/import-progress-step.tsx': 'Shows the progress of an import.',
 };
 

@@ -8,7 +8,7 @@ import { type CreateVmInput, vmKind } from '@quorate/core/api/vms';
 import { MAX_DISKS } from '@quorate/core/compute/vm';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { useQuery, useQueryClient } from '@tanstack/react-query';
-import { Plus, SquareTerminal } from 'lucide-react';
+import { Plus } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
 import { useFormContext } from 'react-hook-form';
 import { ComputeFailure } from '../../components/compute-components';
@@ -19,7 +19,6 @@ import { Form } from '../../components/form/form';
 import { NameField } from '../../components/form/form-dialog';
 import { validateLabelText } from '../../components/form/label-draft';
 import { useApiForm } from '../../components/form/use-api-form';
-import { createLazyDialog } from '../../components/lazy-dialog';
 import { NoUsableNodeNotice } from '../../components/no-usable-node-notice';
 import { usePageContext } from '../../components/page-context';
 import { useToFullName } from '../../components/project-components';
@@ -83,10 +82,6 @@ type FormProps = ProjectProps & {
   /** The suggested name avoids these local names. */
   readonly existingNames: readonly string[];
 };
-
-const equivalentsDialog = createLazyDialog(
-  async () => (await import('./create-vm-equivalents-dialog')).EquivalentsDialog,
-);
 
 /** The request lists the system disk first, and the form lists only the other disks. */
 const DISK_FIELDS = Array.from({ length: MAX_DISKS - 1 }, (_, index) => `disks.${index}.sizeGib` as const);
@@ -202,7 +197,6 @@ const CreateVmForm = (props: FormProps) => {
   const create = useCreateVm(props.onCreated);
   const qualify = useToFullName();
   const nodes = useNodes().data?.items;
-  const [shownInput, setShownInput] = useState<CreateVmInput | null>(null);
   const [isPolicyOpen, setIsPolicyOpen] = useState(false);
   const invalidReason = validateNics(draft.nics) ?? (draft.ha ? haProblem : null);
   const disabledReason =
@@ -249,19 +243,10 @@ const CreateVmForm = (props: FormProps) => {
         </div>
         <SummaryPanel disabledReason={disabledReason} mutation={create}>
           <CreateVmSummary draft={draft} image={image} project={project} haProblem={haProblem} />
-          <Button
-            size="small"
-            icon={SquareTerminal}
-            disabledReason={invalidReason}
-            onClick={() => void form.handleSubmit((input) => setShownInput(input))()}
-          >
-            Show command and manifest
-          </Button>
         </SummaryPanel>
       </Form>
       {/* The submit event of a dialog inside the form would also create the VM. */}
       {isPolicyOpen && <BackupPolicyDialog policy={null} onClose={() => setIsPolicyOpen(false)} />}
-      {shownInput && <equivalentsDialog.Component input={shownInput} onClose={() => setShownInput(null)} />}
     </>
   );
 };
