@@ -16,8 +16,7 @@ import { Skeleton } from '../../ui/skeleton';
 import { CaPanel } from './ca-panel';
 import { CertificateList } from './certificate-list';
 import { certificatesQuery } from './certificates-query';
-import { getExpiryTone, listDistinctCas, sortByExpiry, splitByHorizon } from './describe-expiry';
-import { ExpiryAxis } from './expiry-axis';
+import { getExpiryTone, listDistinctCas, sortByExpiry } from './describe-expiry';
 import { lazyAcmePanel, lazyRecoveryKitPanel, lazyRotationPanel } from './lazy-panels';
 
 /**
@@ -48,7 +47,6 @@ export const CertificatesPage = () => {
   const unresponsiveReplicas = replicas
     .filter((replica) => replica.certificates === null)
     .map(({ name, memberId }) => (name === '' ? memberId : name));
-  const horizon = splitByHorizon(certificates, nowMs);
   const expiringSoon = certificates.filter(
     (certificate) => getExpiryTone(certificate, Date.parse(certificate.notAfter) - nowMs) !== 'ok',
   );
@@ -105,15 +103,6 @@ export const CertificatesPage = () => {
           </Button>
         }
       >
-        <div className="flex flex-col gap-2 border-b border-line p-4">
-          <ExpiryAxis certificates={horizon.drawn} nowMs={nowMs} />
-          <p className="text-xs text-faint">
-            Each dot marks the expiration date of a certificate. The thick line before a dot is the automatic renewal
-            period. The vertical line marks today.
-            {horizon.laterCount > 0 &&
-              ` The chart omits ${formatPlural(horizon.laterCount, 'long-lived certificate')}, which you can find in the table.`}
-          </p>
-        </div>
         <CertificateList certificates={certificates} nowMs={nowMs} />
       </Panel>
     </>

@@ -7,7 +7,6 @@ import {
   getExpiryTone,
   listDistinctCas,
   sortByExpiry,
-  splitByHorizon,
 } from './describe-expiry';
 
 const HOUR = 3_600_000;
@@ -95,14 +94,6 @@ describe('the certificates of all replicas', () => {
 
   it('sorts certificates by expiration time and omits the cluster CA', () => {
     expect(sortByExpiry(replicas).map(({ replica, use }) => `${replica} ${use}`)).toEqual(['r2 server', 'r1 peer']);
-  });
-
-  it('draws certificates that expire within about a year, and counts the others', () => {
-    const certificates = [{ notAfter: '2027-01-01T00:00:00.000Z' }, { notAfter: '2036-01-01T00:00:00.000Z' }];
-    expect(splitByHorizon(certificates, Date.parse('2026-01-02T00:00:00.000Z'))).toEqual({
-      drawn: certificates.slice(0, 1),
-      laterCount: 1,
-    });
   });
 
   it('lists one CA with the replicas that responded', () => {

@@ -16,8 +16,6 @@ const HOUR_MS = 60 * MINUTE_MS;
 const DAY_MS = 24 * HOUR_MS;
 /** The warning for the cluster CA starts a year in advance, because a CA rotation has to be planned. */
 const CA_WARN_MS = 365 * DAY_MS;
-/** The timeline covers a little more than a year, which is the longest lifetime of a renewed certificate. */
-const HORIZON_MS = 400 * DAY_MS;
 
 /** The display name and the purpose of a type of certificate. */
 export type CertificateUsage = { readonly name: string; readonly purpose: string };
@@ -62,18 +60,6 @@ export const sortByExpiry = (replicas: ListCertificatesOutput['replicas']): read
         compareNatural(a.replica, b.replica) ||
         compareNatural(a.use, b.use),
     );
-
-/**
- * Returns the certificates that fit on the timeline, and the number that expire later. This leaves out the ten-year
- * certificates that are used only within a host.
- */
-export const splitByHorizon = <Item extends Pick<Certificate, 'notAfter'>>(
-  certificates: readonly Item[],
-  nowMs: number,
-): { readonly drawn: readonly Item[]; readonly laterCount: number } => {
-  const drawn = certificates.filter(({ notAfter }) => Date.parse(notAfter) - nowMs <= HORIZON_MS);
-  return { drawn, laterCount: certificates.length - drawn.length };
-};
 
 /** Lists the distinct cluster CAs, each with the replicas that have it. Normally, there is exactly one. */
 export const listDistinctCas = (

@@ -3,9 +3,8 @@ import { memberLabel } from '../../components/member-label';
 import { formatRoundTrip } from '../../lib/format';
 import { DataTable } from '../../ui/data-table';
 import { StatusLabel } from '../../ui/status-label';
-import { LINK_STATE_STYLES } from './draw-status';
+import { LINK_STATE_STYLES } from './describe-links';
 
-/** Lists the Raft links of the topology diagram as a table. */
 export const LinkTable = ({ status }: { readonly status: ClusterStatus }) => {
   const getName = (id: string): string => {
     const member = status.members.find((candidate) => candidate.id === id);

@@ -2,21 +2,16 @@
 
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { Suspense } from 'react';
-import { TopologyDrawing } from '../../components/topology/topology-drawing';
 import { formatShortId } from '../../lib/format';
-import { createLazyComponent, useDeferredRender } from '../../lib/lazy-component';
-import { navigate } from '../../lib/navigate';
+import { createLazyComponent } from '../../lib/lazy-component';
 import { CopyButton } from '../../ui/copy-button';
 import { Panel } from '../../ui/panel';
 import { StatusLabel } from '../../ui/status-label';
-import { describeDrawing, describeLinks, drawStatus } from './draw-status';
+import { describeLinks } from './describe-links';
 
 const linkTable = createLazyComponent(() => import('./link-table').then((file) => file.LinkTable));
 
-/** More replicas would overlap in the diagram. etcd recommends at most seven voters. */
-const MAX_DIAGRAM_REPLICAS = 9;
-
-/** Shows the replicas and their Raft links as a diagram, with a table as the text alternative. */
+/** Shows the Raft links between the replicas. */
 export const TopologyPanel = ({ status }: { readonly status: ClusterStatus }) => {
   const links = describeLinks(status);
   return (
@@ -31,35 +26,15 @@ export const TopologyPanel = ({ status }: { readonly status: ClusterStatus }) =>
         )
       }
     >
-      {status.members.length > MAX_DIAGRAM_REPLICAS ? (
-        <p className="text-soft">
-          The diagram is limited to {MAX_DIAGRAM_REPLICAS} replicas. The Replicas page lists all {status.members.length}
-          .
-        </p>
+      {status.links.length === 0 ? (
+        <p className="text-soft">There are no Raft links.</p>
       ) : (
-        <TopologyDrawing
-          {...drawStatus(status)}
-          label={describeDrawing(status)}
-          onNode={(id) => navigate(`/replicas?id=${id}`)}
-        />
+        <Suspense>
+          <linkTable.Component status={status} />
+        </Suspense>
       )}
-      {status.links.length > 0 && <LinkDetails status={status} />}
       <ClusterFacts status={status} />
     </Panel>
-  );
-};
-
-const LinkDetails = ({ status }: { readonly status: ClusterStatus }) => {
-  const isShown = useDeferredRender(linkTable);
-  return (
-    <details className="group mt-3 -mb-1">
-      <summary className="w-fit rounded-sm text-xs text-soft underline-offset-4 select-none hover:underline">
-        Show links as a table
-      </summary>
-      <div className="mt-2 rounded-lg border border-line">
-        <Suspense>{isShown && <linkTable.Component status={status} />}</Suspense>
-      </div>
-    </details>
   );
 };
 
