@@ -154,6 +154,7 @@ const DIALOGS: readonly DialogSpec[] = [
     button: 'Plan upgrade',
     expectedText: 'a cluster backup will be created and verified first',
   },
+  { name: 'upload-certificate', path: '/certificates', button: 'Upload certificate', expectedText: 'Private key' },
   { name: 'acme', path: '/certificates', button: 'Set up ACME', expectedText: 'Domain names' },
   { name: 'ca-rotation', path: '/certificates', button: /^Rotate CA/, expectedText: /Type/ },
 ];

@@ -63,7 +63,8 @@ export const describeCertificate = (
   };
 };
 
-const extractCommonName = (name: string): string => /(?:^|\n)CN=(.*)/.exec(name)?.[1] ?? name.replaceAll('\n', ', ');
+/** Node.js reports an empty subject as undefined. */
+const extractCommonName = (name = ''): string => /(?:^|\n)CN=(.*)/.exec(name)?.[1] ?? name.replaceAll('\n', ', ');
 
 const toCertificate = (pem: string | null): X509Certificate | null => {
   try {

@@ -1,8 +1,9 @@
-// Implements `quorate certificate`, which lists the TLS certificates of all replicas and manages the ACME one.
+// Implements `quorate certificate`, which lists the TLS certificates of all replicas and manages the dashboard's.
 
 import { ListCertificatesOutputSchema } from '@quorate/core/api/certificates';
 import { formatCertificates } from '../view/certificates';
 import { acmeCommand } from './certificate-acme';
+import { uploadedCertificateCommands } from './certificate-upload';
 import { defineCommandGroup } from './command';
 import { defineListCommand, WATCH_OPTION } from './declared-commands';
 
@@ -20,6 +21,6 @@ const certificateListCommand = defineListCommand({
 
 export const certificateCommand = defineCommandGroup(
   'certificate',
-  'Inspect TLS certificates, and order one with ACME.',
-  [certificateListCommand, acmeCommand],
+  'Inspect TLS certificates, upload one, or order one with ACME.',
+  [certificateListCommand, ...uploadedCertificateCommands, acmeCommand],
 );

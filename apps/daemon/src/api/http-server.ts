@@ -80,8 +80,11 @@ export type PublicServerDeps = {
 
 /** Creates the public listener. Call `listen` to start it. */
 export const createPublicServer = async (deps: PublicServerDeps): Promise<TcpServer> => {
-  const options = toSelectionOptions(deps.selectCertificate ?? (() => null));
-  const tls = deps.certificate && { certificate: deps.certificate, minVersion: 'TLSv1.2' as const, options };
+  const tls = deps.certificate && {
+    certificate: deps.certificate,
+    minVersion: 'TLSv1.2' as const,
+    options: toSelectionOptions(deps.selectCertificate ?? (() => null), deps.certificate().certPem),
+  };
   const { logger, behindProxy, proxies, stopping } = deps;
   const app = createApp({
     logger,

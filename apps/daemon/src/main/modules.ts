@@ -157,6 +157,7 @@ export const startModules = (
     snapshots: backup.snapshots,
   });
   const cluster = startClusterModule(context, modules.cluster, {
+    parsing,
     host,
     isStopping,
     queue,

@@ -10,6 +10,7 @@ import { silentLogger } from '@quorate/kit/logger';
 import { createClusterCa } from '@quorate/pki/ca';
 import { createLeaf } from '@quorate/pki/leaf';
 import { pinnedTlsOptions } from '@quorate/pki/pinned-tls';
+import { openssl } from '@quorate/pki/testing/openssl';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { createPublicServer } from '../api/http-server';
 import { loadPublicTls } from '../modules/cluster/certificates/public-tls';
@@ -97,29 +98,32 @@ it('serves the cluster certificate until custom files exist, then reloads each n
   expect([...statuses]).toEqual([200]);
 });
 
-it('presents the ACME certificate for its names, except to clients that pin the cluster CA', async () => {
-  const own = await createKeyPair('cluster');
-  const acme = await createKeyPair('acme');
-  const acmeContext = createSecureContext({ cert: acme.certPem, key: acme.keyPem });
-  const server = await createPublicServer({
-    services: () => null,
-    logger: silentLogger,
-    certificate: () => own,
-    selectCertificate: (name) => (name === 'quorate.example.net' ? acmeContext : null),
-    dashboardDir: null,
-    behindProxy: false,
-  });
-  cleanups.push(server.close);
-  const { url } = await server.listen({ host: '127.0.33.2', port: 0 });
-  const { ALPNProtocols } = pinnedTlsOptions('');
-  const servername = 'quorate.example.net';
-  const clients = [
-    { servername },
-    { servername, maxVersion: 'TLSv1.2' as const, ALPNProtocols: ['h2', 'http/1.1'] },
-    { servername, ALPNProtocols },
-    { servername: 'other.example.net' },
-    {},
-  ];
-  const responses = await Promise.all(clients.map((options) => connect(url, options)));
-  expect(responses.map(({ name }) => name)).toEqual(['acme', 'acme', 'cluster', 'cluster', 'cluster']);
-});
+it.each(['ec -pkeyopt ec_paramgen_curve:P-256', 'rsa:2048'])(
+  'presents a shared certificate (%s) for its names, except to clients that pin the cluster CA',
+  async (keyType) => {
+    const own = await createKeyPair('cluster');
+    const pem = await openssl(`req -x509 -nodes -subj /CN=acme -keyout - -newkey ${keyType}`.split(' '), {});
+    const acmeContext = createSecureContext({ cert: pem, key: pem });
+    const server = await createPublicServer({
+      services: () => null,
+      logger: silentLogger,
+      certificate: () => own,
+      selectCertificate: (name) => (name === 'quorate.example.net' ? acmeContext : null),
+      dashboardDir: null,
+      behindProxy: false,
+    });
+    cleanups.push(server.close);
+    const { url } = await server.listen({ host: '127.0.33.2', port: 0 });
+    const { ALPNProtocols } = pinnedTlsOptions('');
+    const servername = 'quorate.example.net';
+    const clients = [
+      { servername },
+      { servername, maxVersion: 'TLSv1.2' as const, ALPNProtocols: ['h2', 'http/1.1'] },
+      { servername, ALPNProtocols },
+      { servername: 'other.example.net' },
+      {},
+    ];
+    const responses = await Promise.all(clients.map((options) => connect(url, options)));
+    expect(responses.map(({ name }) => name)).toEqual(['acme', 'acme', 'cluster', 'cluster', 'cluster']);
+  },
+);

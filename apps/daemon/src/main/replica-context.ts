@@ -19,7 +19,7 @@ import {
 import { createBackupMonitor, createCorruptSnapshotCache } from '../modules/backup/snapshots/backup-monitor';
 import { createSnapshotAccess } from '../modules/backup/snapshots/context';
 import { type BackupMemory, createReplicaBackupPolicy } from '../modules/backup/snapshots/effective-policy';
-import { loadServedCertificate } from '../modules/cluster/certificates/acme/served-certificate';
+import { loadServedCertificate, type ServedCertificate } from '../modules/cluster/certificates/acme/served-certificate';
 import { createKeyring, type Keyring } from '../modules/cluster/certificates/keyring';
 import type { PublicTls } from '../modules/cluster/certificates/public-tls';
 import { createRevocations } from '../modules/cluster/certificates/revocations';
@@ -359,7 +359,7 @@ const getLimits = ({ membership, etcd }: RunOptions['config']) => ({
 
 /** Returns the facts about keys and certificates that the health checks evaluate. */
 const getKeyFacts = (
-  keyring: Pick<Keyring, 'ca' | 'certificates' | 'clusterKey'>,
+  keyring: Pick<Keyring, 'ca' | 'certificates' | 'clusterKey'> & { readonly acmeCertificate: ServedCertificate },
   publicTls: ReplicaContextDeps['publicTls'],
 ) => ({
   clusterId: keyring.ca().clusterId,
@@ -368,6 +368,7 @@ const getKeyFacts = (
   certificates: [
     ...keyring.certificates().map((certificate) => ({ isRenewed: true, ...certificate })),
     ...publicTls.certificates(),
+    ...keyring.acmeCertificate.listUploaded(),
   ],
   tlsFilesProblem: publicTls.problem(),
   hasCaKey: keyring.ca().keyPem !== null,

@@ -11,6 +11,7 @@ import { VM_FORMS } from './vm-forms';
 /** The forms that other drills submit, by drill. Each form has a piece of the drill's code that submits it. */
 const OTHER_DRILLS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   backups: { 'backups/ImportSnapshotDialog': "name: 'Import'", 'backups/PolicyForm': 'save.click(' },
+  'certificate-upload': { 'certificates/UploadCertificateDialog': 'Upload certificate' },
   dashboard: {
     'join-tokens/AddReplicaDialog': 'createToken(',
     'recovery-kit/RecoveryKitDialog': 'Create and download',

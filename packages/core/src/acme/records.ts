@@ -47,6 +47,11 @@ export const AcmeStateRecordSchema = z.object({
 });
 export type AcmeStateRecord = z.infer<typeof AcmeStateRecordSchema>;
 
+/** A certificate that an administrator has uploaded instead of using ACME. `ciphertext` holds the private key. */
+// @stored etcd/acme/uploaded
+export const UploadedRecordSchema = z.object({ v: z.literal(1), certPem: z.string(), ciphertext: z.string() });
+export type UploadedRecord = z.infer<typeof UploadedRecordSchema>;
+
 export const EMPTY_ACME_STATE: AcmeStateRecord = {
   v: 1,
   account: null,

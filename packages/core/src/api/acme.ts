@@ -6,7 +6,7 @@ import { z } from 'zod';
 import { CertificateSchema } from './certificates';
 
 export const DEFAULT_ACME_DIRECTORY = 'https://acme-v02.api.letsencrypt.org/directory';
-/** The cluster has one ACME certificate. This is its name in manifests and in the audit log. */
+/** The cluster has one ACME or uploaded certificate. This is its name in manifests and in the audit log. */
 export const ACME_CERTIFICATE_NAME = 'dashboard';
 /** The DNS plugins that the certbot project maintains and that both Debian 12 and Debian 13 contain. */
 export const DNS_PROVIDERS = ['cloudflare', 'rfc2136', 'route53'] as const;

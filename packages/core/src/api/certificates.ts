@@ -1,4 +1,4 @@
-/** API schemas for listing the certificates of all reachable replicas. Listing them never reads a private key. */
+/** API schemas for listing the certificates of the replicas, and for uploading one. No response has a private key. */
 import { z } from 'zod';
 import { MemberIdSchema } from '../cluster/member';
 
@@ -14,6 +14,7 @@ export const CERTIFICATE_USES = [
   'client',
   'public',
   'acme',
+  'uploaded',
 ] as const;
 
 export const CertificateSchema = z.object({
@@ -49,3 +50,20 @@ export const ListCertificatesOutputSchema = z.object({
   now: z.string(),
 });
 export type ListCertificatesOutput = z.infer<typeof ListCertificatesOutputSchema>;
+
+export const CERTIFICATE_FILE_MAX_BYTES = 48 * 1_024;
+
+export const CertificateUploadSchema = z.strictObject({
+  files: z
+    .array(z.base64().max((CERTIFICATE_FILE_MAX_BYTES / 3) * 4, 'must have at most 48 KiB each'))
+    .min(1)
+    .max(4)
+    .meta({ secret: true })
+    .describe('A PKCS#12 file, or PEM files with the certificate, its chain and its key. Each file is in Base64.'),
+  password: z.string().max(1_024).optional().describe('Password of the PKCS#12 file or the key. It is not stored.'),
+});
+export type CertificateUpload = z.infer<typeof CertificateUploadSchema>;
+
+/** `certificate` is null if none is uploaded. */
+export const UploadedCertificateSchema = z.object({ certificate: CertificateSchema.nullable() });
+export type UploadedCertificate = z.infer<typeof UploadedCertificateSchema>;

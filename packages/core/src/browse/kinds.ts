@@ -73,6 +73,10 @@ const KINDS = {
     category: 'status',
     secrets: ['account.ciphertext', 'certificate.ciphertext'],
   },
+  'acme/uploaded': {
+    rejection: 'must be validated again; use "quorate certificate upload" instead',
+    secrets: ['ciphertext'],
+  },
   'acme/lock': { category: 'internal', restored: 'deleted' },
   upgrade: { restored: 'deleted' },
   'upgrade-package': { restored: 'deleted' },

@@ -2,6 +2,7 @@
  * The error codes for etcd, backups, certificates, joins, membership, recovery and restore. `codes.ts` merges them into
  * the full error table.
  */
+import { certificateErrors } from './certificate-codes';
 import type { ErrorDefinition } from './error-definition';
 import { joinErrors } from './join-codes';
 
@@ -192,31 +193,7 @@ export const clusterErrors = {
     exit: 75,
     remedy: 'This replica does not have the CA key yet. Send the request to a voter.',
   },
-  ACME_CLIENT_MISSING: {
-    http: 409,
-    trpc: 'CONFLICT',
-    exit: 69,
-    remedy: 'Install certbot and the plugin for your DNS provider on every replica. No restart is required.',
-  },
-  ACME_PORT_UNAVAILABLE: {
-    http: 409,
-    trpc: 'CONFLICT',
-    exit: 69,
-    remedy: 'Stop the program or load balancer that uses the port, change listeners.public.acme_port, or use DNS-01.',
-  },
-  ACME_ORDER_FAILED: {
-    http: 409,
-    trpc: 'CONFLICT',
-    exit: 69,
-    remedy:
-      'Quorate retries automatically. After you fix the cause, run "quorate certificate acme renew" to retry now.',
-  },
-  CERT_INVALID: {
-    http: 500,
-    trpc: 'INTERNAL_SERVER_ERROR',
-    exit: 78,
-    remedy: 'Delete the invalid certificate file and restart quorated, which issues a new certificate.',
-  },
+  ...certificateErrors,
   CLUSTER_KEY_DIVERGED: {
     http: 500,
     trpc: 'INTERNAL_SERVER_ERROR',

@@ -65,7 +65,11 @@ export type HealthView = {
     | { readonly state: 'moved'; readonly from: string; readonly to: string }
     | { readonly state: 'refused'; readonly url: string; readonly reason: string };
   /** This replica's certificates. `isRenewed` is true for those that Quorate renews automatically. */
-  readonly certificates: readonly { readonly file: string; readonly notAfterMs: number; readonly isRenewed: boolean }[];
+  readonly certificates: readonly {
+    readonly file: string | null;
+    readonly notAfterMs: number;
+    readonly isRenewed: boolean;
+  }[];
   /** The reason why the custom TLS files cannot be used, or null if they work or none are configured. */
   readonly tlsFilesProblem: string | null;
   /** Null until this replica has read the ACME records. */

@@ -25,7 +25,8 @@ export type TimeFacts = {
   };
   CERTIFICATE_EXPIRING: {
     readonly name: string;
-    readonly file: string;
+    /** Null for the uploaded certificate, which all replicas share. */
+    readonly file: string | null;
     readonly leftMs: number;
     readonly notAfter: string;
     /** False for a custom certificate of the public listener, which Quorate does not renew. */
@@ -90,11 +91,17 @@ export const timeMessages = {
     impact: isRenewed
       ? 'The other replicas reject new connections that use an expired certificate. Existing connections keep working.'
       : 'Browsers and API clients cannot connect to the public listener of this replica while its certificate is expired.',
-    evidence: `${file} is valid until ${formatTime(notAfter)}${leftMs > 0 ? ` (${pluralize(Math.floor(leftMs / DAY_MS), 'day')} left)` : ''}`,
+    evidence: `${file ?? 'the certificate'} is valid until ${formatTime(notAfter)}${leftMs > 0 ? ` (${pluralize(Math.floor(leftMs / DAY_MS), 'day')} left)` : ''}`,
     remedy: isRenewed
       ? 'Quorate retries the renewal every hour and whenever the system clock changes. No restart is needed. If the problem persists, check that this replica has the CA key, and search its log for certificate renewal errors.'
       : 'Replace the files set in listeners.public.cert_file and key_file with a new certificate and key. They are reloaded within a minute, without a restart.',
     subject: name,
+    ...(file === null && {
+      title: `The uploaded certificate ${leftMs <= 0 ? 'has expired' : 'expires soon'}.`,
+      impact: 'Browsers and API clients reject an expired certificate.',
+      remedy: 'Upload a new certificate on the Certificates page, or with "quorate certificate upload".',
+      subject: null,
+    }),
   }),
   ACME_ORDER_FAILING: ({ replica, reason, expiry }) => ({
     severity: expiry !== null && expiry.leftMs < CERTIFICATE_CRITICAL_MS ? 'critical' : 'warning',
@@ -110,7 +117,7 @@ export const timeMessages = {
   }),
   ACME_REPLICA_FAILING: ({ name, problems }) => ({
     severity: 'warning',
-    title: `${name} cannot order, validate or load the ACME certificate.`,
+    title: `${name} cannot order, validate or load the dashboard's certificate.`,
     impact: 'Renewals can fail, or this replica can present an outdated certificate.',
     evidence: problems.map(({ message }) => message).join('; '),
     remedy: problems.map(({ hint }) => hint).join(' '),

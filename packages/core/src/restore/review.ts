@@ -31,6 +31,7 @@ export const CHANGE_KINDS = [
   'backup-policy',
   'alert-channel',
   'acme-settings',
+  'uploaded-certificate',
   'vm',
 ] as const;
 export const ChangeKindSchema = z.enum(CHANGE_KINDS);

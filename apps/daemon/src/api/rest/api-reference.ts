@@ -285,6 +285,7 @@ const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
   'vms.setCloudInit': '{"useSavedKeys":true}',
   'site.restore': '{"lostNodes":["node-1"],"confirm":"restore-site"}',
   'sshKeys.create': `{"name":"laptop","publicKey":"ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI${'A'.repeat(43)}"}`,
+  'uploadedCertificate.set': '{"files":["MIIEAAIBAzCC"],"password":"…"}',
   'acme.set': '{"domains":["quorate.example.net"],"acceptTerms":true}',
   'browse.reveal': '{"path":"schedules/nightly"}',
   'recordRestore.plan': '{"prefix":"schedules/"}',

@@ -22,6 +22,15 @@ export const fakeAcme = (record: <T>(name: string, args: unknown[], result: T) =
   };
 };
 
+/** Creates a fake that only logs the calls. The drill `certificate-upload` tests the dashboard with real files. */
+export const fakeUploadedCertificate = (
+  record: Parameters<typeof fakeAcme>[0],
+): ApiServices['uploadedCertificate'] => ({
+  get: async () => ({ certificate: null }),
+  set: async (input) => record('uploadCertificate', [input], { certificate: null }),
+  delete: async () => record('deleteCertificate', [], { certificate: null }),
+});
+
 const order = (settings: AcmeSettings): AcmeStatus => {
   const inDays = (days: number): string => new Date(Date.now() + days * DAY_MS).toISOString();
   const invalid = settings.domains.find((domain) => domain.endsWith('.invalid'));

@@ -2,7 +2,7 @@
 import type { CaRotationStatus } from '@quorate/core/api/ca-rotation';
 import type { KeyRotationStatus } from '@quorate/core/api/key-rotation';
 import type { ApiServices } from '../../platform/rpc/services';
-import { fakeAcme } from './fake-acme';
+import { fakeAcme, fakeUploadedCertificate } from './fake-acme';
 
 /** Builds the status of a CA rotation. By default, the rotation is waiting for the unreachable replica n3. */
 export const caRotation = (overrides: Partial<CaRotationStatus> = {}): CaRotationStatus => ({
@@ -59,11 +59,12 @@ const fakeClusterKey = (record: <T>(name: string, args: unknown[], result: T) =>
     record('keyRotationStart', [actor.name], { rotation: keyRotation({ phase: 'distribute', now: 'waiting for n1' }) }),
 });
 
-/** Creates the fake `acme`, `ca` and `clusterKey` services. `record` logs a call and returns its result. */
+/** Creates the fake services for certificates and keys. `record` logs a call and returns its result. */
 export const fakeKeys = (
   record: <T>(name: string, args: unknown[], result: T) => T,
-): Pick<ApiServices, 'acme' | 'ca' | 'clusterKey'> => ({
+): Pick<ApiServices, 'acme' | 'ca' | 'clusterKey' | 'uploadedCertificate'> => ({
   acme: fakeAcme(record),
+  uploadedCertificate: fakeUploadedCertificate(record),
   ca: fakeCa(record),
   clusterKey: fakeClusterKey(record),
 });

@@ -5,9 +5,11 @@ import { databaseFilePath, readEtcdData } from '@quorate/etcd/etcd-data';
 import { memoizeByFile } from '@quorate/kit/file-stamp';
 import type { AuditLog } from '../../platform/audit/audit-log';
 import type { ContextOf } from '../../platform/context';
+import type { Parsing } from '../../platform/parsing/service';
 import type { JobsModule } from '../jobs/module';
 import type { AddressesService } from './addresses/service';
 import { createAlertsService } from './alerts/service';
+import { createUploadService } from './certificates/acme/upload';
 import { createCertificatesService } from './certificates/service';
 import { createCorruptionService } from './corruption/service';
 import { defineCompactJob } from './database/jobs/maintenance-compact';
@@ -208,6 +210,7 @@ type StartDeps = Pick<ClusterDeps, 'host' | 'isStopping'> &
     readonly upgradeSnapshots: Parameters<ClusterModule['upgrades']['start']>[0];
     /** Returns the Prometheus metrics of higher modules. */
     readonly moduleMetrics: () => Promise<string>;
+    readonly parsing: Parsing;
     readonly listHostedVms: HostChecksDeps['listHostedVms'];
     readonly storageGuards: HostChecksDeps['storageGuards'];
   };
@@ -242,6 +245,7 @@ export const startClusterModule = (context: ClusterContext, cluster: ClusterModu
       alerts: cluster.alerts,
       ca: certs.ca,
       certificates: certs,
+      uploadedCertificate: createUploadService(context, deps.parsing),
       cluster: {
         ...membership,
         ...createClusterView(observer),

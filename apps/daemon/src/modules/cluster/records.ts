@@ -9,7 +9,7 @@ import { RejoinRecordSchema } from '@quorate/core/join/rejoin';
 import { SuspensionRecordSchema } from '@quorate/core/suspension/lineage';
 import { createDecoder, type RecordDecoders } from '../../platform/store/record-decoders';
 import { channelCodec } from './alerts/store';
-import { acmeSettingsCodec, acmeStateCodec } from './certificates/acme/store';
+import { acmeSettingsCodec, acmeStateCodec, uploadedCodec } from './certificates/acme/store';
 import { CaRecordSchema } from './certificates/ca-store';
 import { ClusterKeyRecordSchema } from './certificates/cluster-key-store';
 import { RecoveryKitRecordSchema } from './certificates/recovery-kit-store';
@@ -28,6 +28,7 @@ export const clusterRecords = {
   'recovery-kit': createDecoder(RecoveryKitRecordSchema),
   'acme/settings': acmeSettingsCodec.decode,
   'acme/state': acmeStateCodec.decode,
+  'acme/uploaded': uploadedCodec.decode,
   upgrade: createDecoder(UpgradeSchema),
   'upgrade-package': createDecoder(UploadedPackageSchema),
   'settings/cluster': createDecoder(SettingsRecordSchema),

@@ -1,5 +1,5 @@
 import { alertsRouter } from './alerts/router';
-import { acmeRouter } from './certificates/acme/router';
+import { acmeRouter, uploadedCertificateRouter } from './certificates/acme/router';
 import { caRouter, certificatesRouter } from './certificates/ca-router';
 import { clusterKeyRouter } from './certificates/cluster-key-router';
 import { recoveryKitRouter } from './certificates/recovery-kit-router';
@@ -29,6 +29,7 @@ export const clusterRoutes = {
   joinTokens: joinTokensRouter,
   certificates: certificatesRouter,
   acme: acmeRouter,
+  uploadedCertificate: uploadedCertificateRouter,
   ca: caRouter,
   clusterKey: clusterKeyRouter,
   upgrade: upgradeRouter,

@@ -62,10 +62,11 @@ export const keys = {
   clusterKey: `${ROOT}/cluster-key`,
   /** When the latest recovery kit was created and which keys it covers. The kit's contents are never stored. */
   recoveryKit: `${ROOT}/recovery-kit`,
-  /** The prefix of the records of the ACME certificate. Every replica watches it. */
+  /** The prefix of the records of the ACME or uploaded certificate. Every replica watches it. */
   acme: `${ROOT}/acme/`,
   acmeSettings: `${ROOT}/acme/settings`,
   acmeState: `${ROOT}/acme/state`,
+  acmeUploaded: `${ROOT}/acme/uploaded`,
   acmeLock: `${ROOT}/acme/lock`,
   /** The space used by the user-facing key-value store. */
   kvUsage: `${ROOT}/kv/usage`,

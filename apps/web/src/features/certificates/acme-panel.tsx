@@ -87,9 +87,16 @@ export const AcmePanel = () => {
 
 const Actions = ({ status, onOpen }: { readonly status: AcmeStatus; readonly onOpen: (dialog: string) => void }) => {
   const disabledReason = usePageContext().disabledReasonFor('admin');
+  const uploaded = useQuery(useTRPC().uploadedCertificate.get.queryOptions()).data?.certificate;
+  const uploadedReason = uploaded ? 'Delete the uploaded certificate first.' : null;
   if (status.settings === null)
     return (
-      <Button size="small" icon={ShieldCheck} disabledReason={disabledReason} onClick={() => onOpen('edit')}>
+      <Button
+        size="small"
+        icon={ShieldCheck}
+        disabledReason={disabledReason ?? uploadedReason}
+        onClick={() => onOpen('edit')}
+      >
         Set up ACME
       </Button>
     );

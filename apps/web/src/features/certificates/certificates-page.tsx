@@ -17,11 +17,11 @@ import { CaPanel } from './ca-panel';
 import { CertificateList } from './certificate-list';
 import { certificatesQuery } from './certificates-query';
 import { getExpiryTone, listDistinctCas, sortByExpiry } from './describe-expiry';
-import { lazyAcmePanel, lazyRecoveryKitPanel, lazyRotationPanel } from './lazy-panels';
+import { lazyAcmePanel, lazyRecoveryKitPanel, lazyRotationPanel, lazyUploadPanel } from './lazy-panels';
 
 /**
- * The Certificates page. Shows the cluster CA, the ACME certificate, the recovery kit, the CA and key rotations, and
- * the time until each replica's certificates expire.
+ * The Certificates page. Shows the cluster CA, the ACME or uploaded certificate, the recovery kit, the CA and key
+ * rotations, and the time until each replica's certificates expire.
  */
 export const CertificatesPage = () => {
   const { status } = usePageContext();
@@ -86,6 +86,7 @@ export const CertificatesPage = () => {
       />
       <Suspense fallback={<Skeleton className="h-40" />}>
         <lazyAcmePanel.Component />
+        <lazyUploadPanel.Component />
         <lazyRecoveryKitPanel.Component />
         <lazyRotationPanel.Component />
       </Suspense>

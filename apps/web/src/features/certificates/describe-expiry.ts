@@ -41,6 +41,10 @@ export const CERTIFICATE_USAGES = {
   client: { name: 'Client', purpose: 'Authenticates quorated to the local etcd member.' },
   public: { name: 'Public listener', purpose: 'Custom certificate presented to browsers and API clients.' },
   acme: { name: 'ACME', purpose: 'Presented to browsers and API clients that connect to one of its domain names.' },
+  uploaded: {
+    name: 'Uploaded',
+    purpose: 'Presented to browsers and API clients that connect to one of its DNS names.',
+  },
 } as const satisfies Record<Certificate['use'], CertificateUsage>;
 
 /** A certificate with the name of the replica that reported it. */
@@ -121,6 +125,7 @@ export const getExpiryAdvice = (
       ? 'The cluster CA is valid for ten years and is not renewed automatically. No action is required now.'
       : 'Rotate the cluster CA now. When it expires, the replicas stop trusting each other and all certificates must be reissued.';
   if (certificate.use === 'acme') return 'The ACME certificate section of this page shows the state of the renewal.';
+  if (certificate.use === 'uploaded') return 'Renew this certificate with its issuer, and upload the new one.';
   if (!certificate.isRenewed)
     return tone === 'ok'
       ? 'Renew this certificate with its issuer. Quorate reloads the certificate file within a minute, without a restart.'

@@ -3,6 +3,7 @@
 import { createLazyComponent } from '../../lib/lazy-component';
 
 export const lazyAcmePanel = createLazyComponent(() => import('./acme-panel').then((file) => file.AcmePanel));
+export const lazyUploadPanel = createLazyComponent(() => import('./upload-panel').then((file) => file.UploadPanel));
 export const lazyRecoveryKitPanel = createLazyComponent(() =>
   import('./recovery-kit-panel').then((file) => file.RecoveryKitPanel),
 );

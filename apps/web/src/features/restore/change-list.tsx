@@ -43,6 +43,7 @@ const KIND_LABELS = {
   'backup-policy': 'Backup policy of the',
   'alert-channel': 'Alert channel',
   'acme-settings': 'ACME settings',
+  'uploaded-certificate': 'Uploaded certificate',
   vm: 'VM',
 } as const satisfies Record<RestoreChange['kind'], string>;
 

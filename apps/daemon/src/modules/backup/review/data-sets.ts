@@ -25,6 +25,7 @@ const SINGLE_KINDS: readonly StoredKind[] = [
   'access/admins',
   'access/setup',
   'acme/settings',
+  'acme/uploaded',
   'backups/policy',
   'restore-review/gap',
   'restore-review/state',

@@ -103,6 +103,7 @@ export const describeResources = (data: DataSets): RecordChange[] => [
   ...describeFieldNames(data, 'backups/policy', 'backup-policy'),
   ...describeFieldNames(data, 'alerts/channels', 'alert-channel'),
   ...describeFieldNames(data, 'acme/settings', 'acme-settings'),
+  ...describeFieldNames(data, 'acme/uploaded', 'uploaded-certificate'),
 ];
 
 /** Combines the differences of one record. */

@@ -136,6 +136,7 @@ const RECORDS_WITH_SECRETS: Record<string, (secret: (context: string) => string)
     ciphertext: secret('acme/settings'),
     updatedBy: 'ada',
   }),
+  [keys.acmeUploaded]: (secret) => ({ v: 1, certPem: 'c', ciphertext: secret('acme/key') }),
   [keys.acmeState]: (secret) => ({
     v: 1,
     account: { thumbprint: 't', ciphertext: secret('acme/account') },

@@ -17,7 +17,7 @@ import { payloadContext } from '../../jobs/store/payload-vault';
 import { channelContext } from '../alerts/channels';
 import { CHANNELS, channelCodec } from '../alerts/store';
 import { settingsCodec } from '../settings/store';
-import { ACME_CONTEXTS, acmeSettingsCodec, acmeStateCodec } from './acme/store';
+import { ACME_CONTEXTS, acmeSettingsCodec, acmeStateCodec, uploadedCodec } from './acme/store';
 
 /** Returns the secret encrypted with the new key, or the same text if the secret is to be left as it is. */
 export type Reencrypt = (ciphertext: string, context: string) => string;
@@ -92,6 +92,10 @@ export const SECRET_KINDS: readonly SecretKind[] = [
       certificate: certificate && { ...certificate, ciphertext: reencrypt(certificate.ciphertext, ACME_CONTEXTS.key) },
     };
   }),
+  defineKind(keys.acmeUploaded, uploadedCodec, (record, reencrypt) => ({
+    ...record,
+    ciphertext: reencrypt(record.ciphertext, ACME_CONTEXTS.key),
+  })),
   defineKind(keys.clusterSettings, settingsCodec, (record, reencrypt) => ({
     ...record,
     secrets: Object.fromEntries(

@@ -94,7 +94,11 @@ export type ClusterFacts = {
   readonly modeIgnored: boolean;
   readonly ca: HealthView['ca'];
   readonly address: HealthView['address'];
-  readonly certificates: readonly { readonly file: string; readonly notAfter: Date; readonly isRenewed: boolean }[];
+  readonly certificates: readonly {
+    readonly file: string | null;
+    readonly notAfter: Date;
+    readonly isRenewed: boolean;
+  }[];
   /** The reason why the operator's TLS files cannot be used, or null if they are usable or not configured. */
   readonly tlsFilesProblem: string | null;
   readonly acme?: HealthView['acme'];

@@ -8,7 +8,7 @@ import { watchForWakeUps } from '../../../../platform/store/wake-watch';
 import type { AcmeClient } from './certbot';
 import { createChallengeListener } from './challenge-listener';
 import { isOrderDue, type OrderContext, orderIfDue } from './order';
-import { describeAcmeCertificate, type ServedCertificate } from './served-certificate';
+import { describeSharedCertificate, type ServedCertificate } from './served-certificate';
 import type { AcmeStore, StoredAcme } from './store';
 
 export type AcmeLoopsContext = OrderContext &
@@ -39,7 +39,7 @@ export const createAcmeLoops = (
     const { failure = null, certificate = null } = stored?.state ?? {};
     acmeCertificate.setHealth({
       failure,
-      notAfter: failure && (describeAcmeCertificate(certificate?.certPem ?? null)?.notAfter ?? null),
+      notAfter: failure && (describeSharedCertificate(certificate, 'acme')?.notAfter ?? null),
       problems: [...problems.values()].map(({ message, hint }) => ({ message, hint })),
     });
   };
@@ -49,17 +49,19 @@ export const createAcmeLoops = (
       problems.delete(task);
     } catch (error) {
       signal.throwIfAborted();
-      if (!problems.has(task)) logger.warn({ err: error }, 'this replica cannot use ACME');
+      if (!problems.has(task)) logger.warn({ err: error }, 'this replica cannot order or load the shared certificate');
       problems.set(task, toAppError(error));
     }
   };
 
   const applyRecords = async (): Promise<void> => {
     stored = await store.readLocal(signal);
-    const { config, isUnreadable, state } = stored;
+    const { config, isUnreadable, state, uploaded } = stored;
     await attempt('listener', () => (config && !config.settings.dns ? listener.open() : listener.close()));
     await attempt('records', async () => {
-      await acmeCertificate.replace(state.certificate);
+      if (uploaded === 'unreadable') throw unreadableUploadError();
+      const pair = uploaded ?? state.certificate;
+      await acmeCertificate.replace(pair && { ...pair, use: uploaded ? 'uploaded' : 'acme' });
       if (isUnreadable) throw unreadableSettingsError();
     });
     publishHealth();
@@ -103,4 +105,10 @@ const unreadableSettingsError = (): AppError =>
   new AppError('RECORD_UNREADABLE', {
     message: 'the stored ACME settings are unreadable',
     hint: 'Save the settings again with "quorate certificate acme set".',
+  });
+
+const unreadableUploadError = (): AppError =>
+  new AppError('RECORD_UNREADABLE', {
+    message: 'the uploaded certificate is unreadable',
+    hint: 'Upload it again with "quorate certificate upload".',
   });

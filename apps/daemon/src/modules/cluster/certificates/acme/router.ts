@@ -1,13 +1,16 @@
-// Defines the API procedures for the ACME certificate.
+// Defines the API procedures for the ACME certificate and the uploaded certificate.
 
 import { AcmeSettingsSchema, AcmeStatusSchema } from '@quorate/core/api/acme';
+import { CertificateUploadSchema, UploadedCertificateSchema } from '@quorate/core/api/certificates';
 import { t } from '../../../../platform/rpc/init';
 import { adminProcedure, toMutationContext, viewerProcedure } from '../../../../platform/rpc/procedures';
 import type { AcmeService } from './service';
+import type { UploadService } from './upload';
 
 declare module '../../../../platform/rpc/services' {
   interface ApiServices {
     readonly acme: Omit<AcmeService, 'follow'>;
+    readonly uploadedCertificate: UploadService;
   }
 }
 
@@ -44,4 +47,26 @@ export const acmeRouter = t.router({
     .meta({ rest: { ...rest, method: 'DELETE', summary: 'Delete the ACME settings, account key and certificate' } })
     .output(AcmeStatusSchema)
     .mutation(({ ctx, signal }) => ctx.services.acme.delete(toMutationContext(ctx, signal))),
+});
+
+const uploadRest = { ...rest, path: '/v1/certificates/uploaded' } as const;
+
+export const uploadedCertificateRouter = t.router({
+  get: viewerProcedure
+    .meta({ rest: { ...uploadRest, method: 'GET', summary: 'Get the uploaded certificate' } })
+    .output(UploadedCertificateSchema)
+    .query(({ ctx, signal }) => ctx.services.uploadedCertificate.get(signal ?? ctx.closing)),
+
+  set: adminProcedure
+    .meta({
+      rest: { ...uploadRest, method: 'PUT', summary: "Upload the dashboard's certificate", bodyLimitBytes: 2 ** 19 },
+    })
+    .input(CertificateUploadSchema)
+    .output(UploadedCertificateSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.uploadedCertificate.set(input, toMutationContext(ctx, signal))),
+
+  delete: adminProcedure
+    .meta({ rest: { ...uploadRest, method: 'DELETE', summary: 'Delete the uploaded certificate and its key' } })
+    .output(UploadedCertificateSchema)
+    .mutation(({ ctx, signal }) => ctx.services.uploadedCertificate.delete(toMutationContext(ctx, signal))),
 });

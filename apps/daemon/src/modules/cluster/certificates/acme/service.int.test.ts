@@ -23,6 +23,7 @@ import type { AcmeOrder } from './certbot-options';
 import type { AcmeLoopsContext } from './loops';
 import { loadServedCertificate } from './served-certificate';
 import { createAcmeService } from './service';
+import { createUploadService } from './upload';
 
 const POLL = { timeout: 20_000 };
 const SECRET = 'the-dns-secret';
@@ -41,7 +42,7 @@ afterAll(() => Promise.all([server.stop(), rm(dir, { recursive: true, force: tru
 beforeEach(async () => {
   stopped = new AbortController();
   orders = [];
-  const then = [keys.acmeSettings, keys.acmeState, keys.acmeLock].map((name) => ({
+  const then = [keys.acmeSettings, keys.acmeState, keys.acmeLock, keys.acmeUploaded].map((name) => ({
     kind: 'delete' as const,
     key: name,
   }));
@@ -51,13 +52,17 @@ afterEach(() => stopped.abort());
 
 const issue: AcmeClient['issue'] = async (order) => {
   orders.push(order);
+  return createPair(order.settings.domains);
+};
+
+const createPair = async (hosts: string[]) => {
   const ca = await createClusterCa({ now: Date.now });
   return createLeaf(ca, {
     kind: 'server',
     clusterId: ca.clusterId,
     generation: 1,
     memberName: 'n',
-    hosts: order.settings.domains,
+    hosts,
   });
 };
 
@@ -91,7 +96,22 @@ const startReplica = async (
   service.follow();
   const set = (domain: string, dns: object = { ...DNS, secret: SECRET }) =>
     service.set(AcmeSettingsSchema.parse({ domains: [domain], acceptTerms: true, dns }), mutation());
-  return { service, served, gate, set, getPhase: async () => (await service.get(stopped.signal)).phase };
+  const uploads = createUploadService(context, {
+    open: () => ({ parse: async ({ parse }, input) => parse(input), pause: async () => undefined }),
+  });
+  const upload = async (domain: string) => {
+    const { certPem, keyPem } = await createPair([domain]);
+    return uploads.set({ files: [btoa(certPem), btoa(keyPem)] }, mutation());
+  };
+  return {
+    service,
+    served,
+    uploads,
+    upload,
+    gate,
+    set,
+    getPhase: async () => (await service.get(stopped.signal)).phase,
+  };
 };
 
 const mutation = (seed = randomBytes(32)) => ({
@@ -251,4 +271,29 @@ it('reports unreadable settings, and keeps serving the certificate', async () =>
   await server.client.txn({ compares: [], then: [{ kind: 'put', key: keys.acmeSettings, value: Buffer.from('{') }] });
   await expect.poll(() => replica.served.health()?.problems[0]?.message, POLL).toMatch(/unreadable/);
   expect(replica.served.select('a.example.net')).not.toBeNull();
+});
+
+it('accepts either ACME or an upload, and serves both on other replicas', async () => {
+  const [first, { served }] = await Promise.all([startReplica(), startReplica()]);
+  await first.upload('u.example.net');
+  await expect(first.set('a.example.net')).rejects.toMatchObject({ code: 'CONFLICT' });
+  await expect.poll(served.describe, POLL).toMatchObject({ use: 'uploaded', isRenewed: false });
+  expect(served.listUploaded()).toHaveLength(1);
+  await first.uploads.delete(mutation());
+  await expect(first.uploads.delete(mutation())).rejects.toMatchObject({ code: 'NOT_FOUND' });
+  await first.set('a.example.net');
+  await expect(first.upload('u.example.net')).rejects.toMatchObject({ code: 'CONFLICT' });
+  await expect.poll(served.describe, POLL).toMatchObject({ use: 'acme' });
+  expect(served.listUploaded()).toEqual([]);
+});
+
+it('keeps serving an upload whose record is unreadable, until another upload replaces it', async () => {
+  const { served, upload } = await startReplica();
+  await upload('a.example.net');
+  await expect.poll(served.describe, POLL).not.toBeNull();
+  await server.client.txn({ compares: [], then: [{ kind: 'put', key: keys.acmeUploaded, value: Buffer.from('{') }] });
+  await expect.poll(() => served.health()?.problems[0]?.message, POLL).toMatch(/unreadable/);
+  expect(served.select('a.example.net')).not.toBeNull();
+  await upload('b.example.net');
+  await expect.poll(() => served.select('b.example.net'), POLL).not.toBeNull();
 });

@@ -6,8 +6,8 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { AuditedMutationContext } from '../../../../platform/store/txn';
 import type { AcmeClient } from './certbot';
 import { type AcmeLoopsContext, createAcmeLoops } from './loops';
-import { describeAcmeCertificate } from './served-certificate';
-import { isSameAccount, requireCipher, resolveSettings } from './settings';
+import { describeSharedCertificate } from './served-certificate';
+import { isSameAccount, requireCipher, requireTls, resolveSettings } from './settings';
 import { ACME_CONTEXTS, createAcmeStore, type StoredAcme } from './store';
 
 /** Creates the service. Nothing is ordered or served until `follow` is called. */
@@ -23,16 +23,18 @@ export const createAcmeService = (context: AcmeLoopsContext, acme: AcmeClient) =
      * Replaces the settings. A certificate is ordered in the background if the domains or the CA have changed, or if
      * the last order failed.
      *
-     * @throws AppError `INVALID_INPUT`, `ACME_CLIENT_MISSING`, `ACME_PORT_UNAVAILABLE` or `CLUSTER_KEY_MISSING`.
+     * @throws AppError `INVALID_INPUT`, `ACME_CLIENT_MISSING`, `ACME_PORT_UNAVAILABLE`, `CLUSTER_KEY_MISSING`, or
+     *   `CONFLICT` if a certificate is uploaded.
      */
     set: async (input: AcmeSettings, { actor, audit, idempotency, signal }: AuditedMutationContext) => {
       const cipher = requireCipher(context);
       resolveSettings(input, (await store.read(signal)).config, cipher);
-      if (context.config.listeners.public.tls === 'off') throw tlsOffError();
+      requireTls(context);
       await acme.requireInstalled(input.dns?.provider, signal);
       if (input.dns === undefined) await loops.requirePort();
       const id = idempotency.seed('acme').toString('hex', 0, 8);
-      await store.change(({ config: before, state }) => {
+      await store.change(({ config: before, state, uploaded }) => {
+        if (uploaded !== null) throw uploadedError();
         const { settings, secrets, isChanged } = resolveSettings(input, before, cipher);
         audit.change({ target: ACME_CERTIFICATE_NAME, before: before?.settings, after: settings });
         // A user who has fixed the cause and repeats the command must not get the earlier error.
@@ -92,7 +94,7 @@ const requestOrder = (state: AcmeStateRecord, id: string) => {
 };
 
 const toStatus = ({ config, state, isOrdering }: StoredAcme, { clock, gate }: AcmeLoopsContext): AcmeStatus => {
-  const certificate = describeAcmeCertificate(state.certificate?.certPem ?? null);
+  const certificate = describeSharedCertificate(state.certificate, 'acme');
   if (config === null) return { phase: 'off', settings: null, certificate, nextOrderAt: null, failure: null };
   const { failure } = state;
   const nextOrderMs = planNextOrderMs(config.settings, state, clock.now());
@@ -122,8 +124,8 @@ const notConfiguredError = (): AppError =>
     hint: 'Configure it with "quorate certificate acme set".',
   });
 
-const tlsOffError = (): AppError =>
-  new AppError('INVALID_INPUT', {
-    message: 'this replica cannot serve an ACME certificate, because listeners.public.tls is off',
-    hint: 'Set listeners.public.tls to auto, or configure the certificate in the reverse proxy.',
+const uploadedError = (): AppError =>
+  new AppError('CONFLICT', {
+    message: 'ACME cannot be configured while a certificate is uploaded',
+    hint: 'Delete the uploaded certificate first, with "quorate certificate delete".',
   });

@@ -23,6 +23,15 @@ export const requireCipher = ({ clusterKey }: Pick<ServiceContext, 'clusterKey'>
   throw new AppError('CLUSTER_KEY_MISSING', { message: 'this replica does not have the cluster key yet' });
 };
 
+/** @throws AppError `INVALID_INPUT` if this replica's public listener uses plain HTTP. */
+export const requireTls = ({ config }: Pick<ServiceContext, 'config'>): void => {
+  if (config.listeners.public.tls !== 'off') return;
+  throw new AppError('INVALID_INPUT', {
+    message: 'this replica cannot serve a certificate, because listeners.public.tls is off',
+    hint: 'Set listeners.public.tls to auto, or configure the certificate in the reverse proxy.',
+  });
+};
+
 /** @throws AppError `DECRYPTION_FAILED` if the cipher does not have the right key. */
 export const decryptSecrets = ({ ciphertext }: AcmeSettingsRecord, cipher: SecretCipher): AcmeSecrets =>
   SecretsSchema.parse(JSON.parse(cipher.decrypt(ciphertext, ACME_CONTEXTS.settings).toString('utf8')));

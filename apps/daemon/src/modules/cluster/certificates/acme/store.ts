@@ -1,4 +1,4 @@
-// Stores the ACME settings and the results of orders in etcd, and holds the lock that allows one order at a time.
+// Stores the ACME settings, the results of orders and the uploaded certificate in etcd.
 
 import {
   type AcmeSettingsRecord,
@@ -6,6 +6,8 @@ import {
   type AcmeStateRecord,
   AcmeStateRecordSchema,
   EMPTY_ACME_STATE,
+  type UploadedRecord,
+  UploadedRecordSchema,
 } from '@quorate/core/acme/records';
 import type { EtcdClient, Op } from '@quorate/etcd/api';
 import { confirmedRead } from '../../../../platform/store/confirmed-read';
@@ -15,8 +17,9 @@ import { commit } from '../../../../platform/store/txn';
 
 export const acmeSettingsCodec = createCodec(AcmeSettingsRecordSchema);
 export const acmeStateCodec = createCodec(AcmeStateRecordSchema);
+export const uploadedCodec = createCodec(UploadedRecordSchema);
 
-/** The encryption contexts of the secrets in the two records. */
+/** The encryption contexts of the secrets in the records. */
 export const ACME_CONTEXTS = { settings: 'acme/settings', account: 'acme/account', key: 'acme/key' } as const;
 
 /** The ACME records at one revision. An unreadable state counts as empty, so the next order replaces it. */
@@ -26,10 +29,14 @@ export type StoredAcme = {
   readonly isUnreadable: boolean;
   readonly state: AcmeStateRecord;
   readonly isOrdering: boolean;
+  readonly uploaded: UploadedRecord | 'unreadable' | null;
 };
 
-/** `delete` removes both records. Otherwise, the state is written, and also the settings if they are present. */
-type Change = 'delete' | { readonly config?: AcmeSettingsRecord; readonly state: AcmeStateRecord };
+/** `delete` removes the settings and the state. Otherwise, the given records are written, or deleted if null. */
+type Change =
+  | 'delete'
+  | { readonly config?: AcmeSettingsRecord; readonly state: AcmeStateRecord }
+  | { readonly uploaded: UploadedRecord | null };
 
 /** Creates the store. Its functions throw the errors of `confirmedRead` and `commit`. */
 export const createAcmeStore = (etcd: Pick<EtcdClient, 'get' | 'range' | 'status' | 'txn'>) => {
@@ -38,14 +45,16 @@ export const createAcmeStore = (etcd: Pick<EtcdClient, 'get' | 'range' | 'status
     const find = (key: string) => kvs.find((kv) => kv.key === key);
     const configKv = find(keys.acmeSettings);
     const stateKv = find(keys.acmeState);
+    const uploadedKv = find(keys.acmeUploaded);
     const config = configKv === undefined ? null : tryDecode(acmeSettingsCodec, configKv);
     const stored: StoredAcme = {
       config,
       isUnreadable: configKv !== undefined && config === null,
       state: (stateKv && tryDecode(acmeStateCodec, stateKv)) ?? EMPTY_ACME_STATE,
+      uploaded: uploadedKv === undefined ? null : (tryDecode(uploadedCodec, uploadedKv) ?? 'unreadable'),
       isOrdering: find(keys.acmeLock) !== undefined,
     };
-    const compares = [keys.acmeSettings, keys.acmeState].map((key) => ({
+    const compares = [keys.acmeSettings, keys.acmeState, keys.acmeUploaded].map((key) => ({
       kind: 'mod-revision' as const,
       key,
       equals: find(key)?.modRevision ?? 0n,
@@ -75,6 +84,12 @@ export type AcmeStore = ReturnType<typeof createAcmeStore>;
 
 const toOps = (change: Change): Op[] => {
   if (change === 'delete') return [keys.acmeSettings, keys.acmeState].map((key) => ({ kind: 'delete', key }));
+  if ('uploaded' in change) {
+    const key = keys.acmeUploaded;
+    return [
+      change.uploaded ? { kind: 'put', key, value: uploadedCodec.encode(change.uploaded) } : { kind: 'delete', key },
+    ];
+  }
   const putState: Op = { kind: 'put', key: keys.acmeState, value: acmeStateCodec.encode(change.state) };
   if (change.config === undefined) return [putState];
   return [{ kind: 'put', key: keys.acmeSettings, value: acmeSettingsCodec.encode(change.config) }, putState];

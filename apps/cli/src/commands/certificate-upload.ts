@@ -1,0 +1,91 @@
+// Implements `quorate certificate upload`, `show` and `delete`, which manage the dashboard's uploaded certificate.
+
+import { createReadStream } from 'node:fs';
+import { buffer } from 'node:stream/consumers';
+import { ACME_CERTIFICATE_NAME } from '@quorate/core/api/acme';
+import {
+  CERTIFICATE_FILE_MAX_BYTES,
+  CertificateUploadSchema,
+  type UploadedCertificate,
+  UploadedCertificateSchema,
+} from '@quorate/core/api/certificates';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { formatTime } from '@quorate/core/text/format';
+import { formatKeyValues } from '../view/table';
+import { type CommandFactory, confirm, defineCommand, printResult, validateInput } from './command';
+import { defineShowCommand } from './declared-commands';
+
+const showCommand = defineShowCommand({
+  description: 'Show the uploaded certificate.',
+  examples: ['quorate certificate show'],
+  output: UploadedCertificateSchema,
+  call: (api, _input, callOptions) => api.uploadedCertificate.get.query(undefined, callOptions),
+  format: (status) => formatStatus(status),
+});
+
+const uploadCommand: CommandFactory = (run) =>
+  defineCommand('upload', "Upload the dashboard's certificate and private key for all replicas.", [
+    'quorate certificate upload fullchain.pem privkey.pem',
+    'quorate certificate upload dashboard.pfx --password-stdin < password.txt',
+  ])
+    .argument('<file...>', 'a PKCS#12 file, or PEM files with the certificate, its chain and its key')
+    .option('--password-stdin', 'read the password from standard input instead of prompting for it')
+    .action(
+      run(async (session, { passwordStdin }: { readonly passwordStdin?: boolean }, paths) => {
+        const { terminal, signal } = session;
+        const files = await Promise.all(paths.map(readBase64));
+        const client = await session.connect();
+        const upload = (password: string | undefined) => {
+          const input = validateInput(CertificateUploadSchema, { files, password }, 'upload');
+          return client.request(UploadedCertificateSchema, (api, call) =>
+            api.uploadedCertificate.set.mutate(input, call),
+          );
+        };
+        const [password] = passwordStdin ? (await terminal.readInput()).split(/\r?\n/) : [];
+        const status = await upload(password).catch(async (error: unknown) => {
+          if (passwordStdin || !terminal.isInteractive || !isAppError(error, 'CERTIFICATE_PASSWORD_WRONG')) throw error;
+          return upload(await terminal.promptSecret('Password of the file: ', signal));
+        });
+        printResult(session, status, () => formatStatus(status));
+      }),
+    );
+
+const deleteCommand: CommandFactory = (run) =>
+  defineCommand('delete', 'Delete the uploaded certificate and its key.', ['quorate certificate delete --yes'])
+    .option('--yes', 'skip the confirmation prompt')
+    .action(
+      run(async (session, { yes }: { readonly yes?: boolean }) => {
+        const client = await session.connect();
+        if (!yes)
+          await confirm(session, {
+            expected: ACME_CERTIFICATE_NAME,
+            operation: 'deleting the uploaded certificate',
+            action: 'delete the uploaded certificate',
+            pastParticiple: 'deleted',
+          });
+        const status = await client.request(UploadedCertificateSchema, (api, call) =>
+          api.uploadedCertificate.delete.mutate(undefined, call),
+        );
+        printResult(session, status, () => 'deleted the certificate; the replicas use their default ones again\n');
+      }),
+    );
+
+export const uploadedCertificateCommands = [showCommand, uploadCommand, deleteCommand];
+
+/** Reads at most one byte more than the schema accepts. */
+const readBase64 = async (path: string): Promise<string> => {
+  const bytes = await buffer(createReadStream(path, { end: CERTIFICATE_FILE_MAX_BYTES })).catch((cause: unknown) => {
+    throw new AppError('INVALID_INPUT', { message: `cannot read the file ${path}`, cause });
+  });
+  return bytes.toString('base64');
+};
+
+const formatStatus = ({ certificate }: UploadedCertificate): string =>
+  certificate === null
+    ? 'No certificate is uploaded. To upload one, run "quorate certificate upload".\n'
+    : formatKeyValues([
+        ['names', certificate.hosts.join(', ')],
+        ['issuer', certificate.issuer],
+        ['expires', formatTime(certificate.notAfter)],
+        ['fingerprint', certificate.fingerprint],
+      ]);

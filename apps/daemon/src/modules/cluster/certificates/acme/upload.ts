@@ -1,0 +1,72 @@
+// Stores the certificate that an administrator uploads. The ACME loop of each replica then serves it.
+
+import { ACME_CERTIFICATE_NAME } from '@quorate/core/api/acme';
+import type { CertificateUpload, UploadedCertificate } from '@quorate/core/api/certificates';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import type { ServiceContext } from '../../../../platform/context';
+import type { Parsing } from '../../../../platform/parsing/service';
+import type { AuditedMutationContext } from '../../../../platform/store/txn';
+import { describeSharedCertificate } from './served-certificate';
+import { requireCipher, requireTls } from './settings';
+import { ACME_CONTEXTS, createAcmeStore, type StoredAcme } from './store';
+
+export const createUploadService = (
+  context: Pick<ServiceContext, 'clock' | 'clusterKey' | 'config' | 'etcd'>,
+  parsing: Pick<Parsing, 'open'>,
+) => {
+  const store = createAcmeStore(context.etcd);
+  return {
+    get: async (signal: AbortSignal) => toStatus((await store.read(signal)).uploaded),
+
+    /**
+     * Validates the files, and replaces the uploaded certificate.
+     *
+     * @throws AppError `CERTIFICATE_PASSWORD_WRONG`, `CERTIFICATE_UNUSABLE`, `CONFLICT` if ACME is configured,
+     *   `INVALID_INPUT` if TLS is off, or `CLUSTER_KEY_MISSING`.
+     */
+    set: async (input: CertificateUpload, { actor, audit, signal }: AuditedMutationContext) => {
+      requireTls(context);
+      // An idle daemon does not load node-forge.
+      const { certificateUploadParser } = await import('@quorate/pki/certificate-upload');
+      const { certPem, keyPem } = await parsing
+        .open(actor, signal)
+        .parse(certificateUploadParser, { ...input, nowMs: context.clock.now() })
+        .catch((error: unknown) => {
+          if (!isAppError(error, 'INVALID_INPUT')) throw error;
+          const hint = 'Export it again as PEM, or with fewer iterations of the key derivation.';
+          throw new AppError('CERTIFICATE_UNUSABLE', { message: error.message, hint });
+        });
+      const ciphertext = requireCipher(context).encrypt(keyPem, ACME_CONTEXTS.key);
+      const uploaded = { v: 1 as const, certPem, ciphertext };
+      const status = toStatus(uploaded);
+      await store.change((stored) => {
+        if (stored.config !== null || stored.isUnreadable)
+          throw new AppError('CONFLICT', {
+            message: 'a certificate cannot be uploaded while ACME is configured',
+            hint: 'Delete the ACME certificate first, with "quorate certificate acme delete".',
+          });
+        audit.change({ target: ACME_CERTIFICATE_NAME, before: toStatus(stored.uploaded), after: status });
+        return { uploaded };
+      }, signal);
+      return status;
+    },
+
+    /** @throws AppError `NOT_FOUND` if no certificate is uploaded and the request is not a retry. */
+    delete: async ({ audit, idempotency, signal }: AuditedMutationContext) => {
+      const isDeleted = await store.change(({ uploaded }) => {
+        audit.change({ target: ACME_CERTIFICATE_NAME, before: toStatus(uploaded) });
+        return uploaded === null ? null : { uploaded: null };
+      }, signal);
+      if (isDeleted || idempotency.isRetry) return toStatus(null);
+      throw new AppError('NOT_FOUND', {
+        message: 'no certificate is uploaded',
+        hint: 'To delete an ACME certificate, run "quorate certificate acme delete".',
+      });
+    },
+  };
+};
+export type UploadService = ReturnType<typeof createUploadService>;
+
+const toStatus = (uploaded: StoredAcme['uploaded']): UploadedCertificate => ({
+  certificate: uploaded === 'unreadable' ? null : describeSharedCertificate(uploaded, 'uploaded'),
+});
