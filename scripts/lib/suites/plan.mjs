@@ -26,7 +26,15 @@ import { qemu10BinDir } from '../qemu-10.mjs';
  */
 
 /** The static checks, as tasks of turbo.json. */
-export const checks = ['typecheck:node', 'typecheck:dom', 'lint', 'lint:imports', 'lint:unused', 'lint:terminology'];
+export const checks = [
+  'typecheck:node',
+  'typecheck:dom',
+  'lint',
+  'lint:imports',
+  'lint:stack',
+  'lint:unused',
+  'lint:terminology',
+];
 
 const cluster = ['etcd', 'build', 'qemu'];
 const drill = { suite: 'all', project: 'drills', needs: cluster };
