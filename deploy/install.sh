@@ -2,6 +2,7 @@
 # Installs the Quorate release in this directory. Requires root and systemd. Arguments are passed to "quorated join".
 #
 #   sh install.sh                       install only; then run "systemctl start quorated" to create a cluster
+#                                       on a replica or a node, replace the release; then run "quorate host upgrade"
 #   sh install.sh --invite qri_…        install and join a cluster as a replica
 #   sh install.sh --node --invite qri_… install and join as a node, without etcd; the arguments go to "quorated agent"
 #
@@ -23,10 +24,15 @@ at_least() { [ "$(printf '%s\n%s\n' "$1" "$(echo "$2" | grep -oE '[0-9]+(\.[0-9]
 
 [ "$(id -u)" = 0 ] || fail 'this script must be run as root' 77
 [ -d /run/systemd/system ] || fail 'systemd is required. Without systemd, run "quorated serve" manually or use the container image.' 69
-if dpkg -s quorate > /dev/null 2>&1; then fail 'Quorate is already installed as a Debian package. To join a cluster, run "quorated join".' 73; fi
+if dpkg -s quorate > /dev/null 2>&1; then fail 'Quorate is already installed as a Debian package. Upgrade it with apt-get. To join a cluster, run "quorated join".' 73; fi
 
-# has_runtime ETCD_VERSION: whether the PATH has a usable Node.js and, on a replica, at least that version of etcd.
-has_runtime() { at_least 20.19 "$(node --version 2> /dev/null)" && { [ -n "$as_node" ] || at_least "$1" "$(etcd --version 2> /dev/null)"; }; }
+is_upgrade=
+for unit in quorated quorate-agent; do
+  if [ $# -eq 0 ] && { systemctl --quiet is-enabled $unit || systemctl --quiet is-active $unit; } 2> /dev/null; then is_upgrade=yes; fi
+done
+
+# has_runtime ETCD_VERSION: whether the PATH has a usable Node.js and, on a new replica, at least that version of etcd.
+has_runtime() { at_least 20.19 "$(node --version 2> /dev/null)" && { [ -n "$as_node$is_upgrade" ] || at_least "$1" "$(etcd --version 2> /dev/null)"; }; }
 
 # Unpacks into a temporary directory first, so that programs that do not run here never hide those of the system.
 fetch_runtime() {
@@ -46,31 +52,60 @@ fetch_runtime() {
 }
 
 PATH=$runtime/bin:$PATH
-if "$here/runtime/node" --version > /dev/null 2>&1; then PATH=$here/runtime:$PATH; fi
+# Node.js and etcd from the archive replace those in $runtime, unless dpkg owns these.
+bundled=
+if [ -d "$here/runtime/bin" ] && ! dpkg -s quorate-runtime > /dev/null 2>&1; then
+  bundled=$here/runtime
+  "$bundled/bin/node" --version > /dev/null 2>&1 || fail "the archive's Node.js does not run here. Use the archive for this architecture, on a file system without noexec." 69
+  sh "$bundled/check-etcd.sh" install || fail 'nothing was installed' 69
+  PATH=$bundled/bin:$PATH
+fi
 problem='they were not found'
 # etcd 3.5 cannot join a cluster that runs 3.6, so the replica's etcd is preferred. Files of the runtime package are left to dpkg.
 if [ -n "$from" ] && ! has_runtime 3.6 && ! dpkg -s quorate-runtime > /dev/null 2>&1; then fetch_runtime; fi
 has_runtime 3.5.26 || fail "Quorate requires Node.js 20.19 or newer and etcd 3.5.26 or newer, but $problem. Install them, or install the quorate-runtime package." 69
 
-rm -rf "$lib.new"
+version=$(node "$here/quorated.mjs" --version) || fail 'this release does not run on this host, so it was not installed' 69
+
+# Replaces the directory $1 with $1.new, which is flushed first, so that a power failure leaves no truncated program.
+switch_to_new() {
+  chmod -R a+rX "$1.new"
+  sync -f "$1.new"
+  rm -rf "$1.old"
+  [ ! -e "$1" ] || mv "$1" "$1.old"
+  mv "$1.new" "$1"
+  rm -rf "$1.old"
+}
+
+rm -rf "$lib.new" "$runtime.new"
 cp -r "$here" "$lib.new"
-# A bundled Node.js that does not run here, for example on another architecture, must not hide the one that does.
-"$lib.new/runtime/node" --version > /dev/null 2>&1 || rm -rf "$lib.new/runtime"
-rm -rf "$lib"
-mv "$lib.new" "$lib"
-# Use this release instead of one installed by an earlier cluster upgrade.
-rm -f "$lib-upgrades/current"
-install -d -m 0755 "$lib-upgrades"
+if [ -n "$bundled" ]; then
+  mv "$lib.new/runtime" "$runtime.new"
+  switch_to_new "$runtime"
+fi
+rm -rf "$lib.new/runtime"
+switch_to_new "$lib"
 for name in quorated quorate; do
-  sed "s/NAME/$name/" "$lib/launch.sh" > "/usr/bin/$name"
-  chmod 0755 "/usr/bin/$name" "$lib/$name.mjs"
+  sed "s/NAME/$name/" "$lib/launch.sh" > "/usr/bin/$name.new"
+  chmod 0755 "/usr/bin/$name.new" "$lib/$name.mjs"
+  mv "/usr/bin/$name.new" "/usr/bin/$name"
 done
+# Version 0.5.0 installed uploaded releases with this unit, and into this directory.
+rm -rf /etc/systemd/system/quorate-install.service /etc/systemd/system/*.wants/quorate-install.service /usr/lib/quorate-upgrades
 install -m 0644 "$lib"/*.service /etc/systemd/system/
 install -d -m 0755 /etc/quorate
 [ -e /etc/quorate/quorate.yaml ] || install -m 0600 /dev/null /etc/quorate/quorate.yaml
+sync -f /etc/systemd/system /usr/bin
 systemctl daemon-reload
 systemctl try-restart quorate-network
 systemctl try-restart quorate-host 2> /dev/null || true
+
+if [ -n "$is_upgrade" ]; then
+  # The replica is not restarted here, because doing that on several hosts at the same time would cause quorum loss.
+  systemctl try-restart quorate-agent
+  echo "Quorate $version is installed. Run \"quorate host upgrade\" when every host has this version."
+  exit 0
+fi
 
 if [ -n "$as_node" ]; then
   quorated agent "$@"
@@ -79,7 +114,7 @@ if [ -n "$as_node" ]; then
   exit 0
 fi
 
-systemctl enable --quiet quorated quorate-install
+systemctl enable --quiet quorated
 if [ $# -eq 0 ]; then
   quorated install-recommended || true
   echo 'Quorate is installed. Run "systemctl start quorated" to create a cluster, or "quorated join --invite …" to join an existing cluster.'

@@ -22,7 +22,7 @@ import { SetupProblem } from './lib/problem.mjs';
 import { publishRelease, removePreviousRelease } from './lib/publish-release.mjs';
 import { chooseEtcdToPack, nodeVersionWarning, requireSelfContainedNode } from './lib/runtime.mjs';
 import { printProblem, setup } from './lib/setup.mjs';
-import { stageAppliance, stageBundledNode, stageInstallation, stageProgram, stageRuntime } from './lib/stage.mjs';
+import { stageAppliance, stageBundledRuntime, stageInstallation, stageProgram, stageRuntime } from './lib/stage.mjs';
 import { renderLicenses } from './lib/third-party/licenses.mjs';
 import { renderSbom } from './lib/third-party/sbom.mjs';
 import { listProgramSoftware, listRuntimeSoftware } from './lib/third-party/shipped-software.mjs';
@@ -112,7 +112,7 @@ async function makePackages(etcd, iso) {
   stageRuntime(runtime, { node: process.execPath, etcdBin: etcd.bin, components });
   const architecture = (await run('dpkg', ['--print-architecture'])).trim();
   await makeDeb(runtime, { name: 'quorate-runtime', version, architecture, etcdVersion: etcd.version });
-  stageBundledNode(program, process.execPath);
+  stageBundledRuntime(program, runtime);
   await makeArchive(program, `quorate_${version}_linux_${architecture}.tar.gz`);
   copyFileSync(join(program, 'quorate.mjs'), join(releaseDir, 'quorate'));
   copyFileSync(join(program, 'quorate-client.tgz'), join(releaseDir, `quorate-client-${version}.tgz`));

@@ -15,14 +15,9 @@ import { etcdPrograms } from './etcd-programs.mjs';
 import { root } from './paths.mjs';
 import { licensesName, renderLicenses } from './third-party/licenses.mjs';
 
-const units = [
-  'quorated',
-  'quorate-agent',
-  'quorate-host',
-  'quorate-install',
-  'quorate-network',
-  'quorate-network-revert',
-].map((name) => `${name}.service`);
+const units = ['quorated', 'quorate-agent', 'quorate-host', 'quorate-network', 'quorate-network-revert'].map(
+  (name) => `${name}.service`,
+);
 
 /**
  * Copies the built programs, the dashboard and the systemd units into `dir`.
@@ -51,7 +46,6 @@ export function stageInstallation(dir, program) {
   cpSync(program, installDir, { recursive: true });
   mkdirSync(join(dir, 'usr/lib/systemd/system'), { recursive: true });
   for (const unit of units) copyFileSync(join(installDir, unit), join(dir, 'usr/lib/systemd/system', unit));
-  mkdirSync(join(dir, 'usr/lib/quorate-upgrades'));
   mkdirSync(join(dir, 'usr/bin'), { recursive: true });
   const launch = readFileSync(join(installDir, 'launch.sh'), 'utf8');
   for (const name of ['quorated', 'quorate']) {
@@ -95,13 +89,12 @@ export function stageRuntime(dir, { node, etcdBin, components }) {
   if (node !== undefined) copyExecutable(node, join(bin, 'node'));
 }
 
-/** Adds the Node.js executable `node` to a directory filled by `stageProgram`. deploy/launch.sh prefers this copy. */
-export function stageBundledNode(program, node) {
+/** Adds Node.js and etcd from the built tree of the package quorate-runtime to `program`, for deploy/install.sh. */
+export function stageBundledRuntime(program, runtimePackage) {
   const dir = join(program, 'runtime');
-  mkdirSync(dir);
-  copyExecutable(node, join(dir, 'node'));
-  const license = findNodeLicense(node);
-  if (license !== undefined) copyFileSync(license, join(dir, 'LICENSE.node'));
+  cpSync(join(runtimePackage, 'usr/lib/quorate-runtime'), dir, { recursive: true });
+  copyFileSync(join(runtimePackage, 'usr/share/doc/quorate-runtime', licensesName), join(dir, licensesName));
+  copyFileSync(join(runtimePackage, 'DEBIAN/preinst'), join(dir, 'check-etcd.sh'));
 }
 
 /** Returns the path of the file with the licenses of the executable `node` and of its libraries, if it has one. */

@@ -52,7 +52,6 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, CommandLoader>>>> 
   'Cluster:': {
     cluster: async () => (await import('./commands/cluster')).clusterCommand,
     host: async () => (await import('./commands/host')).hostCommand,
-    upgrade: async () => (await import('./commands/upgrade')).upgradeCommand,
     settings: async () => (await import('./commands/settings')).settingsCommand,
     certificate: async () => (await import('./commands/certificate')).certificateCommand,
     ca: async () => (await import('./commands/ca')).caCommand,

@@ -312,8 +312,6 @@ const keyRotation: readonly Step[] = [
   run(0, `${ROTATE} start`, { after: `${waitForRotationPhase('done')}; [ $(quorated ca fingerprint) != $PIN ]` }),
 ];
 
-const WAIT_FOR_UPGRADE = `soon 'quorate upgrade status --json | jq -e ".upgrade.state == \\"done\\""'; voters 3`;
-
 const hostReplacement: readonly Step[] = [
   ...threeReplicas,
   setUp(2, STOP),
@@ -331,23 +329,10 @@ const hostReplacement: readonly Step[] = [
 
 const upgrades: readonly Step[] = [
   ...threeReplicas,
-  run(0, 'quorated install', {
-    before:
-      '[ -e quorate_0.5.0_linux_amd64.tar.gz ] || cp /packages/quorate_*_linux_*.tar.gz quorate_0.5.0_linux_amd64.tar.gz',
-    expectedOutput: /installed Quorate/,
+  ...[0, 1, 2].map((host) => setUp(host, 'dpkg -i /shared/quorate*.deb')),
+  run(0, ['quorate host upgrade --dry-run', 'quorate host upgrade --yes'], {
+    expectedOutput: /is complete/,
     after: 'voters 3',
-  }),
-  run(0, ['quorate upgrade upload', 'quorate upgrade start'], {
-    before: 'cp next/quorate-90.0.0.tar.gz quorate_0.6.0_linux_amd64.tar.gz',
-    after: 'quorated --version | grep 90.0.0',
-  }),
-  run(0, ['quorate upgrade start --yes', 'quorate upgrade pause', 'quorate upgrade status', 'quorate upgrade resume'], {
-    before: 'quorate upgrade upload next/quorate-90.0.1.tar.gz',
-    after: WAIT_FOR_UPGRADE,
-  }),
-  ...[0, 1, 2].map((host) => setUp(host, 'cp -r next/etcd-3.* /opt/')),
-  run(0, 'quorate upgrade start --etcd', {
-    after: `${WAIT_FOR_UPGRADE}; quorate cluster member list --json | jq -e 'all(.members[]; .etcdVersion | startswith("3.7"))'`,
   }),
   run(0, ['quorate cluster join-token create --standby', 'quorate cluster member demote'], {
     expectedOutput: /is now a standby/,

@@ -201,7 +201,7 @@ describe('a release', () => {
     [`dpkg-deb --fsys-tarfile quorate_*.deb | tar -xO ./usr/share/doc/quorate/${LICENSES}`, 'Mozilla Public License'],
     [`dpkg-deb --fsys-tarfile quorate-runtime_*.deb | tar -xO --wildcards '*/${LICENSES}'`, 'Node.js is licensed'],
     [`tar -xOf quorate-${VERSION}.tar.gz quorate/${LICENSES}`, 'SIL OPEN FONT LICENSE'],
-    ['tar -xOf quorate_*_linux_*.tar.gz quorate/runtime/LICENSE.node', 'Node.js is licensed'],
+    [`tar -xOf quorate_*_linux_*.tar.gz quorate/runtime/${LICENSES}`, 'Node.js is licensed'],
     [`tar -xOf quorate-client-*.tgz package/${LICENSES}`, 'pkg:npm/eventsource-parser@'],
     [`cat quorate-${VERSION}.licenses.txt`, 'pkg:golang/go.etcd.io/bbolt@'],
   ])('has license texts: %s', async (command, text) => {

@@ -5,14 +5,12 @@
  */
 import { mkdirSync } from 'node:fs';
 import path from 'node:path';
-import { UpgradePlanSchema } from '@quorate/core/api/upgrade';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { createVmHelpers } from '../harness/node-host';
 import { isAlive } from '../harness/processes';
 import type { Replica } from '../harness/replica';
-import { expectSuccess } from '../harness/run-command';
 import { useCluster, useUpgradableInstallation } from '../harness/test-cluster';
-import { superviseUpgrade } from '../harness/upgradable-installation';
+import { startUpgrade, superviseUpgrade, waitForVersion } from '../harness/upgradable-installation';
 import { hasQemu } from '../harness/vm-processes';
 import { TINY_GUEST } from '../harness/vm-requests';
 import { startClientWrites } from '../traffic/client-writes';
@@ -56,29 +54,21 @@ describe.runIf(hasQemu())('a rolling upgrade', () => {
   it('replaces every daemon without a failed write, and rejects the gated feature until then', async () => {
     const cluster = getCluster();
     installVersion(NEXT_VERSION, GATE);
-    const listFailedChecks = async () =>
-      UpgradePlanSchema.parse(await cluster.replica(1).query('upgrade.plan', {})).gates.filter(
-        ({ outcome }) => outcome === 'failed',
-      );
-    await expect.poll(listFailedChecks, POLL).toEqual([]);
     const writes = startClientWrites(cluster);
     onTestFinished(async () => void (await writes.stop()));
     await writes.warmUp();
-    expectSuccess(
-      'quorate upgrade start',
-      await cluster.replica(1).quorate(['upgrade', 'start', '--yes', '--no-wait']),
-    );
+    await startUpgrade(cluster.replica(1));
     const upgraded: Replica[] = [];
     const responses: string[] = [];
     // While the second replica is down, the first one runs the new build and the third one still runs the old build.
     const beforeRestart = async (replica: Replica): Promise<void> => {
+      expect.soft(cluster.replicas.filter((other) => !other.isRunning())).toHaveLength(1);
       if (upgraded.length === 1) responses.push(...(await Promise.all(upgraded.map(tryGatedFeature))));
       upgraded.push(replica);
     };
-    expect(await superviseUpgrade(cluster, beforeRestart)).toMatchObject({
-      state: 'done',
-      replicas: Array(3).fill({ quorate: NEXT_VERSION }),
-    });
+    await superviseUpgrade(cluster, beforeRestart);
+    await waitForVersion(cluster, 'quorateVersion', NEXT_VERSION);
+    expect(upgraded).toHaveLength(3);
     const { acknowledged, failed } = await writes.stop();
     expect(failed).toEqual([]);
     expect(acknowledged).toBeGreaterThan(0);

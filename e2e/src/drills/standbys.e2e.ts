@@ -6,10 +6,13 @@ import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { LOCAL_BINARIES, withEtcd } from '../harness/binaries';
+import { createEtcdInstallation } from '../harness/installed-etcd';
 import { findEtcdVersion } from '../harness/other-etcd';
+import { testDir } from '../harness/paths';
 import type { Replica } from '../harness/replica';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
+import { waitForVersion } from '../harness/upgradable-installation';
 import { waitFor } from '../harness/wait-for';
 import { startClientWrites } from '../traffic/client-writes';
 
@@ -131,9 +134,9 @@ describe('a standby', () => {
 });
 
 describe('a cluster with a standby', () => {
-  const from = findEtcdVersion('3.6');
-  const to = findEtcdVersion('3.7');
-  const binaries = withEtcd(LOCAL_BINARIES, from.dir);
+  const etcd = createEtcdInstallation(testDir('standbys-bin'));
+  etcd.install('3.6');
+  const binaries = withEtcd(LOCAL_BINARIES, etcd.dir);
   const getCluster = useCluster('standbys-renewed', {
     count: 4,
     founders: 3,
@@ -187,11 +190,10 @@ describe('a cluster with a standby', () => {
     const { replica, replicas, adminToken } = getCluster();
     const writes = startClientWrites({ replicas, adminToken });
     await writes.warmUp();
-    await run(replica(0), 'upgrade', 'start', '--etcd', path.join(to.dir, 'etcd'), '--yes');
+    const version = etcd.install('3.7');
+    await run(replica(0), 'host', 'upgrade', '--yes');
     expect((await writes.stop()).failed).toEqual([]);
-    expect(await replica(3).query('upgrade.status')).toMatchObject({
-      upgrade: { state: 'done', replicas: replicas.map(() => ({ etcd: to.version })) },
-    });
+    await waitForVersion(getCluster(), 'etcdVersion', version);
     await expectHealthy('upgraded');
   });
 });

@@ -22,10 +22,8 @@ export const buildPackages = async (log: (line: string) => void): Promise<string
 type RepackOptions = {
   readonly version: string;
   readonly to: string;
-  /** Code that runs before anything else in the daemon. */
-  readonly prelude?: string;
-  /** Whether the archive bundles Node.js. */
-  readonly hasNode?: boolean;
+  /** The directory of the etcd that the copy contains. */
+  readonly etcdDir: string;
 };
 
 /** Returns the file name of the release archive in `packages` that bundles Node.js. */
@@ -36,34 +34,21 @@ const findArchiveWithNode = (packages: string): string => {
 };
 
 /** Repacks the release archive in `packages` with another version number and writes it to the path `to`. */
-export const repackWithVersion = async (
-  packages: string,
-  { version, to, prelude = '', hasNode = false }: RepackOptions,
-): Promise<void> => {
+export const repackWithVersion = async (packages: string, { version, to, etcdDir }: RepackOptions): Promise<void> => {
   const dir = `${to}.unpacked`;
   mkdirSync(dir, { recursive: true });
-  await run(
-    'tar',
-    '-xzf',
-    path.join(packages, hasNode ? findArchiveWithNode(packages) : `quorate-${QUORATE_VERSION}.tar.gz`),
-    '-C',
-    dir,
-  );
+  await run('tar', '-xzf', path.join(packages, findArchiveWithNode(packages)), '-C', dir);
   for (const name of ['quorated-program.js', 'quorate.mjs']) {
     const file = path.join(dir, 'quorate', name);
-    const text = replaceVersion(readFileSync(file, 'latin1'), version);
-    // The extra code goes after the first line, which is the shebang.
-    writeFileSync(file, name === 'quorate.mjs' ? text : text.replace('\n', `\n${prelude}\n`), 'latin1');
+    writeFileSync(file, replaceVersion(readFileSync(file, 'latin1'), version), 'latin1');
   }
+  cpSync(etcdDir, path.join(dir, 'quorate/runtime/bin'), { recursive: true });
   await run('tar', '--use-compress-program=gzip -1', '-cf', to, '-C', dir, 'quorate');
   rmSync(dir, { recursive: true });
 };
 
 /** Writes the Debian packages in `packages` to the directory `to`, with another version number and the etcd in `etcdDir`. */
-export const repackDebs = async (
-  packages: string,
-  { version, to, etcdDir }: Pick<RepackOptions, 'version' | 'to'> & { readonly etcdDir: string },
-): Promise<void> => {
+export const repackDebs = async (packages: string, { version, to, etcdDir }: RepackOptions): Promise<void> => {
   const dir = path.join(to, 'unpacked');
   const edit = (name: string, change: (text: string) => string): void =>
     writeFileSync(path.join(dir, name), change(readFileSync(path.join(dir, name), 'latin1')), 'latin1');

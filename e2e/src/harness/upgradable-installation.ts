@@ -1,13 +1,18 @@
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { UpgradeOutputSchema, type UpgradeStatus } from '@quorate/core/api/upgrade';
+import {
+  type HostOperation,
+  HostOperationOutputSchema,
+  HostOperationPlanSchema,
+} from '@quorate/core/api/host-operations';
 import type { FeatureGate } from '@quorate/core/versions/features';
 import type { Binaries } from './binaries';
 import type { Cluster } from './cluster';
 import { replaceVersion } from './packages';
 import { childEnv, executable, repoRoot, testDir } from './paths';
 import type { Replica } from './replica';
-import { waitFor } from './wait-for';
+import { expectSuccess } from './run-command';
+import { StopWaitingError, waitFor } from './wait-for';
 
 /** The exit status with which a daemon asks systemd to restart it with the newly installed binary. */
 const EXIT_RESTART = 75;
@@ -51,14 +56,40 @@ const addFeatureGate = (program: string, gate: FeatureGate): string => {
   return program.replace(listStart, (match) => `${match}${JSON.stringify(gate)},`);
 };
 
+/** Starts an upgrade to the installed versions with the CLI, as soon as the plan has no blockers. */
+export const startUpgrade = async (replica: Replica): Promise<void> => {
+  const requireNoBlockers = async () => {
+    const { hosts } = HostOperationPlanSchema.parse(await replica.query('hostOperations.plan', { kind: 'upgrade' }));
+    const blockers = hosts.flatMap((host) => host.blockers);
+    if (blockers.length > 0) throw new Error(blockers.join(' '));
+    return true;
+  };
+  await waitFor(requireNoBlockers, { timeoutMs: 60_000, everyMs: 500, description: 'the upgrade to be possible' });
+  expectSuccess('quorate host upgrade', await replica.quorate(['host', 'upgrade', '--yes', '--no-wait']));
+};
+
+export const readUpgrade = async (replica: Replica): Promise<HostOperation | null> =>
+  HostOperationOutputSchema.parse(await replica.query('hostOperations.get')).operation;
+
+/** Waits until the cluster status shows this version of Quorate or etcd for every replica. */
+export const waitForVersion = (cluster: Cluster, field: 'quorateVersion' | 'etcdVersion', version: string) =>
+  waitFor(
+    async () => (await cluster.members(cluster.replica(0))).members.every((member) => member[field] === version),
+    {
+      timeoutMs: 30_000,
+      description: `every replica to have the ${field} ${version}`,
+    },
+  );
+
 /**
- * Restarts the daemons that exit for an upgrade, as systemd would, until the upgrade is done or has stopped.
+ * Restarts the daemons that exit for an upgrade, as systemd would, until the upgrade is done.
+ * @throws If the upgrade fails or is canceled.
  * @param beforeRestart - Runs while a replica is down, before the replica starts with the new version.
  */
 export const superviseUpgrade = (
   cluster: Cluster,
   beforeRestart?: (replica: Replica) => Promise<void>,
-): Promise<UpgradeStatus> =>
+): Promise<HostOperation> =>
   waitFor(
     async () => {
       for (const replica of cluster.replicas) {
@@ -66,8 +97,10 @@ export const superviseUpgrade = (
         await beforeRestart?.(replica);
         replica.start();
       }
-      const { upgrade } = UpgradeOutputSchema.parse(await cluster.replica(0).query('upgrade.status'));
-      return upgrade?.state === 'done' || upgrade?.state === 'stopped' ? upgrade : null;
+      const upgrade = await readUpgrade(cluster.replica(0));
+      if (upgrade?.state === 'done') return upgrade;
+      if (upgrade?.state === 'running') return null;
+      throw new StopWaitingError(`the upgrade stopped: ${JSON.stringify(upgrade)}`);
     },
     { timeoutMs: 300_000, everyMs: 200, description: 'the upgrade to finish' },
   );

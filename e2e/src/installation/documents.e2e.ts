@@ -1,12 +1,11 @@
 /** Runs the commands from the documentation on hosts with a real systemd. Each scenario gets four new hosts. */
-import { cpSync, mkdirSync, rmSync } from 'node:fs';
-import path from 'node:path';
+import { mkdirSync, rmSync } from 'node:fs';
 import { it } from 'vitest';
 import { findCommand, readDocumentedCommands } from '../documents/commands';
 import { SCENARIOS } from '../documents/scenarios';
 import { runStep } from '../documents/terminal';
 import { findEtcdVersion } from '../harness/other-etcd';
-import { repackWithVersion } from '../harness/packages';
+import { repackDebs } from '../harness/packages';
 import { repoRoot, testDir } from '../harness/paths';
 import { INSTALLATION, startHosts, step, usePackages } from './test-hosts';
 
@@ -17,7 +16,8 @@ it.each(SCENARIOS)('the documented commands of the scenario $name work', INSTALL
   const shared = testDir(`documents-${name}`);
   rmSync(shared, { recursive: true, force: true });
   mkdirSync(shared, { recursive: true });
-  if (name === 'upgrades') await prepareUpgradeFiles(packages, path.join(shared, 'next'));
+  if (name === 'upgrades')
+    await repackDebs(packages, { version: '90.0.0', to: shared, etcdDir: findEtcdVersion('3.7').dir });
   const hosts = await startHosts(4, { packages, volumes: [`${shared}:/shared`, `${repoRoot()}:/checkout:ro`] });
   const documented = readDocumentedCommands();
   for (const documentedStep of steps) {
@@ -31,11 +31,3 @@ it.each(SCENARIOS)('the documented commands of the scenario $name work', INSTALL
   }
   rmSync(shared, { recursive: true, force: true });
 });
-
-/** Puts the etcd versions and Quorate releases that the upgrade guide needs into `dir`. */
-const prepareUpgradeFiles = async (packages: string, dir: string): Promise<void> => {
-  for (const minor of ['3.5', '3.6', '3.7'] as const)
-    cpSync(findEtcdVersion(minor).dir, path.join(dir, `etcd-${minor}`), { recursive: true });
-  for (const version of ['90.0.0', '90.0.1'])
-    await repackWithVersion(packages, { version, to: path.join(dir, `quorate-${version}.tar.gz`) });
-};

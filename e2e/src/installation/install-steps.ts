@@ -1,7 +1,7 @@
 /** Steps and helpers of the installation tests, which run shell commands on hosts with a real systemd. */
 import { CreateJoinTokenOutputSchema } from '@quorate/core/api/join-tokens';
 import type { SystemdHost } from '../harness/systemd-hosts';
-import { StopWaitingError, waitFor } from '../harness/wait-for';
+import { waitFor } from '../harness/wait-for';
 
 /** The default timeout for a command or a wait. */
 export const WAIT_MS = 120_000;
@@ -84,20 +84,6 @@ export const testJoinRollback = async (from: SystemdHost, to: SystemdHost): Prom
   return `exit status ${code}, ${firstLine(stderr)}`;
 };
 
-/** Returns the version and the path of the Node.js that runs a host's daemon, such as "v24.1.0 /usr/bin/node". */
-export const findRunningNode = async (host: SystemdHost): Promise<string> => {
-  const executable = '/proc/$(systemctl show --property MainPID --value quorated)/exe';
-  return (await host.runOrThrow(`echo $(${executable} --version) $(readlink ${executable})`)).trim();
-};
-
-/** Verifies that the daemon runs on the Node.js that is bundled with `release`, and returns its version and path. */
-export const expectBundledNode = async (host: SystemdHost, release: string): Promise<string> => {
-  const node = await findRunningNode(host);
-  if (!node.includes(` /usr/lib/quorate-upgrades/${release}-`))
-    throw new Error(`${host.name} runs ${node}, not the Node.js of ${release}`);
-  return node;
-};
-
 /** Waits until the host reports that all `count` voters are reachable. */
 export const waitForVoters = (host: SystemdHost, count: number) =>
   waitFor(async () => (await host.run('quorate cluster status')).stdout.includes(`${count} of ${count} voters`), {
@@ -106,29 +92,5 @@ export const waitForVoters = (host: SystemdHost, count: number) =>
     description: `the cluster to have ${count} voters`,
   });
 
-/** Waits until the upgrade reaches `state`, and returns its status message. Throws if the upgrade stops instead. */
-export const waitForUpgradeState = (host: SystemdHost, state: string): Promise<string> =>
-  waitFor(
-    async () => {
-      const { code, stdout } = await host.run('quorate upgrade status --json');
-      const { upgrade } =
-        code === 0 ? (JSON.parse(stdout) as { upgrade: { state: string; now: string | null } }) : { upgrade: null };
-      if (upgrade?.state === state) return upgrade.now ?? state;
-      if (upgrade?.state === 'stopped') throw new StopWaitingError(`the upgrade stopped: ${upgrade.now}`);
-      return null;
-    },
-    { timeoutMs: 5 * WAIT_MS, everyMs: 500, description: `the upgrade to be ${state}` },
-  );
-
-/** Runs an upgrade with extra command-line options, and returns the first line of the cluster status. */
-export const runUpgrade = async (host: SystemdHost, options: string): Promise<string> => {
-  await host.runOrThrow(`quorate upgrade start --yes --no-wait ${options}`);
-  await waitForUpgradeState(host, 'done');
-  return firstLine(await host.runOrThrow('quorate cluster status'));
-};
-
-/** Throws unless the host has this version of `quorated` installed. */
-export const expectVersion = async (host: SystemdHost, version: string): Promise<void> => {
-  const found = (await host.runOrThrow('quorated --version')).trim();
-  if (found !== version) throw new Error(`${host.name} has ${found}, not ${version}`);
-};
+export const listMembers = async (host: SystemdHost): Promise<unknown> =>
+  JSON.parse(await host.runOrThrow('quorate cluster member list --json')).members;

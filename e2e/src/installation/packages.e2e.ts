@@ -1,28 +1,16 @@
-/** Tests installation, joins, upgrades and removal on Debian hosts with a real systemd. */
-import path from 'node:path';
-import { QUORATE_VERSION } from '@quorate/core/version';
+/** Tests installation, joins and removal on Debian hosts with a real systemd. */
 import { it } from 'vitest';
-import { repackWithVersion } from '../harness/packages';
 import {
-  expectBundledNode,
-  expectVersion,
-  findRunningNode,
   firstLine,
   type Hosts,
   runInstallCommand,
-  runUpgrade,
   testJoinRollback,
   testVirtualIpFailover,
   WAIT_MS,
-  waitForUpgradeState,
   waitForVoters,
 } from './install-steps';
 import { INSTALLATION, startHosts, step, usePackages } from './test-hosts';
 
-const NEXT_VERSION = '90.0.0';
-const BROKEN_VERSION = '91.0.0';
-/** Code that makes a repacked release exit as soon as the daemon starts. */
-const FAILING_PRELUDE = "if (process.argv.includes('serve')) process.exit(78);";
 /**
  * The highest accepted score from `systemd-analyze security`. A score of 10 means no protection. The unit restricts
  * devices with DevicePolicy= instead of PrivateDevices=, so that it sees a late /dev/kvm, which adds 0.2.
@@ -33,25 +21,12 @@ const EXPECTED_JOIN_MS = 10_000;
 
 const getPackages = usePackages();
 
-it.each(['bookworm', 'trixie'])(
-  'Quorate is installed, upgraded and removed on Debian %s',
-  INSTALLATION,
-  async (suite) => {
-    const packages = getPackages();
-    const archive = (name: string) => path.join(packages, `quorate-${name}.tar.gz`);
-    await repackWithVersion(packages, { version: NEXT_VERSION, to: archive(NEXT_VERSION), hasNode: true });
-    await repackWithVersion(packages, {
-      version: BROKEN_VERSION,
-      to: archive(BROKEN_VERSION),
-      prelude: FAILING_PRELUDE,
-      hasNode: true,
-    });
-    await repackWithVersion(packages, { version: QUORATE_VERSION, to: archive('broken'), prelude: FAILING_PRELUDE });
-    const hosts = (await startHosts(3, { suite, packages })) as Hosts;
-    await testInstallation(hosts);
-    await testUpgradesAndRemoval(hosts);
-  },
-);
+it.each(['bookworm', 'trixie'])('Quorate is installed and removed on Debian %s', INSTALLATION, async (suite) => {
+  const packages = getPackages();
+  const hosts = (await startHosts(3, { suite, packages })) as Hosts;
+  await testInstallation(hosts);
+  await testVirtualIpAndRemoval(hosts);
+});
 
 /** Creates a cluster on three hosts, and tests backups and reboots. */
 const testInstallation = async (hosts: Hosts): Promise<void> => {
@@ -107,8 +82,8 @@ const testInstallation = async (hosts: Hosts): Promise<void> => {
   });
 };
 
-/** Tests upgrades, rollbacks and the virtual IP on the installed cluster, and then uninstalls Quorate. */
-const testUpgradesAndRemoval = async (hosts: Hosts): Promise<void> => {
+/** Tests the virtual IP on the installed cluster, and then uninstalls Quorate. */
+const testVirtualIpAndRemoval = async (hosts: Hosts): Promise<void> => {
   const [first, second, third] = hosts;
   await step('"node enable" without a package mirror', async () => {
     const { code, stderr } = await first.run('quorated node enable', { timeoutMs: WAIT_MS });
@@ -117,37 +92,6 @@ const testUpgradesAndRemoval = async (hosts: Hosts): Promise<void> => {
     return firstLine(stderr);
   });
   await step('configure a virtual IP and kill its holder', () => testVirtualIpFailover(hosts));
-  await step('a release that does not start is rolled back together with its Node.js', async () => {
-    const before = await Promise.all(hosts.map(findRunningNode));
-    await first.runOrThrow(`quorate upgrade upload /packages/quorate-${BROKEN_VERSION}.tar.gz`, { timeoutMs: WAIT_MS });
-    await first.runOrThrow('quorate upgrade start --yes --no-wait --no-snapshot');
-    const message = await waitForUpgradeState(first, 'stopped');
-    await waitForVoters(first, 3);
-    for (const host of hosts) await expectVersion(host, QUORATE_VERSION);
-    const after = await Promise.all(hosts.map(findRunningNode));
-    if (after.join() !== before.join())
-      throw new Error(`the hosts ran ${before.join(', ')}, and now run ${after.join(', ')}`);
-    return `${message}; all run ${QUORATE_VERSION}, with ${after.join(', ')} as before`;
-  });
-  await step('manually install a broken build of the running version', async () => {
-    const { code, stderr } = await first.run('quorated install /packages/quorate-broken.tar.gz', {
-      timeoutMs: 2 * WAIT_MS,
-    });
-    if (code === 0) throw new Error('the broken build was accepted');
-    await waitForVoters(first, 3);
-    return firstLine(stderr);
-  });
-  await step('upload and install a release with a bundled Node.js', async () => {
-    await first.runOrThrow(`quorate upgrade upload /packages/quorate-${NEXT_VERSION}.tar.gz`, { timeoutMs: WAIT_MS });
-    const result = await runUpgrade(first, '');
-    for (const host of hosts) await expectVersion(host, NEXT_VERSION);
-    const nodes = await Promise.all(hosts.map((host) => expectBundledNode(host, NEXT_VERSION)));
-    return `${result}; ${nodes.join(', ')}`;
-  });
-  await step('a release without Node.js keeps the bundled one', async () => {
-    await third.runOrThrow(`quorated install /packages/quorate-${QUORATE_VERSION}.tar.gz`, { timeoutMs: 2 * WAIT_MS });
-    return expectBundledNode(third, QUORATE_VERSION);
-  });
   await step('uninstall from all hosts', async () => {
     await third.runOrThrow('quorated uninstall --purge --yes', {
       timeoutMs: WAIT_MS,

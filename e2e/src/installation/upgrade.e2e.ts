@@ -7,6 +7,7 @@ import etcdVersions from '../../../scripts/lib/etcd-versions.json' with { type: 
 import { repackDebs } from '../harness/packages';
 import { repoRoot, testDir } from '../harness/paths';
 import type { SystemdHost } from '../harness/systemd-hosts';
+import { listMembers } from './install-steps';
 import { createApi, installCluster } from './storage-cluster';
 import { INSTALLATION, PUBLISH, startHosts, step, usePackages } from './test-hosts';
 import { REPLICA_NODE, setUpNodes } from './vms-under-systemd';
@@ -16,6 +17,7 @@ type Hosts = readonly [replica: SystemdHost, node: SystemdHost];
 const WAIT = { timeoutMs: 600_000 };
 const NEXT_VERSION = '90.0.0';
 const NEXT_ETCD = etcdVersions['3.7'];
+const UPGRADED = { quorateVersion: NEXT_VERSION, etcdVersion: NEXT_ETCD };
 const LIST_VERSIONS = "dpkg-query -W 'quorate*' | cut -f 2 | sort -u";
 const VM_PID = "systemctl show --property MainPID --value 'quorate-vm-*' | grep '^[1-9]'";
 
@@ -65,11 +67,7 @@ const checkUpgrade = async (hosts: Hosts): Promise<string> => {
   const output = await replica.runOrThrow('quorate host upgrade --yes', WAIT);
 
   expect(await onAll(hosts, `dpkg --audit; ${LIST_VERSIONS}`)).toEqual([NEXT_VERSION, NEXT_VERSION]);
-  expect(JSON.parse(await replica.runOrThrow('quorate upgrade status --json')).upgrade).toMatchObject({
-    state: 'done',
-    snapshot: expect.any(String),
-    replicas: [{ quorate: NEXT_VERSION, etcd: NEXT_ETCD }],
-  });
+  await expect.poll(() => listMembers(replica), { timeout: 60_000 }).toMatchObject([UPGRADED]);
   const listAgents = async () =>
     (await replica.runOrThrow('quorate node list --json')).match(/(?<="quorateVersion": ?")[^"]+/g);
   await expect.poll(listAgents, { timeout: 60_000, interval: 2_000 }).toEqual([NEXT_VERSION, NEXT_VERSION]);
@@ -117,11 +115,10 @@ it('upgrades Quorate, etcd and the nodes with apt while the VMs keep running', I
   await step('an upgrade that failed halfway is completed by repeating it', () => checkUpgrade(hosts));
 });
 
-it('upgrades three replicas in two rounds while their HA VMs keep running', INSTALLATION, async () => {
+it('upgrades three replicas while their HA VMs keep running', INSTALLATION, async () => {
   const repository = createDirectory('apt-upgrade');
   const volumes = [`${repository}:/repo`, `${createDirectory('apt-upgrade-pool')}:/srv/shared`];
   const hosts = await startHosts(3, { suite: 'trixie', areNodes: true, packages: getPackages(), volumes });
-  // The founder leads and has the first name, so it ends the first round and starts the second one.
   const toMember = (index: number) => ({ name: `quorate-${index}`, host: hosts[index] as SystemdHost });
   const members = [toMember(0), toMember(1), toMember(2)] as const;
   const { host: first } = members[0];
@@ -140,10 +137,7 @@ it('upgrades three replicas in two rounds while their HA VMs keep running', INST
 
   await step('upgrade', () => quorate('host upgrade --yes'));
   expect(await quorate('host status')).toMatch(/The cluster backup \S+ was created first/);
-  expect(JSON.parse(await quorate('upgrade status --json')).upgrade).toMatchObject({
-    state: 'done',
-    replicas: Array(3).fill({ quorate: NEXT_VERSION, etcd: NEXT_ETCD }),
-  });
+  await expect.poll(() => listMembers(first), { timeout: 60_000 }).toMatchObject(Array(3).fill(UPGRADED));
   expect(await onAll(hosts, VM_PID)).toEqual(pids);
   for (const { name } of members) expect((await readVm(`on-${name}`)).status.state).toBe('running');
 });

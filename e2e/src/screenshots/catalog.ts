@@ -93,7 +93,6 @@ export const SCREENSHOTS: readonly Screenshot[] = [
   { name: 'replica-details', path: ({ memberId }) => `/replicas?id=${memberId}`, height: TALL },
   { name: 'drain-replica', path: ({ memberId }) => `/replicas?do=drain&of=${memberId}` },
   { name: 'restart-replica', path: ({ memberId }) => `/replicas?do=restart&of=${memberId}` },
-  { name: 'upgrade', path: '/replicas', prepare: clickButton(/^Plan upgrade/), height: TALL },
   { name: 'add-replica', path: '/join' },
   { name: 'cluster-backups', path: '/backups' },
   { name: 'backup-policy', path: '/backups', prepare: enableContinuousBackup, height: TALL },

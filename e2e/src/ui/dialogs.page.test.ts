@@ -148,12 +148,6 @@ const DIALOGS: readonly DialogSpec[] = [
     expectedText: '1 record will be created and 1 record will be updated.',
   },
   { name: 'invitation', path: '/join', button: 'Create invitation', expectedText: 'Shown only once' },
-  {
-    name: 'upgrade',
-    path: '/replicas',
-    button: 'Plan upgrade',
-    expectedText: 'a cluster backup will be created and verified first',
-  },
   { name: 'upload-certificate', path: '/certificates', button: 'Upload certificate', expectedText: 'Private key' },
   { name: 'acme', path: '/certificates', button: 'Set up ACME', expectedText: 'Domain names' },
   { name: 'ca-rotation', path: '/certificates', button: /^Rotate CA/, expectedText: /Type/ },

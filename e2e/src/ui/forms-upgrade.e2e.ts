@@ -2,7 +2,7 @@
 
 import { expect } from '@playwright/test';
 import { ADMINISTRATOR, readPassword } from '../harness/administrator';
-import { createUpgradableInstallation, superviseUpgrade } from '../harness/upgradable-installation';
+import { createUpgradableInstallation, superviseUpgrade, waitForVersion } from '../harness/upgradable-installation';
 import { goTo } from '../pages/all-pages';
 import { createSignInPage } from '../pages/sign-in-page';
 import { test } from './testing/drill-fixtures';
@@ -24,17 +24,14 @@ test('the upgrade dialog upgrades a real replica', async ({ page, cluster }) => 
   installation.installVersion(NEXT_VERSION);
   await createSignInPage(page).signIn(replica.publicUrl, { name: ADMINISTRATOR, password: readPassword(replica) });
   await page.getByRole('button', { name: 'Account:' }).waitFor();
-  await goTo(page, '/replicas');
-  const panel = page.getByRole('region', { name: 'Upgrade', exact: true });
-  await panel.getByRole('button', { name: 'Plan upgrade', exact: true }).click();
+  await goTo(page, '/hosts');
+  await page.getByRole('button', { name: 'Upgrade Quorate…' }).click();
 
-  const dialog = page.getByRole('alertdialog');
-  await expect(dialog.getByRole('list', { name: 'Upgrade steps' })).toContainText(`Quorate ${NEXT_VERSION}`, uiWait);
-  await dialog.getByLabel(/to confirm/).fill('upgrade');
-  const start = dialog.getByRole('button', { name: 'Start upgrade', exact: true });
+  const dialog = page.getByRole('alertdialog', { name: `Upgrade all hosts to Quorate ${NEXT_VERSION}?` });
+  const start = dialog.getByRole('button', { name: 'Upgrade', exact: true });
   await expect(start).not.toHaveAttribute('aria-disabled', 'true', uiWait);
   const [response] = await Promise.all([
-    page.waitForResponse((candidate) => new URL(candidate.url()).pathname === '/trpc/upgrade.start', uiWait),
+    page.waitForResponse((candidate) => new URL(candidate.url()).pathname === '/trpc/hostOperations.start', uiWait),
     start.click(),
   ]);
   expect(response.ok(), await response.text()).toBe(true);
@@ -42,8 +39,8 @@ test('the upgrade dialog upgrades a real replica', async ({ page, cluster }) => 
   expect(await superviseUpgrade(cluster)).toMatchObject({
     state: 'done',
     startedBy: expect.stringContaining(ADMINISTRATOR),
-    replicas: [{ quorate: NEXT_VERSION }],
   });
+  await waitForVersion(cluster, 'quorateVersion', NEXT_VERSION);
   await expect(dialog).toBeHidden(uiWait);
-  await expect(panel.getByText('Last upgrade').locator('..')).toContainText('Completed', uiWait);
+  await expect(page.getByRole('region', { name: 'Host upgrade' })).toContainText('is complete', uiWait);
 });

@@ -17,8 +17,6 @@ import type { Watchdog } from './watchdog';
 
 /** The default timeout for one response. Membership changes need the most time, because they wait for etcd to settle. */
 const RESPONSE_TIMEOUT_MS = { query: 30_000, mutation: 60_000 } as const;
-/** The timeout for uploading a release, which is enough for a connection of 0.5 Mbit/s. */
-const PACKAGE_UPLOAD_TIMEOUT_MS = 30 * 60_000;
 /** A change of a host's disks can take minutes. The daemon allows the host up to 6 minutes, and then asks for its report. */
 const DISK_CHANGE_TIMEOUT_MS = 8 * 60_000;
 /**
@@ -167,7 +165,6 @@ export const ensureFreshToken = async (credentials: Credentials, rejected: strin
 type Attempt = { readonly url: string; readonly token: string | null; readonly signal: AbortSignal };
 
 const getResponseTimeoutMs = ({ path, kind }: ApiRequest): number => {
-  if (path === 'upgrade.uploadPackage') return PACKAGE_UPLOAD_TIMEOUT_MS;
   return kind === 'mutation' && path.startsWith('hostDisks.') ? DISK_CHANGE_TIMEOUT_MS : RESPONSE_TIMEOUT_MS[kind];
 };
 

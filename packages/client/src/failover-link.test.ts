@@ -25,7 +25,6 @@ type Procedure = {
   readonly subscribe: (input: unknown, on: Listener) => { readonly unsubscribe: () => void };
 };
 type Api = {
-  readonly upgrade: { readonly uploadPackage: Procedure };
   readonly hostDisks: { readonly replace: Procedure };
   readonly noun: { readonly verb: Procedure; readonly deep: { readonly verb: Procedure } };
 };
@@ -64,14 +63,11 @@ describe('a query or mutation through the failover link', () => {
     expect(cluster.requests[1]?.body).toBe('{"a":1}');
   });
 
-  it('has a longer timeout if it uploads a release or changes a disk', async () => {
+  it('has a longer timeout if it changes a disk', async () => {
     const { api } = setUp();
     const timeout = vi.spyOn(globalThis, 'setTimeout');
     onTestFinished(() => timeout.mockRestore());
     await api.noun.verb.mutate();
-    expect(timeout).not.toHaveBeenCalledWith(expect.any(Function), 30 * 60_000);
-    await api.upgrade.uploadPackage.mutate();
-    expect(timeout).toHaveBeenCalledWith(expect.any(Function), 30 * 60_000);
     expect(timeout).not.toHaveBeenCalledWith(expect.any(Function), 8 * 60_000);
     await api.hostDisks.replace.mutate();
     expect(timeout).toHaveBeenCalledWith(expect.any(Function), 8 * 60_000);

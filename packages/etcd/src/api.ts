@@ -150,12 +150,6 @@ export type EtcdClient = {
   /** Transfers leadership. Any member other than the leader throws NO_LEADER with `data.etcd` set to 'not-leader'. */
   readonly moveLeader: (to: bigint, call?: CallOptions) => Promise<void>;
   /**
-   * Enables a cluster downgrade to the previous minor version, such as "3.5.0". Members can run that version only after
-   * their storage version has changed, which takes a few seconds. The downgrade completes when all members run it.
-   * @throws AppError `CONFLICT` for any other version.
-   */
-  readonly downgrade: (version: string, call?: CallOptions) => Promise<void>;
-  /**
    * Discards the history before the revision on all members, and waits until this member has freed the space. Does
    * nothing if the revision is already compacted.
    * @throws AppError `CONFLICT` if the revision does not exist yet.

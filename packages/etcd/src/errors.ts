@@ -151,22 +151,6 @@ const ERROR_MAPPINGS = [
     message: 'etcd has too many pending requests',
   },
 
-  // Versions
-  {
-    text: 'cluster has a downgrade job in progress',
-    kind: 'downgrading',
-    code: 'CONFLICT',
-    outcome: 'not-applied',
-    message: 'an etcd downgrade is already in progress',
-  },
-  {
-    text: 'invalid downgrade target version',
-    kind: 'bad-downgrade',
-    code: 'CONFLICT',
-    outcome: 'not-applied',
-    message: 'etcd can be downgraded only one minor version at a time',
-  },
-
   // Membership
   {
     text: 'etcdserver: unhealthy cluster',

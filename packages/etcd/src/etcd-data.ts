@@ -8,7 +8,6 @@ import { z } from 'zod';
 import { readBuckets } from './database-file';
 
 const MemberRecordSchema = z.object({ name: z.string().default(''), isLearner: z.boolean().default(false) });
-const DowngradeSchema = z.object({ 'target-version': z.string().default(''), enabled: z.boolean().default(false) });
 
 /** Returns the path of the bbolt database in an etcd data directory. */
 export const databaseFilePath = (etcdDir: string): string => join(etcdDir, 'member', 'snap', 'db');
@@ -31,12 +30,9 @@ export const readEtcdData = async (etcdDir: string): Promise<EtcdData | null> =>
     buckets.get(bucket)?.get(key)?.toString('utf8') ?? null;
   const cluster = readText('cluster', 'clusterVersion');
   const storage = readText('meta', 'storageVersion');
-  const downgrade = readText('cluster', 'downgrade');
-  const downgradeInfo = downgrade === null ? null : DowngradeSchema.parse(JSON.parse(downgrade));
   return {
     clusterVersion: cluster === null ? null : toMinorVersion(cluster),
     storageVersion: storage === null ? null : toMinorVersion(storage),
-    downgradeTo: downgradeInfo?.enabled ? toMinorVersion(downgradeInfo['target-version']) : null,
     flaws: findFlaws(buckets.get('members') ?? new Map(), readText('meta', 'confState')),
   };
 };

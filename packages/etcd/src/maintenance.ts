@@ -1,16 +1,16 @@
 /**
- * The etcd client's maintenance methods: status, alarms, leadership transfer, downgrade, compaction and
+ * The etcd client's maintenance methods: status, alarms, leadership transfer, compaction and
  * defragmentation.
  */
 import type { Alarm, EtcdClient } from './api';
 import { readCall, writeCall } from './call';
 import { isEtcdFailure } from './errors';
-import { AlarmRequest_AlarmAction, AlarmType, DowngradeRequest_DowngradeAction, KV, Maintenance } from './gen/rpc_pb';
+import { AlarmRequest_AlarmAction, AlarmType, KV, Maintenance } from './gen/rpc_pb';
 import type { Transport } from './transport';
 
 type MaintenanceCalls = Pick<
   EtcdClient,
-  'status' | 'alarms' | 'disarm' | 'hashKv' | 'moveLeader' | 'compact' | 'defragment' | 'downgrade'
+  'status' | 'alarms' | 'disarm' | 'hashKv' | 'moveLeader' | 'compact' | 'defragment'
 >;
 
 export const createMaintenance = (deps: { readonly transport: Pick<Transport, 'unary'> }): MaintenanceCalls => ({
@@ -70,18 +70,6 @@ export const createMaintenance = (deps: { readonly transport: Pick<Transport, 'u
 
   moveLeader: async (to, call) => {
     await deps.transport.unary(Maintenance.method.moveLeader, { targetID: to }, writeCall(call));
-  },
-
-  downgrade: async (version, call) => {
-    try {
-      await deps.transport.unary(
-        Maintenance.method.downgrade,
-        { action: DowngradeRequest_DowngradeAction.ENABLE, version },
-        writeCall(call),
-      );
-    } catch (error) {
-      if (!isEtcdFailure(error, 'downgrading')) throw error;
-    }
   },
 
   compact: async (revision, call) => {

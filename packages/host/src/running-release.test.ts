@@ -17,13 +17,12 @@ it('detects that the binary on disk was replaced, and reports its version', asyn
   await writeFile(file, 'as it runs');
   await writeFile(executable, 'console.log("0.2.0")');
   const program = await inspectRunningRelease({ file, executable, env: {} });
-  expect(await program.refresh(signal)).toEqual({ onDisk: null, isNew: false });
+  expect(await program.readNewVersion(signal)).toBe(null);
   await writeFile(file, 'new build');
-  expect(await program.refresh(signal)).toEqual({ onDisk: '0.2.0', isNew: true });
-  expect(program.onDisk()).toEqual({ onDisk: '0.2.0', isNew: true });
+  expect(await program.readNewVersion(signal)).toBe('0.2.0');
   // Restore the original content, as after a package rollback.
   await writeFile(file, 'as it runs');
-  expect(await program.refresh(signal)).toEqual({ onDisk: null, isNew: false });
+  expect(await program.readNewVersion(signal)).toBe(null);
 });
 
 it('is restarted by systemd only if systemd started this process directly', async () => {

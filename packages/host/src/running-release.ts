@@ -2,49 +2,25 @@
  * Compares the Quorate release that this process runs with the release that is now installed on disk, so that a rolling
  * upgrade can tell whether a restart would start a new version.
  */
-import { existsSync } from 'node:fs';
-import { basename, dirname, join } from 'node:path';
 import type { Programs } from '@quorate/core/cluster/programs';
+import { AppError } from '@quorate/core/errors/app-error';
 import { exec } from '@quorate/kit/exec';
 import { readFileStamp } from '@quorate/kit/file-stamp';
 import { hashFile } from '@quorate/kit/hash-file';
 
-type OnDisk = Pick<Programs['quorate'], 'onDisk' | 'isNew'>;
-
 type Environment = Readonly<Record<string, string | undefined>>;
-
-/** The directory in which packages and `install.sh` install Quorate. */
-const INSTALLED_DIR = '/usr/lib/quorate';
-/**
- * Contains one directory for each release installed by an upgrade. `current` links to the one that `launch.sh` starts.
- */
-export const UPGRADES_DIR = '/usr/lib/quorate-upgrades';
-
-/** Returns true if the directory is one from which `launch.sh` starts Quorate. */
-export const isLauncherDirectory = (directory: string): boolean =>
-  directory === INSTALLED_DIR || dirname(directory) === UPGRADES_DIR;
-
-/** Returns the path that a restart would use in place of this file. */
-const resolveInstalledPath = (file: string): string => {
-  if (!isLauncherDirectory(dirname(file))) return file;
-  const current = join(UPGRADES_DIR, 'current');
-  return join(existsSync(current) ? current : INSTALLED_DIR, basename(file));
-};
 
 /** The release that this process runs, and its state on disk. */
 export type RunningRelease = {
   /** How this process is restarted: by systemd (`supervisor`), by re-executing (`exec`) or manually (`manual`). */
   readonly restarts: Programs['quorate']['restarts'];
-  /** True if this process is the systemd service and runs from a standard directory, so an upgrade can replace it. */
-  readonly isReplaceable: boolean;
-  /** Returns the path to execute to start the release that is installed now. */
-  readonly executable: () => string;
+  /** The path to execute to start the release that is installed now. */
+  readonly executable: string;
   /**
-   * Returns the result of the last `refresh`: whether the installed binary differs (`isNew`), and if so its version.
+   * Returns the version of the installed build, or null if this process runs that build.
+   * @throws AppError `NOT_SAFE` if the installed build is missing or does not run.
    */
-  readonly onDisk: () => OnDisk;
-  /** Checks the binary on disk, and hashes it only if it has changed. Throws only the abort reason of the signal. */
-  readonly refresh: (signal: AbortSignal) => Promise<OnDisk>;
+  readonly readNewVersion: (signal: AbortSignal) => Promise<string | null>;
 };
 
 const VERSION_TIMEOUT_MS = 20_000;
@@ -59,26 +35,19 @@ export const inspectRunningRelease = async (options: {
   readonly executable: string;
   readonly env: Environment;
 }): Promise<RunningRelease> => {
-  const runningDigest = await hashFile(options.file).catch(() => null);
-  const executable = (): string => resolveInstalledPath(options.executable);
-  let lastCheck = {
-    stamp: await readFileStamp(resolveInstalledPath(options.file)),
-    onDisk: { onDisk: null, isNew: false } as OnDisk,
-  };
+  const { file, executable } = options;
+  const runningDigest = await hashFile(file).catch(() => null);
+  let lastCheck = { stamp: await readFileStamp(file), version: null as string | null };
   return {
     restarts: chooseRestartMethod(options.env),
-    isReplaceable: isSystemdService(options.env) && isLauncherDirectory(dirname(options.file)),
     executable,
-    onDisk: () => lastCheck.onDisk,
-    refresh: async (signal) => {
-      const file = resolveInstalledPath(options.file);
+    readNewVersion: async (signal) => {
       const stamp = await readFileStamp(file);
-      if (stamp === lastCheck.stamp) return lastCheck.onDisk;
+      if (stamp === lastCheck.stamp) return lastCheck.version;
       // If the file is still being replaced, its stamp changes again and the next call reads it again.
-      const installedDigest = stamp === null ? null : await hashFile(file).catch(() => null);
-      const isNew = installedDigest !== null && runningDigest !== null && installedDigest !== runningDigest;
-      lastCheck = { stamp, onDisk: { isNew, onDisk: isNew ? await readVersion(executable(), signal) : null } };
-      return lastCheck.onDisk;
+      const isNew = (await hashFile(file).catch(() => null)) !== runningDigest;
+      lastCheck = { stamp, version: isNew ? await readVersion(executable, signal) : null };
+      return lastCheck.version;
     },
   };
 };
@@ -101,13 +70,14 @@ const chooseRestartMethod = (env: Environment): RunningRelease['restarts'] => {
 /** systemd sets SYSTEMD_EXEC_PID to the PID of the process that it started, so child processes do not match. */
 const isSystemdService = (env: Environment): boolean => env.SYSTEMD_EXEC_PID === String(process.pid);
 
-/** Runs the executable with `--version`. Returns null if it fails or prints no version. */
-const readVersion = async (executable: string, signal: AbortSignal): Promise<string | null> => {
+const readVersion = async (executable: string, signal: AbortSignal): Promise<string> => {
   const result = await exec(process.execPath, [executable, '--version'], {
     env: {},
     signal,
     timeoutMs: VERSION_TIMEOUT_MS,
   }).catch(() => null);
   signal.throwIfAborted();
-  return /^\d+\.\d+\.\d+\S*$/m.exec(result?.stdout ?? '')?.[0] ?? null;
+  const version = /^\d+\.\d+\.\d+\S*$/m.exec(result?.stdout ?? '')?.[0];
+  if (version !== undefined) return version;
+  throw new AppError('NOT_SAFE', { message: `the installed ${executable} does not run` });
 };

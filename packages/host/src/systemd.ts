@@ -10,8 +10,6 @@ export const AGENT_UNIT = 'quorate-agent.service';
 export const NETWORK_UNIT = 'quorate-network.service';
 /** The unit that manages the host's operating system. */
 export const HOST_UNIT = 'quorate-host.service';
-/** The unit that installs a new Quorate release, which the daemon is not permitted to do itself. */
-export const INSTALL_UNIT = 'quorate-install.service';
 
 /** Runs a command. The default is `exec`, and tests pass a fake. */
 export type CommandRunner = (file: string, args: readonly string[], options: ExecOptions) => Promise<ExecResult>;
@@ -58,19 +56,6 @@ export const findNetworkWait = async ({ run = exec }: Pick<Options, 'run'> = {})
   const args = ['list-jobs', '--plain', '--no-legend', '--full'];
   const result = await run('systemctl', args, { timeoutMs: 5_000 }).catch(() => null);
   return /(\S+-wait-online\S*) +start +running/.exec(result?.stdout ?? '')?.[1] ?? null;
-};
-
-/**
- * Starts a unit without waiting for it.
- *
- * @throws AppError `UNSUPPORTED` with the message of systemctl.
- */
-export const startUnit = async (unit: string, { signal, run = exec }: Options = {}): Promise<void> => {
-  const { code, stderr } = await run('systemctl', ['start', '--no-block', unit], { signal, timeoutMs: 10_000 });
-  if (code !== 0)
-    throw new AppError('UNSUPPORTED', {
-      message: `systemctl could not start ${unit}: ${stderr.trim() || `status ${code}`}`,
-    });
 };
 
 /**

@@ -137,7 +137,7 @@ const filesByNeed = {
   podman: /release\/installer-journey/,
   docker: /installation\/compose/,
   etcdVersions:
-    /(etcd-upgrade|etcd-versions|snapshot-version|\/upgrades?|standbys?|multiple-learners|drills\/restore|documents)\.(e2e|drill)/,
+    /(etcd-upgrade|offline-upgrade|etcd-versions|snapshot-version|\/upgrades?|standbys?|multiple-learners|drills\/restore|documents)\.(e2e|drill)/,
 };
 
 /** The drills that CI runs, without their extended tests. */

@@ -188,7 +188,7 @@ const updateCommand: CommandFactory = (run) =>
 const upgradeCommand: CommandFactory = (run) =>
   defineCommand(
     'upgrade',
-    "Install the Quorate release that the hosts' package sources offer on all hosts, and run a rolling upgrade. VMs keep running.",
+    'Upgrade Quorate and etcd. Installs the latest release with apt, unless it is already installed, and restarts one replica at a time. VMs keep running.',
     ['quorate host upgrade --dry-run', 'quorate host upgrade'],
   )
     .option('--dry-run', 'show the version and the checks without changing anything')

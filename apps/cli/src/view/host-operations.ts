@@ -30,11 +30,8 @@ const formatPlannedHost = (host: PlannedHost, { kind }: HostOperationPlan, displ
 };
 
 export const formatHostPlan = (plan: HostOperationPlan, display: DisplayOptions): string =>
-  toLines(
-    plan.version
-      ? [`Quorate ${plan.version} will be installed on one host at a time. The replicas then restart.`, '']
-      : [],
-  ) + plan.hosts.map((host) => formatPlannedHost(host, plan, display).concat('\n')).join('');
+  toLines(plan.version ? [`The target is Quorate ${plan.version}. The replicas restart one at a time.`, ''] : []) +
+  plan.hosts.map((host) => formatPlannedHost(host, plan, display).concat('\n')).join('');
 
 export const formatHostOperation = (operation: HostOperation | null, display: DisplayOptions): string => {
   if (operation === null) return 'No host has been in maintenance, rebooted or updated yet.\n';

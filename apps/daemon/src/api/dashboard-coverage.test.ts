@@ -50,7 +50,6 @@ const COMPUTED_KEYS: Readonly<Record<string, readonly string[]>> = {
   'features/jobs/queue-dialogs.tsx': ['pause', 'resume'],
   'features/networks/network-components.tsx': ['networks', 'securityGroups', 'loadBalancers'],
   'features/schedules/schedule-action-dialog.tsx': ['pause', 'resume', 'remove', 'run'],
-  'features/upgrade/upgrade-panel.tsx': ['pause', 'resume'],
   'features/vms/vm-actions.tsx': ['pause', 'resume'],
   'features/vms/vm-disk-dialogs.tsx': ['attachDisk', 'detachDisk'],
   'features/vms/vm-tabs.tsx': ['revert', 'deleteSnapshot'],

@@ -8,7 +8,6 @@ import path from 'node:path';
 import type { Readable } from 'node:stream';
 import { AppError } from '@quorate/core/errors/app-error';
 import { INSTALL_PATHS } from '@quorate/core/join/invitation';
-import { UPGRADES_DIR } from '@quorate/host/running-release';
 import { toClientNetworkKey } from '@quorate/kit/client-network';
 import { execStream } from '@quorate/kit/exec-stream';
 import type { FastifyInstance, FastifyReply } from 'fastify';
@@ -28,9 +27,7 @@ const MAX_DOWNLOADS_PER_ADDRESS = 2;
 /** A file that `npm run package` adds to a release. A source checkout does not have it. */
 const PACKAGE_MARKER_FILE = 'install.sh';
 /** Returns the directory of the bundled Node.js and etcd. It exists only if the host did not have its own. */
-const getRuntimeDir = (programDir: string): string =>
-  path.resolve(programDir, isUpgrade(programDir) ? '../..' : '..', 'quorate-runtime');
-const isUpgrade = (programDir: string): boolean => path.resolve(programDir, '..') === UPGRADES_DIR;
+const getRuntimeDir = (programDir: string): string => path.resolve(programDir, '..', 'quorate-runtime');
 
 export type InstallDeps = {
   /** Returns the CA that issued this listener's certificate. */

@@ -1,5 +1,5 @@
 /**
- * The routes of the replica listener for cluster restores, quorum recovery, rejoining and upgrade packages. Some of
+ * The routes of the replica listener for cluster restores, quorum recovery, rejoining and upgrades. Some of
  * them also accept replicas from another generation, which are no longer members.
  */
 
@@ -12,7 +12,7 @@ import {
   RestoreStartedOutputSchema,
 } from '@quorate/core/api/restore';
 import { MemberIdSchema } from '@quorate/core/cluster/member';
-import { ProgramsRequestSchema, ProgramsSchema } from '@quorate/core/cluster/programs';
+import { ProgramsSchema } from '@quorate/core/cluster/programs';
 import { RejoinRequestSchema, RejoinResponseSchema } from '@quorate/core/join/rejoin';
 import {
   type GenerationCaller,
@@ -52,14 +52,14 @@ export type LifecyclePorts = {
 type LifecycleRoutesDeps = Pick<LifecyclePorts, 'describeGeneration' | 'describeMember'> & {
   readonly restore: () => RestoreReplicaPort;
   readonly recovery: () => RecoveryReplicaPort;
-  readonly replica: () => Pick<ReplicaPort, 'rejoin' | 'programs' | 'readUploadedPackage'>;
+  readonly replica: () => Pick<ReplicaPort, 'rejoin' | 'programs'>;
   /** Returns the calling replica, or throws if the route's access rule rejects it. */
   readonly authenticatePeer: (request: FastifyRequest) => Peer;
 };
 
 const ALLOW_FORMER_MEMBERS = { config: { accessRule: 'former too' } } as const;
 
-/** Registers the restore, recovery, generation, rejoin and package routes. */
+/** Registers the restore, recovery, generation, rejoin and upgrade routes. */
 export const addLifecycleRoutes = (fastify: FastifyInstance, deps: LifecycleRoutesDeps): void => {
   const { authenticatePeer } = deps;
   addRestoreRoutes(fastify, { port: deps.restore, authenticatePeer });
@@ -81,16 +81,8 @@ export const addLifecycleRoutes = (fastify: FastifyInstance, deps: LifecycleRout
       KnownMemberResponseSchema.parse(deps.describeMember(z.object({ id: MemberIdSchema }).parse(request.params).id)),
     );
   });
-  fastify.post('/v1/replica/programs', { config: { accessRule: 'member' } }, async (request, reply) => {
-    return reply.send(
-      ProgramsSchema.parse(
-        await deps.replica().programs(ProgramsRequestSchema.parse(request.body), requestSignal(reply)),
-      ),
-    );
-  });
-  fastify.get('/v1/replica/package/:sha256', { config: { accessRule: 'member' } }, async (request, reply) => {
-    const { sha256 } = z.object({ sha256: z.string().regex(/^[0-9a-f]{64}$/) }).parse(request.params);
-    return reply.type('application/octet-stream').send(await deps.replica().readUploadedPackage(sha256));
+  fastify.get('/v1/replica/programs', { config: { accessRule: 'member' } }, async (_request, reply) => {
+    return reply.send(ProgramsSchema.parse(await deps.replica().programs(requestSignal(reply))));
   });
   fastify.post('/v1/replica/rejoin', ALLOW_FORMER_MEMBERS, async (request, reply) => {
     const peer = authenticatePeer(request);

@@ -68,7 +68,6 @@ afterEach(async () => {
 const received: unknown[] = [];
 const fakePort = (overrides: Partial<ReplicaPort> = {}): ReplicaPort => ({
   relayHostCall: async () => ({ output: null }),
-  readUploadedPackage: async () => Buffer.alloc(0),
   log: () => ({ lines: [], cursor: '', hasGap: false }),
   history: async () => ({ steps: [] }),
   fileBytes: () => Promise.reject(new Error('unused')),
@@ -144,7 +143,7 @@ const fakePort = (overrides: Partial<ReplicaPort> = {}): ReplicaPort => ({
     reclaim: null,
     disks: [],
     etcdData: null,
-    programs: { isServing: true, awaitsAgent: false, isQuorateNew: false, restarts: 'exec', failed: null },
+    programs: { isServing: true },
     time: '2026-01-02T03:04:05Z',
     clusterTime: null,
   }),

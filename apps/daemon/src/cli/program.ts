@@ -26,7 +26,6 @@ import { caCommand } from './ca';
 import { checkConfiguredPaths } from './check-paths';
 import { hostServiceCommand } from './host-service';
 import { initCommand } from './init';
-import { installCommand } from './install';
 import { withInterruptSignal } from './interrupt';
 import { joinCommand } from './join';
 import { type KeyOption, loadSnapshotKeys, withKeyOption } from './key-option';
@@ -75,7 +74,6 @@ Examples:
   program.addCommand(withRestoreSubcommands(restoreCommand()));
   program.addCommand(recoverCommand());
   program.addCommand(recoveryKitCommand());
-  program.addCommand(installCommand());
   program.addCommand(installRecommendedCommand());
   program.addCommand(installerCommand());
   program.addCommand(uninstallCommand());

@@ -261,7 +261,7 @@ const replaceProcess = ({ restarts, executable }: Pick<RunningRelease, 'restarts
     );
     findExecve()?.(
       process.execPath,
-      [process.execPath, ...process.execArgv, executable(), ...process.argv.slice(2)],
+      [process.execPath, ...process.execArgv, executable, ...process.argv.slice(2)],
       env,
     );
   }

@@ -5,7 +5,6 @@ import { fileURLToPath } from 'node:url';
 import { HOST_SERVICE_DIRS } from '@quorate/core/config/host-schema';
 import { NETWORK_SERVICE_DIRS } from '@quorate/core/config/node-network-schema';
 import { AppError } from '@quorate/core/errors/app-error';
-import { isLauncherDirectory, UPGRADES_DIR } from '@quorate/host/running-release';
 import { readEnvironment } from '@quorate/kit/environment';
 import { exec } from '@quorate/kit/exec';
 import { Command } from 'commander';
@@ -13,14 +12,7 @@ import { resolvePaths } from '../config/paths';
 import { type ConfigOptions, loadConfigFromOptions, withConfigOptions } from './options';
 import { runCommand } from './print-error';
 
-const UNITS = [
-  'quorated',
-  'quorate-agent',
-  'quorate-host',
-  'quorate-install',
-  'quorate-network',
-  'quorate-network-revert',
-];
+const UNITS = ['quorated', 'quorate-agent', 'quorate-host', 'quorate-network', 'quorate-network-revert'];
 /** The files that `install.sh` writes, in addition to the release and runtime directories. */
 const FILES = [...UNITS.map((unit) => `/etc/systemd/system/${unit}.service`), '/usr/bin/quorated', '/usr/bin/quorate'];
 const PROGRAM_DIR = '/usr/lib/quorate';
@@ -50,7 +42,7 @@ export const uninstallCommand = (): Command =>
 
 const uninstall = async (options: UninstallOptions): Promise<void> => {
   const releaseDir = path.dirname(fileURLToPath(import.meta.url));
-  if (!isLauncherDirectory(releaseDir) || (await isPackageInstalled('quorate')))
+  if (releaseDir !== PROGRAM_DIR || (await isPackageInstalled('quorate')))
     throw new AppError('UNSUPPORTED', {
       message: `the Quorate installation in ${releaseDir} was not created by install.sh`,
       hint: 'For a Debian package, run "apt-get remove quorate", or "apt-get purge quorate" to also delete the data. Otherwise, delete the files manually.',
@@ -62,17 +54,15 @@ const uninstall = async (options: UninstallOptions): Promise<void> => {
       hint: 'Run the command again with --yes to confirm, or omit --purge to keep the data.',
     });
   const { dataDir } = resolvePaths((await loadConfigFromOptions(options)).config);
-  // A rolling upgrade does not install new units, so a unit may be missing.
-  const units = UNITS.filter((unit) => unit === 'quorated' || existsSync(`/etc/systemd/system/${unit}.service`));
-  await systemctl('disable', ...units);
+  await systemctl('disable', ...UNITS);
   // The same order as in deploy/debian/quorate.prerm, which explains it.
-  await systemctl('stop', 'quorate-vm-*', ...units);
+  await systemctl('stop', 'quorate-vm-*', ...UNITS);
   await systemctl('stop', 'quorate-vm-*', 'quorate-boot-test-*', 'quorate-helper-*');
   if (existsSync(NETWORK_SERVICE_DIRS.run)) await run('quorated', ['network-service', '--teardown']);
   // Leave the runtime to dpkg if a package installed it.
   const runtime = (await isPackageInstalled('quorate-runtime')) ? [] : [`${PROGRAM_DIR}-runtime`];
   const runDirs = [NETWORK_SERVICE_DIRS.run, HOST_SERVICE_DIRS.run, '/run/quorate-network-wait'];
-  const pathsToRemove = [...FILES, PROGRAM_DIR, UPGRADES_DIR, ...runDirs, ...runtime];
+  const pathsToRemove = [...FILES, PROGRAM_DIR, ...runDirs, ...runtime];
   for (const file of pathsToRemove) await rm(file, { recursive: true, force: true });
   if (options.purge === true) await purge();
   await systemctl('daemon-reload');

@@ -100,7 +100,7 @@ const DETAIL_LINKS: readonly { readonly page: string; readonly codes: readonly E
     codes: ['DISK_FULL', 'DISK_READ_ONLY'],
   },
   {
-    page: 'guides/upgrade.md#upgrade-manually',
+    page: 'guides/upgrade.md#upgrade-etcd',
     codes: ['ETCD_CHANGE_REFUSED', 'ETCD_VERSION_UNSUPPORTED', 'ETCD_NOT_FOUND'],
   },
   { page: 'guides/upgrade.md#unsupported-versions', codes: ['UPGRADE_UNSUPPORTED'] },

@@ -18,7 +18,6 @@ import type { JoinRequest } from '../modules/cluster/join/run-join';
 import { readIdentity } from '../modules/cluster/supervisor/identity';
 import { getPkiDir } from '../modules/cluster/supervisor/prepare-member';
 import { parseListenAddress, type ReplicaUrls } from '../modules/cluster/supervisor/urls';
-import { type EtcdChoice, etcdToStart, readEtcdChoice } from '../modules/cluster/upgrade/etcd-choice';
 import { type AddressTracker, createAddressTracker } from './address-tracker';
 
 /** This host's settings, with every "auto" value resolved. */
@@ -36,9 +35,6 @@ export type Host = {
   readonly timers: Timers;
   /** The reason why the timers are unsafe for the measured latency, or null if they are safe. */
   readonly timersWarning: string | null;
-  readonly etcdChoice: EtcdChoice;
-  /** The etcd binary that an upgrade failed to start on this host, if any. It is reported to the other replicas. */
-  readonly failedUpgrade: { now: EtcdChoice['failed'] };
 };
 
 /**
@@ -54,7 +50,7 @@ export const resolveHost = async (
 ): Promise<Host> => {
   const listedPeerUrl = options.peers.find(({ name }) => name === config.etcd.name)?.peerUrls[0] ?? null;
   const addressTracker = await createAddressTracker(config, listedPeerUrl);
-  const { binary, etcdChoice } = await findLocalEtcd({ config, ...options });
+  const binary = await findEtcd(config.etcd.binary, options.searchPath);
   const readVersion = memoizeByFile(readEtcdVersion);
   const [version, { timers, warning }] = await Promise.all([
     readVersion(binary, { signal }),
@@ -71,34 +67,7 @@ export const resolveHost = async (
     readVersion,
     timers,
     timersWarning: warning,
-    etcdChoice,
-    failedUpgrade: { now: etcdChoice.failed },
   };
-};
-
-type FindEtcdOptions = {
-  readonly config: Config;
-  readonly paths: Pick<ReplicaPaths, 'dataDir'>;
-  readonly searchPath: string;
-};
-
-/**
- * Finds the etcd binary that this replica starts. That is the binary that an upgrade chose if it still exists, and
- * otherwise the configured binary.
- *
- * @throws AppError `ETCD_NOT_FOUND` if neither exists.
- */
-export const findLocalEtcd = async ({
-  config,
-  paths,
-  searchPath,
-}: FindEtcdOptions): Promise<{ readonly binary: string; readonly etcdChoice: EtcdChoice }> => {
-  const { binary: configured } = config.etcd;
-  const etcdChoice = await readEtcdChoice(paths.dataDir);
-  const binary = await findEtcd(etcdToStart(etcdChoice, configured), searchPath).catch(() =>
-    findEtcd(configured, searchPath),
-  );
-  return { binary, etcdChoice };
 };
 
 type ChosenTimers = { readonly timers: Timers; readonly warning: string | null };

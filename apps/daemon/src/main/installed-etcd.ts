@@ -3,23 +3,28 @@
  * time, even while the daemon runs. It is therefore checked before each start of etcd, and periodically, so that an
  * incompatible version is reported while the previous version is still running.
  */
-import { stat } from 'node:fs/promises';
+import { rm, stat } from 'node:fs/promises';
+import { join } from 'node:path';
 import { type EtcdData, type EtcdVerdict, evaluateEtcdChange } from '@quorate/core/cluster/etcd-change';
 import { AppError } from '@quorate/core/errors/app-error';
 import { getStartupQuota } from '@quorate/core/health/database-space';
 import type { EtcdFlags } from '@quorate/etcd/api';
 import { databaseFilePath, readEtcdData } from '@quorate/etcd/etcd-data';
 import { readEtcdVersion } from '@quorate/etcd/version';
+import { findEtcd } from '@quorate/host/executable';
 import { readFileStamp } from '@quorate/kit/file-stamp';
 import { runLoop } from '@quorate/kit/loop';
 import { repairMemberRecords } from '../modules/cluster/membership/member-records';
-import { findLocalEtcd, type Host } from './host';
+import type { Host } from './host';
 import { tryReadIdentity } from './rejoin-client';
 import type { ReplicaContext } from './replica-context';
 import type { RunOptions } from './run-options';
 
 /** Each check does a few small reads. The binary is run only if it has changed. */
 const CHECK_INTERVAL_MS = 5_000;
+
+/** What the upgrades of 0.5.0 left in the data directory: uploaded packages, and a chosen or copied etcd. */
+const RETIRED_FILES = ['package', 'install-order.json', 'etcd-choice.json', 'etcd-saved'];
 
 type InstalledEtcdOptions = Pick<RunOptions, 'config' | 'paths' | 'searchPath'> & Partial<Pick<Host, 'readVersion'>>;
 type InstalledEtcd = {
@@ -40,7 +45,7 @@ const evaluateInstalledEtcd = async ({
   searchPath,
   readVersion: versionOf = readEtcdVersion,
 }: InstalledEtcdOptions): Promise<InstalledEtcd> => {
-  const { binary } = await findLocalEtcd({ config, paths, searchPath });
+  const binary = await findEtcd(config.etcd.binary, searchPath);
   // Read errors are ignored here, because etcd itself reports what is wrong with corrupt data.
   const [{ text: version }, data] = await Promise.all([
     versionOf(binary),
@@ -112,6 +117,11 @@ export const watchEtcdVersions = (
     if (lastChecked.stamp !== previous.stamp) loop.wake();
   };
   runLoop({ ...loopOptions, name: 'etcd binary check', run: checkBinary });
+};
+
+/** Call this only after etcd has served. Until then, the copy in `etcd-saved` may be the only etcd that reads the data. */
+export const removeRetiredUpgradeFiles = async (dataDir: string): Promise<void> => {
+  await Promise.allSettled(RETIRED_FILES.map((name) => rm(join(dataDir, name), { recursive: true, force: true })));
 };
 
 /** Returns the quota for the next start of etcd in bytes, based on the configured quota and the database size. */

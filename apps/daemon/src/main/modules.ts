@@ -21,12 +21,14 @@ import { startComputeModule } from '../modules/compute/module';
 import { openDataModule, startDataModule } from '../modules/data/module';
 import { createKitStorageReader } from '../modules/hosts/kit-storage';
 import { createHostsReplicaApi, type StoragePort, startHostsModule } from '../modules/hosts/module';
+import { createOperationStore, isRunningUpgrade } from '../modules/hosts/operations/store';
 import { startJobsModule } from '../modules/jobs/module';
 import { startManifestsModule } from '../modules/manifests/module';
 import { startPlatform } from '../platform/module';
 import { createParsing, type Parsing } from '../platform/parsing/service';
 import type { ApiServices } from '../platform/rpc/services';
 import { type Host, toJoinHost } from './host';
+import { requireCompatibleEtcd } from './installed-etcd';
 import type { ListenerHandlers } from './listeners';
 import { requireNoClusterMembership } from './protect-local-data';
 import { validateRecord } from './records';
@@ -51,8 +53,14 @@ type OpenDeps = {
 export const openModules = (context: ReplicaContext, deps: OpenDeps) => {
   const { config, paths, signal } = context;
   const { host, supervisor, runLog } = deps;
+  const isUpgrading = async (callSignal: AbortSignal): Promise<boolean> =>
+    isRunningUpgrade(
+      (await createOperationStore(context.etcd).get('', { serializable: true, signal: callSignal }))?.value,
+    );
   const cluster = openClusterModule(context, {
     ...deps,
+    isUpgrading,
+    requireCompatibleEtcd: () => requireCompatibleEtcd({ ...context, readVersion: host.readVersion }),
     joiningHost: {
       describeHost: ({ name, clusterToken }) => {
         const etcd = { ...config.etcd, name, cluster_token: clusterToken ?? config.etcd.cluster_token };
@@ -68,7 +76,7 @@ export const openModules = (context: ReplicaContext, deps: OpenDeps) => {
     kitStorage: createKitStorageReader(context),
   });
   const backup = openBackupModule(context, {
-    cluster,
+    isUpgrading,
     runLog,
     binary: host.binary,
     etcdVersion: host.etcdVersion,
@@ -161,7 +169,6 @@ export const startModules = (
     host,
     isStopping,
     queue,
-    upgradeSnapshots: backup.upgradeSnapshots,
     moduleMetrics: async (): Promise<string> =>
       (await Promise.all([compute.metricsText(), hosts.metricsText(), platform.metricsText()])).join(''),
     listHostedVms: compute.listHostedVms,
@@ -171,7 +178,7 @@ export const startModules = (
     cluster: modules.cluster,
     compute,
     queue,
-    upgrade: cluster.services.upgrade,
+    snapshots: backup.upgradeSnapshots,
   });
   const platform = startPlatform(context, {
     isFinalizingRestore: modules.backup.restore.isFinalizing,

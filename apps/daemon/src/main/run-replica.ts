@@ -46,7 +46,6 @@ import type { PreparedMember } from '../modules/cluster/supervisor/prepare-membe
 import { createRunLog } from '../modules/cluster/supervisor/run-log';
 import { startStaleDataCheck } from '../modules/cluster/supervisor/stale-data';
 import { waitForDuplicateToStop } from '../modules/cluster/suspension/service';
-import { rollBackEtcdTrial } from '../modules/cluster/upgrade/etcd-choice';
 import type { ServiceContext } from '../platform/context';
 import { requireDataVolumeMounted } from './data-volume';
 import { isUnchangedSinceCleanShutdown, recordCleanShutdown } from './etcd-data-stamp';
@@ -126,11 +125,6 @@ export const runReplica = async (options: RunOptions): Promise<RunResult> => {
   } catch (error) {
     if (controller.signal.aborted) return result;
     const failure = toAppError(error);
-    if (await rollBackEtcdTrial(options.paths.dataDir, failure)) {
-      options.logger.warn({ chain: errorChain(failure) }, 'the new etcd version failed to start; rolling back');
-      restart('upgrade-rolled-back');
-      return result;
-    }
     runLog.fail(failure);
     // Operations that still wait on this run must not keep the process alive.
     controller.abort(failure);

@@ -24,7 +24,7 @@ import { transferLeadershipBeforeStop } from '../modules/cluster/supervisor/tran
 import { listVirtualUrls } from '../modules/cluster/supervisor/urls';
 import { awaitJoinOutcome, completeStartup } from './complete-startup';
 import { recordDataVolume } from './data-volume';
-import { watchEtcdVersions } from './installed-etcd';
+import { removeRetiredUpgradeFiles, watchEtcdVersions } from './installed-etcd';
 import { createReplicaApi, type Modules, openModules, startModules } from './modules';
 import { startReplicaBanner } from './replica-banner';
 import type { ReplicaContext } from './replica-context';
@@ -161,6 +161,7 @@ const beginServing = async (
     run: (callSignal) => context.newestEvent.follow(createStatusUpdater(callSignal), callSignal),
   });
   watchEtcdVersions(context, deps.host);
+  void removeRetiredUpgradeFiles(context.paths.dataDir);
   corruption.watch(deps.fenceReplica);
   startRevocationLoops(deps);
   duties.startLeadershipLoop();

@@ -1,5 +1,8 @@
 // @module-tag extended
-import { UpgradePlanSchema } from '@quorate/core/api/upgrade';
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { ClusterStatusSchema } from '@quorate/core/api/cluster';
+import { HostOperationPlanSchema } from '@quorate/core/api/host-operations';
 import { AppError } from '@quorate/core/errors/app-error';
 import { ORIGINAL_CLUSTER } from '@quorate/core/suspension/lineage';
 import { expect, it, onTestFinished } from 'vitest';
@@ -16,21 +19,35 @@ it('allows no rolling upgrade and no restart while the agent of a replica does n
   const runAgent: RunAgent = (run) =>
     isBroken ? Promise.reject(new AppError('INTERNAL', { message: 'broken' })) : replica.agentThread.runAgent(run);
   await replica.serve({ node: { enabled: true, accel: 'tcg', allow_shared_user: true } }, { runAgent });
-  const readPlan = async () => UpgradePlanSchema.parse(await replica.call('query', 'upgrade.plan', {}));
-  const checkMembers = async () => (await readPlan()).gates[0];
+  const readPlan = async () =>
+    HostOperationPlanSchema.parse(await replica.call('query', 'hostOperations.plan', { kind: 'upgrade' }));
+  const checkMembers = async () => (await readPlan()).hosts[0]?.blockers.join();
   const poll = () => expect.poll(checkMembers, { timeout: 50_000 });
 
-  await poll().toEqual({ gate: 'members', outcome: 'failed', detail: 'the node agent is not ready on r0' });
-  const [{ memberId: id = '' } = {}] = (await readPlan()).replicas;
+  await poll().toContain('r0 is not ready: its node agent is not ready');
+  const id = ClusterStatusSchema.parse(await replica.call('query', 'cluster.status')).servedBy.memberId;
   await expect(replica.call('mutation', 'cluster.restartMember', { id })).rejects.toThrow('agent is still starting');
 
   // A suspended cluster accepts no agent, so the upgrade's check of the members must not require one.
   const suspended = { ...ORIGINAL_CLUSTER, hold: { reason: 'restored', message: 'a test', sinceMs: Date.now() } };
   await runEtcdctl(replica, 'put', keys.suspensionState, JSON.stringify(suspended));
-  await poll().toMatchObject({ gate: 'members', outcome: 'ok' });
+  await poll().not.toContain('is not ready');
   await runEtcdctl(replica, 'put', keys.suspensionState, JSON.stringify(ORIGINAL_CLUSTER));
-  await poll().toMatchObject({ gate: 'members', outcome: 'failed' });
+  await poll().toContain('node agent');
 
   isBroken = false;
-  await poll().toMatchObject({ gate: 'members', outcome: 'ok' });
+  await poll().not.toContain('is not ready');
+});
+
+it('ignores and then deletes the etcd that an upgrade of 0.5.0 has chosen', async () => {
+  const replica = await createLocalReplica('127.0.241.93', 'r0');
+  onTestFinished(() => replica.remove());
+  const file = join(replica.dataDir, 'etcd-saved/etcd-3.5.36');
+  const choiceFile = join(replica.dataDir, 'etcd-choice.json');
+  mkdirSync(join(replica.dataDir, 'etcd-saved'), { recursive: true, mode: 0o700 });
+  writeFileSync(file, '#!/bin/sh\nexit 1\n', { mode: 0o700 });
+  const chosen = { file, version: '3.5.36', from: 'saved' };
+  writeFileSync(choiceFile, JSON.stringify({ v: 1, chosen, trial: null, failed: null }));
+  await replica.serve({});
+  await expect.poll(() => [file, choiceFile].filter(existsSync)).toEqual([]);
 });

@@ -17,7 +17,6 @@ const OTHER_DRILLS: Readonly<Record<string, Readonly<Record<string, string>>>> =
     'recovery-kit/RecoveryKitDialog': 'Create and download',
   },
   'forms-acme': { 'certificates/AcmeSettingsDialog': 'acme.set' },
-  'forms-upgrade': { 'upgrade/UpgradeDialog': 'Start upgrade' },
   jobs: { 'jobs/LimitsDialog': 'Set limits', 'jobs/NewJobDialog': '.enqueue(' },
   'jobs-admin': { 'schedules/ScheduleDialog': 'Create schedule' },
   'join-wizard': { 'join-tokens/InviteWizard': 'Create invitation', 'join/AdoptForm': 'Adopt third' },

@@ -8,7 +8,7 @@ import { HostUpdatesSchema, ReleaseVersionSchema } from '../hosts/updates';
 export const HostOperationKindSchema = z
   .enum(['maintenance', 'reboot', 'update', 'upgrade'])
   .describe(
-    '`maintenance` keeps a host out of service until the operation is ended. `reboot` reboots it, and `update` first installs its updates. `upgrade` installs the Quorate release that apt offers on all hosts, and then runs a rolling upgrade.',
+    '`maintenance` keeps a host out of service until the operation is ended. `reboot` reboots it, and `update` first installs its updates. `upgrade` installs the latest Quorate release with apt, unless it is already installed, and then restarts one replica at a time.',
   );
 export type HostOperationKind = z.infer<typeof HostOperationKindSchema>;
 
@@ -52,7 +52,7 @@ export type PlannedHost = z.infer<typeof PlannedHostSchema>;
 /** The hosts are in the order in which the operation handles them. */
 export const HostOperationPlanSchema = z.object({
   kind: HostOperationKindSchema,
-  version: z.string().optional().describe('The version of Quorate that `upgrade` installs. Absent if apt offers none.'),
+  version: z.string().optional().describe('The version of Quorate that the hosts run after an `upgrade`.'),
   hosts: z.array(PlannedHostSchema),
 });
 export type HostOperationPlan = z.infer<typeof HostOperationPlanSchema>;

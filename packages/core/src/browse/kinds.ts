@@ -78,8 +78,6 @@ const KINDS = {
     secrets: ['ciphertext'],
   },
   'acme/lock': { category: 'internal', restored: 'deleted' },
-  upgrade: { restored: 'deleted' },
-  'upgrade-package': { restored: 'deleted' },
   restored: { rejection: CLUSTER_STATE_REASON },
   'restore-review/state': { rejection: CLUSTER_STATE_REASON },
   'restore-review/changes': { category: 'internal' },

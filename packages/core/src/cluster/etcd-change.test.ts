@@ -4,7 +4,6 @@ import { type EtcdData, type EtcdVerdict, evaluateEtcdChange } from './etcd-chan
 const data = (overrides: Partial<EtcdData> = {}): EtcdData => ({
   clusterVersion: '3.5',
   storageVersion: null,
-  downgradeTo: null,
   flaws: [],
   ...overrides,
 });
@@ -31,12 +30,6 @@ describe('evaluateEtcdChange', () => {
       data({ clusterVersion: '3.6', storageVersion: '3.7' }),
       'older',
     ],
-    [
-      'accepts an older minor version after the cluster was downgraded',
-      '3.6.17',
-      data({ ...newer('3.6'), downgradeTo: '3.6' }),
-      null,
-    ],
     ['accepts a member that has no cluster version yet', '3.7.4', data({ clusterVersion: null }), null],
   ];
   it.each(cases)('%s', (_title, next, etcdData, expected) => {
@@ -51,11 +44,5 @@ describe('evaluateEtcdChange', () => {
         'the database of this replica, written by etcd 3.5.16, still lists voters 1a, 1b as learners and the removed member 1c, and etcd 3.7.4 would use these outdated records',
       fix: expect.stringContaining('Install etcd 3.5.26 or a newer 3.5 release on every replica first'),
     });
-    const tooSoon = evaluateEtcdChange({
-      servedBy: '3.7.4',
-      next: '3.6.17',
-      data: data({ ...newer('3.7'), downgradeTo: '3.6' }),
-    });
-    expect(tooSoon).toMatchObject({ fix: expect.stringContaining('Start the replica with etcd 3.7 again') });
   });
 });

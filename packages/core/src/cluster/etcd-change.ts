@@ -26,8 +26,6 @@ export const EtcdDataSchema = z.object({
   clusterVersion: z.string().nullable(),
   /** The storage format of the database, such as "3.6". Null for the format of 3.5. */
   storageVersion: z.string().nullable(),
-  /** The target of a downgrade in progress, such as "3.6", or null if there is none. */
-  downgradeTo: z.string().nullable(),
   flaws: z.array(z.object({ id: MemberIdSchema, flaw: z.enum(RECORD_FLAWS) })).max(64),
 });
 export type EtcdData = z.infer<typeof EtcdDataSchema>;
@@ -75,14 +73,11 @@ export const evaluateEtcdChange = ({ servedBy, next, data }: EtcdChange): EtcdVe
   };
 };
 
-const rejectOlderVersion = ({ servedBy, next, data }: EtcdChange, dataVersion: string): EtcdVerdict => ({
+const rejectOlderVersion = ({ servedBy, next }: EtcdChange, dataVersion: string): EtcdVerdict => ({
   kind: 'refused',
   reason: 'older',
   message: `the data of this replica was written by etcd ${servedBy ?? dataVersion}, and etcd ${next} cannot read it`,
-  fix:
-    data.downgradeTo === toMinorVersion(next)
-      ? `The cluster is being downgraded to ${data.downgradeTo}, but etcd on this replica was replaced too early. Start the replica with etcd ${dataVersion} again, wait a minute, and then replace etcd.`
-      : `Reinstall etcd ${dataVersion} on this host. To downgrade to ${toMinorVersion(next)}, start a downgrade of the whole cluster while etcd ${dataVersion} is still running.`,
+  fix: `Reinstall etcd ${dataVersion} on this host, or set etcd.binary to the path of that version.`,
 });
 
 /**
@@ -91,6 +86,19 @@ const rejectOlderVersion = ({ servedBy, next, data }: EtcdChange, dataVersion: s
  */
 const getDataVersion = ({ clusterVersion, storageVersion }: EtcdData): string =>
   [clusterVersion ?? '3.5', storageVersion ?? '3.5'].sort(compareNatural).at(-1) ?? '3.5';
+
+/**
+ * Checks a step between two full etcd versions in a running cluster. Returns a sentence that says what to do instead,
+ * or null if the step is safe. The rules are those of etcd's upgrade guides.
+ */
+export const findUnsafeEtcdStep = (running: string, next: string): string | null => {
+  const [major, minor] = running.split('.');
+  const following = `${major}.${Number(minor) + 1}`;
+  if (toMinorVersion(next) === toMinorVersion(running)) return null;
+  if (compareNatural(next, running) < 0) return 'Quorate does not downgrade etcd to an older minor version.';
+  if (!isRecommendedEtcd(running)) return `Upgrade to etcd ${MIN_RECOMMENDED_ETCD} or a newer 3.5 release first.`;
+  return toMinorVersion(next) === following ? null : `Upgrade to etcd ${following} first.`;
+};
 
 /** Returns true if the data contains stale member records that can block an upgrade from etcd 3.5. */
 export const blocksUpgrade = (data: EtcdData): boolean =>

@@ -80,6 +80,7 @@ export const EVENT_TYPES = [
   'vm.backup-purged',
   'vm.backup-retention-failed',
   'vm.backup-corrupt',
+  // Only 0.5.0 recorded the three events of an upgrade.
   'upgrade.started',
   'upgrade.stopped',
   'upgrade.completed',

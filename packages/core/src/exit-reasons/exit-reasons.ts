@@ -56,7 +56,7 @@ export const exitReasons = {
   },
   'version-changed': {
     ends: 'process',
-    when: '"quorate upgrade" reaches this replica, and a different Quorate version is installed on its host',
+    when: '"quorate host upgrade" reaches this replica, and a different Quorate version is installed on its host',
     decidedBy: 'The rolling upgrade, one replica at a time, while the other voters have quorum',
     duration: 'A few seconds',
     recovery:
@@ -150,17 +150,10 @@ export const exitReasons = {
   },
   upgraded: {
     ends: 'run',
-    when: '"quorate upgrade" reaches this replica',
+    when: '"quorate host upgrade" reaches this replica, and only its etcd has changed',
     decidedBy: 'The rolling upgrade, one replica at a time, while the other voters have quorum',
     duration: 'A few seconds',
     recovery: 'Automatic: the replica restarts with the new etcd version',
-  },
-  'upgrade-rolled-back': {
-    ends: 'run',
-    when: 'The new etcd version fails to start during an upgrade',
-    decidedBy: 'This host, before the new version has served any request',
-    duration: 'A few seconds',
-    recovery: 'Automatic: the replica restarts with the previous etcd version',
   },
   rebuilt: {
     ends: 'run',

@@ -446,7 +446,6 @@ describe('evaluateHealthChecks', () => {
             data: {
               clusterVersion: '3.5',
               storageVersion: null,
-              downgradeTo: null,
               flaws: [{ id: '1a', flaw: 'learner' }],
             },
           },

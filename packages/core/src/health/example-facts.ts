@@ -209,10 +209,10 @@ export const exampleFacts: { readonly [Code in HealthCheckCode]: HealthCheckFact
   FILES_UNDER_REPLICATED: { name: 'quorate-1', files: [{ file: 'debian.iso', reason: 'w' }] },
   CA_KEY_MISSING: { name: 'quorate-1' },
   CLUSTER_KEY_MISSING: { name: 'quorate-1' },
-  UPGRADE_RUNNING: { to: 'etcd 3.6.17', now: 'n1 is restarting', pauseReason: null, sinceMs: 1_000 },
+  UPGRADE_RUNNING: { version: '0.7.0' },
   CLOCK_BEHIND_DATA: { name: 'quorate-0', behindMs: 40 * 86_400_000, latestAt: '2026-02-11T03:04:05.000Z' },
   CLOCK_SKEW: { name: 'quorate-1', offsetMs: -5_000, others: ['quorate-0'], isOutvoted: false },
-  VERSION_SKEW: { component: 'etcd', versions: ['3.5.1', '3.6.0'], downgradeTo: null, defects: ['3.5.1'] },
+  VERSION_SKEW: { component: 'etcd', versions: ['3.5.1', '3.6.0'], defects: ['3.5.1'] },
   RUNTIME_END_OF_LIFE: { name: 'quorate-1', version: '20.20.2', endOfLife: '2026-04-30' },
   FILE_PERMISSIONS_UNSAFE: {
     name: 'quorate-1',

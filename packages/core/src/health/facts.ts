@@ -92,16 +92,7 @@ export type HealthCheckFacts = AddressFacts &
       readonly files: readonly { readonly file: string; readonly reason: string }[];
     };
     CLUSTER_KEY_MISSING: { readonly name: string };
-    /**
-     * `pauseReason` is the reason why the upgrade waits for a user to resume it, or null if it is proceeding. `now`
-     * describes its current activity.
-     */
-    UPGRADE_RUNNING: {
-      readonly to: string;
-      readonly now: string | null;
-      readonly pauseReason: string | null;
-      readonly sinceMs: number;
-    };
+    UPGRADE_RUNNING: { readonly version: string };
     MODE_IGNORED: { readonly name: string };
     BACKUP_CORRUPT: {
       readonly replica: string;

@@ -116,7 +116,7 @@ export type HealthView = {
     | (Omit<HealthCheckFacts['CA_ROTATION_RUNNING'], 'sinceMs'> & { readonly phaseAtMs: number })
     | null;
   /** Null if no upgrade is in progress. */
-  readonly upgrade: (Omit<HealthCheckFacts['UPGRADE_RUNNING'], 'sinceMs'> & { readonly roundAtMs: number }) | null;
+  readonly upgrade: HealthCheckFacts['UPGRADE_RUNNING'] | null;
   /** The cluster restore that has not finished on this replica, or null if there is none. */
   readonly restore: (Omit<HealthCheckFacts['RESTORE_RUNNING'], 'agoMs'> & { readonly startedAtMs: number }) | null;
   /** The restore whose changes are waiting for acceptance. Absent or null if there is none. */

@@ -32,8 +32,6 @@ type Entry<Code extends HealthCheckCode> = (facts: HealthCheckFacts[Code]) => Om
 
 /** Preparing a large backup takes minutes. A restore that takes longer than this needs an operator's attention. */
 export const RESTORE_OVERDUE_MS = 900_000;
-/** An upgrade round that takes longer than this probably needs an operator's attention. */
-const UPGRADE_ROUND_SLOW_MS = 10 * 60_000;
 /** The fraction of the quota above which the database size is critical. */
 export const DATABASE_CRITICAL_RATIO = 0.95;
 
@@ -231,15 +229,12 @@ const memberMessages = {
       'The replica retries the download automatically while other voters are up. If the problem persists, check that it can reach their replica port (8443). Alternatively, copy cluster.key from the recovery kit to the directory of the CA key and restart the replica.',
     subject: name,
   }),
-  UPGRADE_RUNNING: ({ to, now, pauseReason, sinceMs }) => ({
-    severity: pauseReason !== null || sinceMs > UPGRADE_ROUND_SLOW_MS ? 'warning' : 'info',
-    title: pauseReason === null ? `A rolling upgrade to ${to} is in progress.` : `The upgrade to ${to} has stopped.`,
-    impact: 'The replicas run different versions until the upgrade finishes.',
-    evidence: `${pauseReason ?? now ?? 'in progress'}; the current round has been running for ${formatCoarseDuration(sinceMs)}`,
-    remedy:
-      pauseReason === null
-        ? 'No action is needed. Run "quorate upgrade status" to see the progress.'
-        : 'Run "quorate upgrade plan" to see which check fails and on which replica. After you fix the cause, run "quorate upgrade resume".',
+  UPGRADE_RUNNING: ({ version }) => ({
+    severity: 'info',
+    title: 'An upgrade is in progress.',
+    impact: 'The replicas restart one at a time, and run different versions until the upgrade finishes.',
+    evidence: `the target is Quorate ${version} with the installed etcd`,
+    remedy: 'No action is needed. Run "quorate host status" to see the progress.',
     subject: null,
   }),
 } satisfies Partial<{ [Code in HealthCheckCode]: Entry<Code> }>;

@@ -8,12 +8,8 @@ import { buildHealthCheck } from './message-catalog';
 /**
  * Reports a running upgrade. Mixed versions are expected during an upgrade, so the version checks run only otherwise.
  */
-export const evaluateUpgrade = (view: HealthView): HealthCheck[] => {
-  const { upgrade, nowMs } = view;
-  if (upgrade === null) return evaluateVersions(view);
-  const { roundAtMs, ...facts } = upgrade;
-  return [buildHealthCheck('UPGRADE_RUNNING', { ...facts, sinceMs: Math.max(0, nowMs - roundAtMs) })];
-};
+export const evaluateUpgrade = (view: HealthView): HealthCheck[] =>
+  view.upgrade === null ? evaluateVersions(view) : [buildHealthCheck('UPGRADE_RUNNING', view.upgrade)];
 
 const evaluateVersions = ({ members, etcdData }: HealthView): HealthCheck[] => {
   const checks: HealthCheck[] = [];
@@ -27,14 +23,9 @@ const evaluateVersions = ({ members, etcdData }: HealthView): HealthCheck[] => {
   const etcd = uniqueVersions(members.map(({ etcdVersion }) => etcdVersion));
   const quorate = uniqueVersions(members.map(({ quorateVersion }) => quorateVersion));
   if (quorate.length > 1)
-    checks.push(
-      buildHealthCheck('VERSION_SKEW', { component: 'Quorate', versions: quorate, downgradeTo: null, defects: [] }),
-    );
-  const downgradeTo = etcdData.find(({ data }) => data.downgradeTo !== null)?.data.downgradeTo ?? null;
+    checks.push(buildHealthCheck('VERSION_SKEW', { component: 'Quorate', versions: quorate, defects: [] }));
   if (etcd.length > 1)
-    checks.push(
-      buildHealthCheck('VERSION_SKEW', { component: 'etcd', versions: etcd, downgradeTo, defects: buggyVersions }),
-    );
+    checks.push(buildHealthCheck('VERSION_SKEW', { component: 'etcd', versions: etcd, defects: buggyVersions }));
   return checks;
 };
 

@@ -21,11 +21,10 @@ export type VersionFacts = {
     readonly names: readonly string[];
     readonly stale: readonly string[];
   };
-  /** `downgradeTo` is the target version of a downgrade in progress. `defects` lists the `versions` with known bugs. */
+  /** `defects` lists the `versions` with known bugs. */
   VERSION_SKEW: {
     readonly component: 'Quorate' | 'etcd';
     readonly versions: readonly string[];
-    readonly downgradeTo: string | null;
     readonly defects: readonly string[];
   };
   /** `version` is the Node.js version, and `endOfLife` is a date in the form YYYY-MM-DD. */
@@ -63,15 +62,12 @@ export const versionMessages: {
           remedy: `Upgrade etcd to ${recommendedEtcd.version} or a newer 3.5 release, one replica at a time. The new version corrects the records. After this health check clears, you can upgrade to 3.6.`,
           subject: null,
         },
-  VERSION_SKEW: ({ component, versions, downgradeTo, defects }) => ({
+  VERSION_SKEW: ({ component, versions, defects }) => ({
     severity: 'info',
     title: `The replicas run different versions of ${component}.`,
-    impact:
-      downgradeTo === null
-        ? 'Mixed versions are expected during an upgrade, but should be temporary.'
-        : `The cluster is being downgraded to ${component} ${downgradeTo}.`,
+    impact: 'Mixed versions are expected during an upgrade, but should be temporary.',
     evidence: `${component} ${formatList(versions)}`,
-    remedy: getVersionSkewRemedy({ versions, downgradeTo, defects }),
+    remedy: getVersionSkewRemedy({ versions, defects }),
     subject: null,
   }),
   RUNTIME_END_OF_LIFE: ({ name, version, endOfLife }) => ({
@@ -79,19 +75,17 @@ export const versionMessages: {
     title: `${name} runs Node.js ${version}, which has reached its end of life.`,
     impact: 'This Node.js version no longer receives security fixes, and the replica uses it for TLS connections.',
     evidence: `support ended on ${endOfLife}`,
-    remedy: `Run "sudo quorated install quorate_VERSION_linux_ARCHITECTURE.tar.gz" on ${name}, one replica at a time. This release archive includes Node.js. In a container, use the latest image.`,
+    remedy: `Install the latest Quorate release with its Node.js on ${name}, and upgrade the cluster. In a container, use the latest image.`,
     subject: name,
   }),
 };
 
-/** Recommends the newest version, unless a downgrade is in progress or some replicas need an intermediate upgrade. */
+/** Recommends the newest version, unless some replicas need an intermediate upgrade. */
 const getVersionSkewRemedy = ({
   versions,
-  downgradeTo,
+
   defects,
 }: Omit<VersionFacts['VERSION_SKEW'], 'component'>): string => {
-  if (downgradeTo !== null)
-    return `Downgrade all replicas to ${versions.findLast((version) => version.startsWith(`${downgradeTo}.`)) ?? downgradeTo}.`;
   if (defects.length === 0) return `Upgrade all replicas to ${versions.at(-1)}.`;
   return `First upgrade the replicas that run ${formatList(defects)} to ${recommendedEtcd.version} or a newer 3.5 release. Then upgrade all replicas to ${versions.at(-1)}.`;
 };

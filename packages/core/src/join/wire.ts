@@ -20,7 +20,6 @@ import { EtcdDataSchema } from '../cluster/etcd-change';
 import { JoinCheckSchema, JoinIdSchema, JoinPhaseSchema } from '../cluster/join-saga';
 import { PeerLinkSchema } from '../cluster/links';
 import { MemberIdSchema, MemberNameSchema } from '../cluster/member';
-import { ProgramStatusSchema } from '../cluster/programs';
 import { TimersSchema } from '../cluster/timers';
 import { KnownMemberSchema } from './known-member';
 
@@ -172,7 +171,8 @@ export const ReplicaStatusSchema = z.object({
   disks: z.array(DiskSchema).max(8),
   /** The versions and stale member records in its database, or null if the database cannot be read. */
   etcdData: EtcdDataSchema.nullable(),
-  programs: ProgramStatusSchema,
+  /** `isServing` is true if the replica has finished starting and accepts credentials. */
+  programs: z.object({ isServing: z.boolean() }),
   /** The host's wall clock, in ISO 8601. */
   time: z.string(),
   /** The cluster time that the replica uses. Null until it has compared its clock with a majority. */

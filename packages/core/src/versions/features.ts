@@ -23,7 +23,7 @@ export type FeatureGate = {
  */
 export const RELEASE: { readonly featureGates: readonly FeatureGate[] } = { featureGates: [] };
 
-export const hasFeature = (version: string, { since }: Pick<FeatureGate, 'since'>): boolean =>
+const hasFeature = (version: string, { since }: Pick<FeatureGate, 'since'>): boolean =>
   compareNatural(version, since) >= 0;
 
 /**
@@ -42,6 +42,6 @@ export const requireFeature = (
   if (old.length === 0) return;
   throw new AppError('CONFLICT', {
     message: `${gate.name} requires Quorate ${gate.since} on every replica, but ${old.join(', ')}`,
-    hint: 'Upgrade the cluster first. Start with "quorate upgrade plan".',
+    hint: 'Upgrade the cluster first, with "quorate host upgrade".',
   });
 };

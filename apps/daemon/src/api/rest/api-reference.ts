@@ -247,8 +247,6 @@ const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
   'cluster.addReplica': `{"url":"https://10.0.0.12:8080","credential":"qrt_api_…","hostCaFingerprint":"sha256:…","checkOnly":true}`,
   'host.join': '{"cpUrls":["https://10.0.0.11:8443"],"token":"qrt_join_…","caFingerprint":"sha256:…"}',
   'ca.start': '{"confirm":"sha256:…"}',
-  'upgrade.uploadPackage': '{"archive":"H4sI…"}',
-  'upgrade.start': '{"confirm":"etcd 3.6.17"}',
   'queues.change': '{"cluster":10,"replica":4}',
   'backups.policy.set':
     '{"enabled":true,"interval":"6h","retention":7,"keep_hourly":0,"keep_daily":14,"keep_weekly":0,"keep_monthly":0,"time_zone":"UTC","per_replica":false,"copies":true,"target_age":"24h","compression":"gzip","encryption":"none","rate_limit":0}',

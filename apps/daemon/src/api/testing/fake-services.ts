@@ -38,7 +38,6 @@ import { fakeSecurityGroups } from './fake-security-groups';
 import { fakeSite } from './fake-site';
 import { fakeSshKeys } from './fake-ssh-keys';
 import { fakeStorage } from './fake-storage';
-import { fakeUpgrade } from './fake-upgrade';
 import { fakeVms } from './fake-vms';
 
 export const quorum: QuorumReport = {
@@ -170,7 +169,6 @@ const fakeFeatureServices = (record: RecordCall) =>
     recovery: fakeRecovery(record),
     recoveryKit: fakeRecoveryKit(record),
     ...fakeKeys(record),
-    ...fakeUpgrade(record),
   }) satisfies Partial<ApiServices>;
 
 const HEALTHY: Readiness = { live: true, ready: true, reason: null, isLeader: true, hasQuorum: true };

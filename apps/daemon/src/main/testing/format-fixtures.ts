@@ -22,6 +22,12 @@ const ACCEPTED_CHANGES: readonly string[] = [
   'data/scans/line: was removed',
   // 0.5.0 also accepted these names. A job with a path fails because of its invalid payload.
   'storage-pool.scan.pool: pattern changed to "^[a-z]([a-z0-9-]{0,38}[a-z0-9])?$"',
+  // The separate rolling upgrade of 0.5.0 is gone. Nothing reads its records, and a replica deletes its files.
+  'etcd/upgrade: was removed',
+  'etcd/upgrade-package: was removed',
+  'data/etcd-choice.json: was removed',
+  'data/install-order.json: was removed',
+  'etcd/hosts/operation.visit.restartProgress: was removed',
 ];
 
 /** The secrets of the frozen clusters. They protect only the fixtures, and later versions need them to read those. */

@@ -1,7 +1,7 @@
 /** Creates and connects the features of the backup module. */
 import { isRestoreInProgress } from '@quorate/core/restore/operation';
 import type { ContextOf } from '../../platform/context';
-import type { ClusterContext, ClusterModule } from '../cluster/module';
+import type { ClusterContext } from '../cluster/module';
 import type { RunLog } from '../cluster/supervisor/run-log';
 import { getNotServingReason } from '../cluster/supervisor/supervisor-state';
 import type { JobsModule } from '../jobs/module';
@@ -27,7 +27,7 @@ type BackupContext = Omit<SnapshotContext, 'validateRecord' | 'isRestoring'> &
 
 /** The parts of a restore or recovery that depend on this host's installation, which `main` knows. */
 type BackupDeps = Pick<Parameters<typeof startRestoreService>[1], 'binary' | 'etcdVersion' | 'recovered'> & {
-  readonly cluster: Pick<ClusterModule, 'upgrades'>;
+  readonly isUpgrading: (signal: AbortSignal) => Promise<boolean>;
   readonly runLog: Pick<RunLog, 'stage'>;
   readonly recovery: Omit<Parameters<typeof startRecoveryService>[1], 'findBlocker'>;
 };
@@ -35,7 +35,7 @@ type BackupDeps = Pick<Parameters<typeof startRestoreService>[1], 'binary' | 'et
 /**
  * Creates the parts of the backup module that do not need the job queue: restore, quorum recovery and the replica API.
  */
-export const openBackupModule = (context: BackupContext, { cluster, recovery, runLog, ...host }: BackupDeps) => {
+export const openBackupModule = (context: BackupContext, { isUpgrading, recovery, runLog, ...host }: BackupDeps) => {
   const snapshotDir = () => context.backupPolicy.now().dir;
   return {
     restore: startRestoreService(context, {
@@ -43,7 +43,7 @@ export const openBackupModule = (context: BackupContext, { cluster, recovery, ru
       snapshotDir,
       createSafetyBackup: (signal) => takeBeforeRestore(context, signal),
       getEtcdFailure: () => getNotServingReason(context.supervisorState()),
-      isUpgrading: cluster.upgrades.mayRestartReplicas,
+      isUpgrading,
     }),
     recovery: startRecoveryService(context, { ...recovery, findBlocker: () => findRecoveryObstacle(context, runLog) }),
     replicaApi: {

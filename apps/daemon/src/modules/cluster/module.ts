@@ -32,11 +32,10 @@ import { createSettingsService } from './settings/service';
 import type { EtcdSupervisor, SupervisorState } from './supervisor/etcd-supervisor';
 import { classifyEtcdExit, getCrashLoopError, getEtcdPid } from './supervisor/supervisor-state';
 import type { SuspensionService } from './suspension/suspension';
-import { createUpgradeService } from './upgrade/service';
+import { createUpgradeService, type UpgradeDeps } from './upgrade/service';
 import { createVirtualIpService } from './virtual-ip/service';
 
 type JoinDeps = Parameters<typeof createJoinService>[1];
-type UpgradeDeps = Parameters<typeof createUpgradeService>[1];
 
 export type ClusterContext = ContextOf<
   | typeof checkReadiness
@@ -68,18 +67,18 @@ export type ClusterContext = ContextOf<
 
 /** The installation on this host and the replica's lifecycle, which `main` owns. */
 type ClusterDeps = Pick<JoinDeps, 'canServeInstaller' | 'wakeMembership'> & {
-  readonly host: Pick<UpgradeDeps, 'binary' | 'etcdChoice' | 'failedUpgrade'> &
-    Pick<JoinDeps, 'etcdVersion' | 'timers'>;
+  readonly host: Pick<JoinDeps, 'etcdVersion' | 'timers'>;
   readonly joiningHost: JoinDeps['host'];
   readonly supervisor: Pick<EtcdSupervisor, 'process'>;
   readonly restartLocalEtcd: (reason: EtcdStopReason) => void;
   readonly isStopping: () => boolean;
-  /** Throws if this replica would not start again after a restart. */
-  readonly mayRestart: () => Promise<void>;
   /** Refreshes the cluster status after a membership change. */
   readonly wakeObserver: () => void;
   /** Whether a restore is replacing the cluster's data. This is a callback because backup is a higher module. */
   readonly isRestoring: () => boolean;
+  readonly isUpgrading: (signal: AbortSignal) => Promise<boolean>;
+  readonly mayRestart: UpgradeDeps['mayRestart'];
+  readonly requireCompatibleEtcd: UpgradeDeps['requireCompatibleEtcd'];
   readonly kitStorage: Parameters<typeof createCertificatesService>[1]['kitStorage'];
   readonly loadHistoryProgram: Parameters<typeof startHistoryService>[1];
 };
@@ -88,17 +87,11 @@ type ClusterDeps = Pick<JoinDeps, 'canServeInstaller' | 'wakeMembership'> & {
 export const openClusterModule = (context: ClusterContext, deps: ClusterDeps) => {
   const { auditLog, supervisorState: keeperState, paths } = context;
   const { isStopping, supervisor, mayRestart, restartLocalEtcd, wakeMembership, wakeObserver: onChange } = deps;
-  const { binary, etcdChoice, etcdVersion, failedUpgrade, timers } = deps.host;
-  const upgrades = createUpgradeService(context, {
-    binary,
-    etcdChoice,
-    failedUpgrade,
-    etcdPid: () => getEtcdPid(keeperState()),
-    mayStart: mayRestart,
-  });
+  const { etcdVersion, timers } = deps.host;
+  const upgrades = createUpgradeService(context, deps);
   const certs = createCertificatesService(context, {
     isRestoring: deps.isRestoring,
-    isUpgrading: upgrades.mayRestartReplicas,
+    isUpgrading: deps.isUpgrading,
     kitStorage: deps.kitStorage,
   });
   const maintenance = createMaintenanceService(context, {
@@ -118,7 +111,7 @@ export const openClusterModule = (context: ClusterContext, deps: ClusterDeps) =>
       etcdData: () => etcdData(databaseFilePath(paths.etcdDataDir)),
       getEtcdFailure: () => getCrashLoopError(keeperState()),
       links: context.sampler.links,
-      programs: upgrades.programStatus,
+      programs: () => ({ isServing: upgrades.isServing() }),
       reclaim: maintenance.reportedState,
     },
     etcdVersion,
@@ -186,7 +179,6 @@ export const createClusterReplicaApi = (
     caSuccessor: findSuccessor,
     defragment: maintenance.defragment,
     fitness: duties.fitness,
-    readUploadedPackage: upgrades.readUploadedPackage,
     handOver: membership.handOver,
     log: cluster.diagnostics.localLog,
     peerConnections: (caller: { readonly memberName: string }) =>
@@ -206,8 +198,6 @@ export type ClusterReplicaApi = ReturnType<typeof createClusterReplicaApi>;
 
 type StartDeps = Pick<ClusterDeps, 'host' | 'isStopping'> &
   Pick<JobsModule, 'queue'> & {
-    /** Takes the snapshot that precedes an upgrade. It comes from backup, which is a higher module. */
-    readonly upgradeSnapshots: Parameters<ClusterModule['upgrades']['start']>[0];
     /** Returns the Prometheus metrics of higher modules. */
     readonly moduleMetrics: () => Promise<string>;
     readonly parsing: Parsing;
@@ -220,7 +210,6 @@ export const startClusterModule = (context: ClusterContext, cluster: ClusterModu
   const { clock, etcd, observer } = context;
   const { active, certs, corruption, join, maintenance, membership } = cluster;
   startPendingWorkLoops(context);
-  const upgrade = cluster.upgrades.start(deps.upgradeSnapshots);
   maintenance.startAutoDefragment(deps.queue.enqueueInternal);
   const votes = () => reportDependableQuorum(observer.feed.get().members);
   const { rebootSafe, requireNoHaVms, requireNoStorage } = createHostChecks(context, { ...deps, ...cluster.duties });
@@ -269,7 +258,6 @@ export const startClusterModule = (context: ClusterContext, cluster: ClusterModu
       rejoins: membership.rejoins,
       settings: createSettingsService(context, deps.host),
       tokens: join.tokens,
-      upgrade,
     },
   };
 };

@@ -1,8 +1,6 @@
 import { CaRotationSchema } from '@quorate/core/cluster/ca-rotation';
 import { DutiesSchema } from '@quorate/core/cluster/duties';
 import { KeyRotationSchema } from '@quorate/core/cluster/key-rotation';
-import { UploadedPackageSchema } from '@quorate/core/cluster/programs';
-import { UpgradeSchema } from '@quorate/core/cluster/upgrade';
 import { SettingsRecordSchema } from '@quorate/core/config/cluster-settings';
 import { JoinRecordSchema } from '@quorate/core/join/join-record';
 import { RejoinRecordSchema } from '@quorate/core/join/rejoin';
@@ -29,8 +27,6 @@ export const clusterRecords = {
   'acme/settings': acmeSettingsCodec.decode,
   'acme/state': acmeStateCodec.decode,
   'acme/uploaded': uploadedCodec.decode,
-  upgrade: createDecoder(UpgradeSchema),
-  'upgrade-package': createDecoder(UploadedPackageSchema),
   'settings/cluster': createDecoder(SettingsRecordSchema),
   'suspension/state': createDecoder(SuspensionRecordSchema),
   replicas: createDecoder(ReplicaRecordSchema),

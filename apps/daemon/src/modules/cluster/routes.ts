@@ -11,7 +11,6 @@ import { joinTokensRouter } from './join/tokens-router';
 import { clusterRouter } from './router';
 import { settingsRouter } from './settings/router';
 import { setupRouter } from './setup/router';
-import { upgradeRouter } from './upgrade/router';
 import type { VirtualIpService } from './virtual-ip/service';
 
 declare module '../../platform/rpc/services' {
@@ -32,7 +31,6 @@ export const clusterRoutes = {
   uploadedCertificate: uploadedCertificateRouter,
   ca: caRouter,
   clusterKey: clusterKeyRouter,
-  upgrade: upgradeRouter,
   settings: settingsRouter,
   database: databaseRouter,
   recoveryKit: recoveryKitRouter,

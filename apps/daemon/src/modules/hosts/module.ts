@@ -2,7 +2,6 @@
 import type { HostRelayRequest } from '@quorate/core/hosts/protocol';
 import type { ContextOf } from '../../platform/context';
 import type { ClusterModule } from '../cluster/module';
-import type { UpgradeApi } from '../cluster/upgrade/service';
 import type { ComputeModule } from '../compute/module';
 import type { JobsModule } from '../jobs/module';
 import { createHostCalls, relayHostCall } from './definitions/calls';
@@ -15,7 +14,7 @@ import { createDevicesServices } from './devices/service';
 import { startHostDisks } from './disks/service';
 import { startInventory } from './inventory/service';
 import { createHostNetworksService } from './network/service';
-import type { OperationsContext } from './operations/deps';
+import type { OperationsContext, OperationsDeps } from './operations/deps';
 import { startHostOperations } from './operations/service';
 import type { ReplacementContext } from './replacement/deps';
 import { startHostReplacements } from './replacement/service';
@@ -39,7 +38,7 @@ type HostsDeps = {
   readonly cluster: ClusterModule;
   readonly compute: ComputeModule;
   readonly queue: JobsModule['queue'];
-  readonly upgrade: UpgradeApi;
+  readonly snapshots: OperationsDeps['snapshots'];
 };
 
 /** Returns the handlers for the requests of other replicas, which must work without quorum. */
@@ -53,7 +52,7 @@ export type HostsReplicaApi = ReturnType<typeof createHostsReplicaApi>;
 export type StoragePort = Pick<StorageGuards, 'findBlockers' | 'requireNoStorage'> & Pick<HostStorage, 'readPool'>;
 
 /** Starts the module's background loops, and returns its API services. */
-export const startHostsModule = (context: HostsContext, { cluster, compute, queue, upgrade }: HostsDeps) => {
+export const startHostsModule = (context: HostsContext, { cluster, compute, queue, snapshots }: HostsDeps) => {
   const { links, listNodes, pools, publishProblems } = compute.forHosts;
   const calls = withReservations(createHostCalls(context, links), context.resources);
   const lock = createHostLock(context, queue);
@@ -69,7 +68,15 @@ export const startHostsModule = (context: HostsContext, { cluster, compute, queu
   const disks = startHostDisks(context, { ...disksDeps, storageGuards });
   startDeviceHealth(context, disksDeps);
   const shared = { calls, compute, inventory, listHosts, storageGuards };
-  const operationsDeps = { ...context, ...shared, duties: cluster.duties, lock, storage, upgrade };
+  const operationsDeps = {
+    ...context,
+    ...shared,
+    duties: cluster.duties,
+    lock,
+    storage,
+    snapshots,
+    upgrades: cluster.upgrades,
+  };
   const networks = createHostNetworksService({
     ...operationsDeps,
     ha: compute.haSuspension,

@@ -76,10 +76,6 @@ export const keys = {
   files: `${ROOT}/files/`,
   /** The latest rotation of the cluster CA. */
   caRotation: `${ROOT}/ca-rotation`,
-  /** The latest rolling upgrade. */
-  upgrade: `${ROOT}/upgrade`,
-  /** The Quorate package that was uploaded for the next upgrade. The archive is on the replicas' disks. */
-  uploadedPackage: `${ROOT}/upgrade-package`,
   /** The latest maintenance, reboot or update of hosts. */
   hostOperation: `${ROOT}/hosts/operation`,
   /** Exists while a host is in maintenance or is being changed. */

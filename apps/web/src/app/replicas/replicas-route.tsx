@@ -6,12 +6,11 @@ import { QuorumStrip } from '../../components/quorum-strip';
 import { lazyRejoinsPanel } from '../../features/replicas/lazy-rejoins-panel';
 import { ReplicasPanel } from '../../features/replicas/replicas-panel';
 import { SingleReplicaNotice } from '../../features/replicas/single-replica-notice';
-import { lazyUpgradePanel } from '../../features/upgrade/lazy-upgrade-panel';
 import { navigate } from '../../lib/navigate';
 import { Button } from '../../ui/button';
 import { AppFrame } from '../app-frame';
 
-/** The Replicas page, with the etcd members, their actions, rejoin requests and upgrades. */
+/** The Replicas page, with the etcd members, their actions and rejoin requests. */
 export const ReplicasRoute = () => (
   <AppFrame
     title="Replicas"
@@ -34,7 +33,6 @@ export const ReplicasRoute = () => (
         <ReplicasPanel status={status} disabledReason={disabledReasonFor('operator')} />
         <Suspense>
           <lazyRejoinsPanel.Component disabledReason={disabledReasonFor('operator')} />
-          <lazyUpgradePanel.Component disabledReason={disabledReasonFor('admin')} />
         </Suspense>
       </>
     )}

@@ -74,7 +74,7 @@ export const ACTIONS: readonly PaletteLink[] = [
   ['Edit the backup policy', '/backups?policy=edit', 'snapshots retention s3 object store', 'admin'],
   ['Create join token', '/join', 'add member replica invite', 'operator'],
   ['Add a running host as a replica', '/join?way=pull', 'adopt member guided join', 'operator'],
-  ['Plan upgrade', '/replicas', 'version etcd update', 'admin'],
+  ['Upgrade Quorate', '/hosts', 'version etcd update', 'admin'],
   ['Create job', '/jobs?new=1', 'new enqueue task work', 'operator'],
   ['Create schedule', '/jobs?tab=schedules&new=1', 'new cron', 'operator'],
   ['Create key', '/keys?new=1', 'new kv put value', 'operator'],

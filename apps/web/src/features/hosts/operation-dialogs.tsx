@@ -41,7 +41,7 @@ const TEXTS = {
   upgrade: {
     verb: 'Upgrade',
     effect:
-      'Quorate creates a cluster backup, installs the packages on one host at a time, and then restarts one replica at a time. VMs keep running, and no host reboots.',
+      'Quorate creates a cluster backup, installs the release with apt where it is missing, and then restarts one replica at a time. VMs keep running, and no host reboots.',
   },
 } as const;
 
@@ -189,7 +189,7 @@ export const CancelOperationDialog = ({ operation, onClose }: OperationProps) =>
 
 const describeCancellation = ({ kind, failure }: HostOperation): string => {
   if (kind === 'upgrade')
-    return 'Installed packages stay installed. An installation or a rolling upgrade that has started continues.';
+    return 'Installed packages stay installed. An installation that has started continues, but no more replicas restart.';
   return failure
     ? 'The current host returns to service as it is, and its VMs return to it. A host that is offline stays drained.'
     : 'The current host returns to service with its VMs. If it is installing updates or rebooting, it finishes first.';

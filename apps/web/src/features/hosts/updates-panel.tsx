@@ -88,19 +88,33 @@ export const UpdatesPanel = () => {
     onSettled: () => queryClient.invalidateQueries(trpc.hosts.pathFilter()),
   });
   if (data === undefined) return <ReadFailure error={error} subject="The updates" hasStaleData={false} />;
+  const lockedReason = disabledReason ?? (data.lock && `The ${data.lock.purpose} has not ended.`);
+  const upgradeButton = (
+    <Button size="small" disabledReason={lockedReason} onClick={() => setOpenDialog('upgrade')}>
+      Upgrade Quorate…
+    </Button>
+  );
+  const dialog = openDialog && (
+    <StartOperationDialog target={{ kind: openDialog }} onClose={() => setOpenDialog(null)} />
+  );
   if (data.items.every(({ report }) => report === null))
     return (
-      <Panel title="Updates" actions={<DocumentLink to="guides/hosts">Host management guide</DocumentLink>}>
+      <Panel
+        title="Updates"
+        actions={
+          <>
+            <DocumentLink to="guides/hosts">Host management guide</DocumentLink>
+            {upgradeButton}
+          </>
+        }
+      >
         <p className="text-soft">
           Quorate manages the operating system only on hosts that have its packages. It never changes the host of the
           lab or of a container.
         </p>
+        {dialog}
       </Panel>
     );
-  const lockedReason = disabledReason ?? (data.lock && `The ${data.lock.purpose} has not ended.`);
-  const hasRelease = data.items.some(
-    ({ report, quorateVersion }) => report && hasPendingRelease(report.updates, quorateVersion),
-  );
   const buttons = (
     <>
       <Button size="small" disabledReason={disabledReason} busy={check.isPending} onClick={() => check.mutate({})}>
@@ -109,11 +123,7 @@ export const UpdatesPanel = () => {
       <Button size="small" disabledReason={lockedReason} onClick={() => setOpenDialog('update')}>
         Update all hosts…
       </Button>
-      {hasRelease && (
-        <Button size="small" disabledReason={lockedReason} onClick={() => setOpenDialog('upgrade')}>
-          Upgrade Quorate…
-        </Button>
-      )}
+      {upgradeButton}
     </>
   );
   return (
@@ -123,7 +133,7 @@ export const UpdatesPanel = () => {
       <Panel title="Updates" actions={buttons} flush>
         <DataTable label="Updates" rows={data.items} getRowId={({ name }) => name} columns={COLUMNS} />
       </Panel>
-      {openDialog && <StartOperationDialog target={{ kind: openDialog }} onClose={() => setOpenDialog(null)} />}
+      {dialog}
     </>
   );
 };

@@ -26,7 +26,6 @@ import type { fakeReplicatedStorage } from '../fake-replicated-storage';
 import { fakeSafety } from '../fake-safety';
 import { fakeServices } from '../fake-services';
 import { fakeBackupRepositories, fakeImages, fakePools, fakeVmBackups } from '../fake-storage';
-import { upgradeStatus } from '../fake-upgrade';
 import { fakeVmBackupPolicies } from '../fake-vm-backup-policies';
 import { fakeVms } from '../fake-vms';
 import { createFakeBackups } from './backups';
@@ -152,10 +151,6 @@ export const startFakeReplica = async (options: FakeReplicaOptions): Promise<Fak
     ...createFakeJobServices(base),
     ...createFakeBackups(base, status),
     ...createFakeBrowse(base),
-    upgrade: {
-      ...base.upgrade,
-      status: async () => ({ upgrade: upgradeStatus({ state: 'paused', now: 'paused by ada' }) }),
-    },
   };
   services = { ...defaults, ...options.services?.(defaults) };
   if (isSetUp && hasSampleData) await createSampleData(url, users.apiToken);

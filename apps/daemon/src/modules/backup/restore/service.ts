@@ -22,7 +22,6 @@ import { runLoop } from '@quorate/kit/loop';
 import { readFormerCas } from '@quorate/pki/ca-trust';
 import type { ContextOf, ServiceContext } from '../../../platform/context';
 import { readSpareBytes, requireSpareBytes } from '../../../platform/spare-space';
-import type { UpgradeService } from '../../cluster/upgrade/service';
 import { beginReview } from '../review/apply-review';
 import { createReviewService } from '../review/service';
 import { requireSupportedSnapshot } from '../snapshots/supported-version';
@@ -96,7 +95,7 @@ type RestoreModuleContext = Pick<
 
 type RestoreOptions = Pick<RestoreServiceDeps, 'getEtcdFailure' | 'createSafetyBackup'> & {
   /** Returns whether an upgrade is in progress. An upgrade blocks a restore, because it restarts replicas. */
-  readonly isUpgrading: UpgradeService['mayRestartReplicas'];
+  readonly isUpgrading: (signal: AbortSignal) => Promise<boolean>;
   /** The path of this host's etcd binary. */
   readonly binary: string;
   readonly etcdVersion: string;
@@ -294,7 +293,7 @@ const findRestoreBlocker = async (
   if (context.isReplacingCa())
     return 'a CA rotation is in progress; wait for it to finish (see "quorate ca rotate status")';
   if (await isUpgrading(context.signal).catch(() => false))
-    return 'an upgrade is in progress; wait for it to finish, or pause it with "quorate upgrade pause"';
+    return 'an upgrade is in progress; wait for it to finish, or cancel it with "quorate host cancel"';
   return findEtcdutl(binary, context.searchPath).then(
     () => null,
     () => 'etcdutl was not found next to the etcd binary or on PATH',

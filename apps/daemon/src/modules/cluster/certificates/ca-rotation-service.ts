@@ -14,7 +14,6 @@ import type { ClusterCa, PeerIdentity } from '@quorate/pki/types';
 import type { z } from 'zod';
 import type { ServiceContext } from '../../../platform/context';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
-import type { UpgradeService } from '../upgrade/service';
 import { type CaRotationDeps, createCaRotation } from './ca-rotation';
 import { type ReplicaCaRotationDeps, readCaKey, reconcileCaRotation } from './ca-rotation-replica';
 import { createCaRotationStore, watchCaRotation } from './ca-rotation-store';
@@ -53,7 +52,7 @@ type CaRotationServiceDeps = {
   /** Returns whether a cluster restore is in progress. */
   readonly isRestoring: () => boolean;
   /** Returns whether an upgrade is restarting replicas. */
-  readonly isUpgrading: UpgradeService['mayRestartReplicas'];
+  readonly isUpgrading: (signal: AbortSignal) => Promise<boolean>;
   /** Returns the key file line for a cluster key that this replica has, or null. */
   readonly getKeyLine: (keyId: string) => Promise<string | null>;
 };

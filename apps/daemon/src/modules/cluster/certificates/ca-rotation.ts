@@ -250,7 +250,7 @@ const requireStartable = (
     throw new AppError('CONFLICT', {
       message:
         'cannot rotate the CA while an upgrade is in progress, because two replicas could restart at the same time',
-      hint: 'Wait for the upgrade to finish (see "quorate upgrade status") or pause it with "quorate upgrade pause", then retry.',
+      hint: 'Wait for the upgrade to finish (see "quorate host status") or cancel it with "quorate host cancel", then retry.',
     });
   const blockingMembers = members().filter(({ isVoter, isReady }) => !isVoter || !isReady);
   if (joins() > 0 || blockingMembers.length > 0 || members().length === 0)

@@ -5,7 +5,6 @@ import { join } from 'node:path';
 import { describeCertificates } from '@quorate/pki/describe-certificates';
 import type { ServiceContext } from '../../../platform/context';
 import type { WithClusterStores } from '../stores';
-import type { UpgradeService } from '../upgrade/service';
 import { createCertbot } from './acme/certbot';
 import type { AcmeLoopsContext } from './acme/loops';
 import { createAcmeService } from './acme/service';
@@ -24,7 +23,7 @@ type CertificatesServiceDeps = {
   /** Returns whether a cluster restore is in progress. */
   readonly isRestoring: () => boolean;
   /** Returns whether an upgrade is restarting replicas. */
-  readonly isUpgrading: UpgradeService['mayRestartReplicas'];
+  readonly isUpgrading: (signal: AbortSignal) => Promise<boolean>;
   readonly kitStorage: KitStorageReader;
 };
 

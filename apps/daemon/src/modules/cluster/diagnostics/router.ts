@@ -97,7 +97,7 @@ export const diagnosticsRouter = t.router({
  * values, job payloads or accounts. A part that fails is listed in `missing` and does not affect the other parts.
  */
 const collectBundle = async (services: ApiServices, signal: AbortSignal): Promise<DebugBundle> => {
-  const { alerts, backups, certificates, cluster, diagnostics, events, jobs, settings, upgrade } = services;
+  const { alerts, backups, certificates, cluster, diagnostics, events, jobs, settings } = services;
   // All parts are collected concurrently, and each adds a listener to the signal.
   setMaxListeners(0, signal);
   const status = cluster.status();
@@ -119,7 +119,6 @@ const collectBundle = async (services: ApiServices, signal: AbortSignal): Promis
     events: async () => (await events.list({ limit: 200 }, signal)).events,
     queues: () => jobs.queues(signal),
     backups: () => backups.list({ limit: 20 }, signal),
-    upgrade: () => upgrade.status(signal),
     metrics: () => diagnostics.trends({ span: 3_600_000, points: 60 }, signal),
     trends: () => diagnostics.trends({ span: 7 * 86_400_000, points: 168 }, signal),
     ...Object.fromEntries(logs),

@@ -82,7 +82,7 @@ const handlers = () =>
       disks: () => [],
       getEtcdFailure: () => null,
       etcdData: async () => null,
-      programs: () => ({ isServing: true, awaitsAgent: false, isQuorateNew: false, restarts: 'exec', failed: null }),
+      programs: () => ({ isServing: true }),
       certificates: async () => [],
       view: () => ({ members: [], joins: [] }),
     },

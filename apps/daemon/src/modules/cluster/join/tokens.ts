@@ -69,7 +69,7 @@ export const createJoinTokens = (deps: TokensDeps) => ({
     if (blocker !== null)
       throw new AppError('CONFLICT', {
         message: blocker,
-        hint: 'Check the versions of the replicas with "quorate cluster member list" and "quorate upgrade plan".',
+        hint: 'Check the versions of the replicas with "quorate cluster member list".',
       });
     const id = formatTokenId(idempotency.seed('join token id').subarray(0, TOKEN_ID_BYTES));
     const plaintext = formatJoinToken({

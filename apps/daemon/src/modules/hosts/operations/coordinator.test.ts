@@ -1,24 +1,22 @@
-// Advances an upgrade of one replica against a fake host, a fake rolling upgrade and a clock that the test sets.
+// Advances an upgrade of one replica against a fake host and a clock that the test sets.
 import type { HostStep } from '@quorate/core/api/host-operations';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { advance } from './coordinator';
 import type { OperationsDeps } from './deps';
 import { describeOperation, type OperationRecord } from './store';
+import { restartIfSelected } from './upgrade';
 
 const { signal } = new AbortController();
 const MINUTE_MS = 60_000;
 
 const createUpgrade = (step: HostStep, { isCanceled = false } = {}) => {
   const host = { name: 'r0', member: { phase: 'ready' }, node: null, isOnline: true };
-  const replica = { isStepComplete: false };
-  const rolling = {
-    id: 'a',
-    state: 'running',
-    now: 'r0 is restarting',
-    snapshot: null,
-    rounds: [],
-    replicas: [replica],
+  const member = { name: 'r0', role: 'voter', phase: 'ready' };
+  const programs = {
+    quorate: { installed: '0.6.0', isNew: true },
+    etcd: { running: '3.6.17', installed: '3.6.17' },
   };
+  const restart = vi.fn();
   const world = { hosts: [host], apt: 'running', backup: 'in-progress', nowMs: 0 };
   let record: OperationRecord = {
     ...{ v: 1, id: 'a', kind: 'upgrade', version: '0.6.0', attempt: 1, failure: null, isCanceled },
@@ -41,12 +39,12 @@ const createUpgrade = (step: HostStep, { isCanceled = false } = {}) => {
     inventory: { refresh: async () => undefined },
     listHosts: async () => world.hosts,
     lock: { planRelease: async () => undefined },
-    upgrade: {
-      status: async () => ({ upgrade: rolling }),
-      snapshots: {
-        takeSnapshot: async (key: string) => key,
-        getSnapshotProgress: async (id: string) => ({ state: world.backup, name: id, reason: 'the disk is full' }),
-      },
+    observer: { feed: { get: () => ({ members: [member], joins: [], healthChecks: [] }) } },
+    self: () => member,
+    upgrades: { fetchPrograms: async () => programs, restart },
+    snapshots: {
+      takeSnapshot: async (key: string) => key,
+      getSnapshotProgress: async (id: string) => ({ state: world.backup, name: id, reason: 'the disk is full' }),
     },
   } as unknown as OperationsDeps;
   /** Runs enough steps for the operation to wait or to end. */
@@ -59,7 +57,11 @@ const createUpgrade = (step: HostStep, { isCanceled = false } = {}) => {
   const resume = (): void => {
     record = { ...record, failure: null, attempt: record.attempt + 1 };
   };
-  return { host, replica, rolling, world, runAt, resume };
+  const runReplica = () => restartIfSelected(deps, record, signal);
+  const cancel = (): void => {
+    record = { ...record, isCanceled: true };
+  };
+  return { host, member, restart, world, runAt, runReplica, resume, cancel };
 };
 
 it('installs nothing until a backup is verified, and repeats a failed backup when it is resumed', async () => {
@@ -115,20 +117,25 @@ it('fails an upgrade whose last host leaves the cluster, until it is canceled', 
 
 describe('the restart of the replicas', () => {
   it('fails 30 minutes after its last progress, even if a replica keeps crashing', async () => {
-    const { replica, runAt } = createUpgrade('restart-replicas');
+    const { member, runAt } = createUpgrade('restart-replicas');
     for (const minutes of [20, 30, 40, 49]) {
-      replica.isStepComplete = !replica.isStepComplete;
+      member.phase = minutes === 30 ? 'unreachable' : 'ready';
       expect(await runAt(minutes)).toMatchObject({ state: 'running' });
     }
     expect((await runAt(50)).failure?.message).toMatch(/r0 is restarting.*Do not restart or reboot the other replicas/);
   });
 
-  it('does not count the time of a pause', async () => {
-    const { rolling, runAt } = createUpgrade('restart-replicas');
-    rolling.state = 'paused';
-    expect(await runAt(100)).toMatchObject({ state: 'running' });
-    rolling.state = 'running';
-    expect(await runAt(129)).toMatchObject({ state: 'running' });
-    expect(await runAt(130)).toMatchObject({ state: 'failed' });
+  it('restarts a replica only while it is selected, the checks pass and the upgrade is not canceled', async () => {
+    const { member, restart, runAt, runReplica, cancel } = createUpgrade('restart-replicas');
+    await runReplica();
+    await runAt(1);
+    member.phase = 'slow';
+    await runReplica();
+    expect(restart).not.toHaveBeenCalled();
+    member.phase = 'ready';
+    await runReplica();
+    cancel();
+    await runReplica();
+    expect(restart).toHaveBeenCalledOnce();
   });
 });

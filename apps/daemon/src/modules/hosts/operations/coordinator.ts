@@ -22,6 +22,7 @@ import {
   toNextHost,
   type Visit,
 } from './store';
+import { restartIfSelected } from './upgrade';
 
 const ACTIVE_INTERVAL_MS = 1_000;
 const IDLE_INTERVAL_MS = 10_000;
@@ -77,11 +78,13 @@ export const startCoordinator = (deps: OperationsDeps, onRecord: (record: Operat
       onRecord(found?.value ?? null);
       isActive = found !== null && describeOperation(found.value).state === 'running';
       const isLeader = observer.feed.get().members.some((member) => member.isSelf && member.isLeader);
-      if (found?.value.failure !== null || !isLeader || !deps.gate.isOpen()) return;
+      if (found?.value.failure !== null || !deps.gate.isOpen()) return;
       const shutdown = isActive ? (await createShutdownStore(deps).read(signal)).shutdown : null;
       // An emergency shutdown does not wait for the lock. A host must not reboot or start apt on battery, or while the
       // other hosts and the VMs are still starting.
       if (shutdown !== null && shutdown.phase !== 'finished') return;
+      await restartIfSelected(deps, found.value, signal);
+      if (!isLeader) return;
       await advance(deps, { found, resumedAtMs: shutdown === null ? 0 : Date.parse(shutdown.phaseSince) }, signal);
     },
   });
@@ -143,7 +146,7 @@ const runStep = async (deps: OperationsDeps, input: StepInput): Promise<StepOutc
   const stepAtMs = outcome.changes?.stepAtMs ?? visit.stepAtMs;
   if (outcome.kind !== 'wait' || deps.clock.now() - stepAtMs < timeoutMs) return outcome;
   const message = `no result after ${formatDuration(timeoutMs)}: ${outcome.detail}`;
-  return { ...outcome, kind: 'fail', message: timeoutHint ? `${message}. ${timeoutHint}` : message };
+  return { ...outcome, kind: 'fail', message: timeoutHint ? `${message.replace(/\.$/, '')}. ${timeoutHint}` : message };
 };
 
 const applyOutcome = (

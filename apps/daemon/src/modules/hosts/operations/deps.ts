@@ -1,9 +1,11 @@
 /** What the host operations use from the replica and from lower modules. */
 import { randomBytes } from 'node:crypto';
+import type { HealthView } from '@quorate/core/health/health-view';
 import type { ServiceContext } from '../../../platform/context';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
+import type { createSnapshotBeforeUpgrade } from '../../backup/snapshots/safety-snapshots';
 import type { DutiesService } from '../../cluster/duties/service';
-import type { UpgradeApi } from '../../cluster/upgrade/service';
+import type { UpgradeService } from '../../cluster/upgrade/service';
 import type { ComputeModule } from '../../compute/module';
 import type { HostCalls } from '../definitions/calls';
 import type { ListClusterHosts } from '../definitions/cluster-hosts';
@@ -14,8 +16,18 @@ import type { Inventory } from '../inventory/service';
 
 export type OperationsContext = Pick<
   ServiceContext,
-  'clock' | 'etcd' | 'events' | 'gate' | 'generation' | 'logger' | 'observer' | 'resources' | 'signal' | 'untilServing'
->;
+  | 'clock'
+  | 'etcd'
+  | 'events'
+  | 'gate'
+  | 'generation'
+  | 'logger'
+  | 'observer'
+  | 'resources'
+  | 'self'
+  | 'signal'
+  | 'untilServing'
+> & { readonly setUpgrade: (upgrade: HealthView['upgrade']) => void };
 
 export type OperationsDeps = OperationsContext & {
   readonly calls: HostCalls;
@@ -26,7 +38,8 @@ export type OperationsDeps = OperationsContext & {
   readonly lock: HostLockStore;
   readonly storage: StorageReader;
   readonly storageGuards: Pick<StorageGuards, 'findBlockers'>;
-  readonly upgrade: Pick<UpgradeApi, 'plan' | 'snapshots' | 'start' | 'status'>;
+  readonly snapshots: ReturnType<typeof createSnapshotBeforeUpgrade>;
+  readonly upgrades: Pick<UpgradeService, 'fetchPrograms' | 'restart'>;
 };
 
 /** Returns the context for a change that an operation makes on behalf of its user. The user's request was audited. */

@@ -10,7 +10,7 @@ import { hasMountedPool, planPoolEndpoints } from '../../compute/networks/protec
 import { type ClusterHost, findHost } from '../definitions/cluster-hosts';
 import type { HostRecord } from '../definitions/reports';
 import type { OperationsDeps } from './deps';
-import { planHostUpgrade, readRollingPlan } from './upgrade';
+import { planUpgrade } from './upgrade';
 
 /** Lists the VMs that keep a host in use. A drain leaves stopped VMs where they are, because a copy would gain nothing. */
 export const planDrain = async (
@@ -86,15 +86,18 @@ export const planOperation = async (
   const observe = async (host: ClusterHost) => {
     const stored = records.get(host.name);
     // A host that has just joined or recovered has no current report.
-    const needsReport = kind !== 'maintenance' && host.isOnline && stored?.problem !== null;
+    // Before an upgrade, root may have just installed packages on a replica.
+    const isStale = stored?.problem !== null || (kind === 'upgrade' && host.member !== null);
+    const needsReport = kind !== 'maintenance' && host.isOnline && isStale;
     return needsReport ? deps.inventory.refresh(host.name, signal) : stored;
   };
   if (kind === 'upgrade') {
     const describe = async (host: ClusterHost) => {
       const observed = await observe(host);
-      return { ...host, problem: findProblem(host, observed, false), updates: observed?.report?.updates ?? null };
+      const isUsable = findProblem(host, observed, false) === null;
+      return { ...host, updates: isUsable ? (observed?.report?.updates ?? null) : null };
     };
-    return planHostUpgrade(await Promise.all(selected.map(describe)), await readRollingPlan(deps, signal));
+    return planUpgrade(deps, await Promise.all(selected.map(describe)), signal);
   }
   const hosts: PlannedHost[] = [];
   for (const host of selected) {

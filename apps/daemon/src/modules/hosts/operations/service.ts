@@ -21,10 +21,12 @@ import {
   createOperationStore,
   describeOperation,
   getCurrentHost,
+  isRunningUpgrade,
   type OperationRecord,
   toNextHost,
   type Visit,
 } from './store';
+import { needsApt } from './upgrade-plan';
 
 type Output = Promise<{ readonly operation: HostOperation }>;
 type OpenRecord = OperationRecord & { readonly visit: Visit };
@@ -42,6 +44,7 @@ export const startHostOperations = (deps: OperationsDeps) => {
         ? [{ host: getCurrentHost(record), step: HOST_STEPS[visit.step], reason: failure.message }]
         : [];
     deps.compute.forHosts.publishProblems({ HOST_OPERATION_FAILED: facts });
+    deps.setUpgrade(isRunningUpgrade(record) ? { version: record?.version ?? '' } : null);
   });
 
   /** Applies `edit` to an operation that has not ended. A request for one that has ended changes nothing. */
@@ -143,12 +146,15 @@ const startOperation = async (
         ? { name, state: 'pending' as const, notes: [] }
         : { name, state: 'skipped' as const, notes: [`Quorate cannot ${kind} the host: ${skipReason}.`] },
     );
+    const installedOn = plan.hosts.flatMap((host) =>
+      host.skipReason || needsApt(host, plan.version) ? [] : host.name,
+    );
     const nowMs = deps.clock.now();
     const initial = { v: 1, id, kind, visit: null, attempt: 1, failure: null, isCanceled: false } as const;
     const record = toNextHost(
       {
         ...initial,
-        ...(plan.version && { version: plan.version }),
+        ...(plan.version && { version: plan.version, installedOn }),
         hosts,
         confirmed,
         allowQuorumLoss,

@@ -167,8 +167,11 @@ const hold: Step = async (deps, input) => {
 
 const install: Step = async (deps, input) => (await runApt(deps, input, 'install')) ?? toReboot(deps, input);
 
-const installQuorate: Step = async (deps, input) =>
-  (await runApt(deps, input, 'install-quorate')) ?? { kind: 'continue', step: 'verify' };
+const installQuorate: Step = async (deps, input) => {
+  const verifyNext = { kind: 'continue', step: 'verify' } as const;
+  if (input.record.installedOn?.includes(input.host.name)) return verifyNext;
+  return (await runApt(deps, input, 'install-quorate')) ?? verifyNext;
+};
 
 const reboot: Step = async (deps, input) => {
   const { visit, host, signal } = input;

@@ -47,8 +47,8 @@ const VisitSchema = z.object({
   isVerified: z.boolean(),
   /** The job that `back-up` waits for. */
   backupJobId: z.string().optional(),
-  /** The most steps of the rolling upgrade that `restart-replicas` has seen completed. */
-  restartProgress: z.number().int().optional(),
+  /** The only replica that may restart in `restart-replicas`. */
+  restarting: z.string().optional(),
 });
 export type Visit = z.infer<typeof VisitSchema>;
 
@@ -59,6 +59,8 @@ export const OperationRecordSchema = z.object({
   kind: HostOperationKindSchema,
   /** The version of Quorate that an upgrade installs. */
   version: z.string().optional(),
+  /** The hosts on which an upgrade does not run apt, because they have that version already. */
+  installedOn: z.array(z.string()).optional(),
   hosts: z.array(HostProgressSchema),
   /** Null once the operation has ended. */
   visit: VisitSchema.nullable(),
@@ -79,6 +81,10 @@ const FIRST_STEPS = { maintenance: 'check', reboot: 'check', update: 'download',
 
 export const createOperationStore = (etcd: RecordsEtcd) =>
   createRecords(etcd, { schema: OperationRecordSchema, prefix: keys.hostOperation, getKey: () => keys.hostOperation });
+
+/** Returns true for an upgrade that may restart a replica at any moment. One that has failed does not. */
+export const isRunningUpgrade = (record: OperationRecord | null | undefined): boolean =>
+  record?.kind === 'upgrade' && getState(record) === 'running';
 
 /** Returns the name of the host that the operation is working on, or an empty string after its end. */
 export const getCurrentHost = ({ hosts }: OperationRecord): string =>

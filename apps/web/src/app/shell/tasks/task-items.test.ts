@@ -1,8 +1,7 @@
 import type { RestoreStatus } from '@quorate/core/api/restore';
-import type { UpgradeStatus } from '@quorate/core/api/upgrade';
 import type { JoinProgress } from '@quorate/core/cluster/join-saga';
 import { expect, it } from 'vitest';
-import { toJoinItems, toRestoreItems, toRotationItems, toUpgradeItems } from './task-items';
+import { toJoinItems, toRestoreItems, toRotationItems } from './task-items';
 
 const startedAt = '2026-01-01T00:00:00.000Z';
 
@@ -14,15 +13,6 @@ it('lists a join until it is promoted, and a rolled back join as failed', () => 
   expect(toItems('catching-up', 'n4 is silent')).toMatchObject([{ detail: 'n4 is silent' }]);
   expect(toItems('undone')).toMatchObject([{ isFailed: true, title: 'Failed to join the cluster' }]);
   expect(toItems('promoted')).toEqual([]);
-});
-
-it('lists an unfinished upgrade, and gives a stop at a later replica a new key', () => {
-  const toItems = (state: UpgradeStatus['state'], isStepComplete = false) =>
-    toUpgradeItems({ id: 'u1', state, replicas: [{ isStepComplete }], startedAt } as unknown as UpgradeStatus);
-  expect(toItems('paused')).toMatchObject([{ isFailed: false, title: 'The upgrade is paused' }]);
-  expect(toItems('stopped')).toMatchObject([{ isFailed: true }]);
-  expect(toItems('stopped', true)[0]?.key).not.toBe(toItems('stopped')[0]?.key);
-  expect([...toItems('done'), ...toUpgradeItems(null)]).toEqual([]);
 });
 
 it('lists a rotation only while it has a current step', () => {

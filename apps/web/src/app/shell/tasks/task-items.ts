@@ -4,7 +4,6 @@ import type { CaRotationStatus } from '@quorate/core/api/ca-rotation';
 import { describeHostOperation, describeHostProgress, type HostOperation } from '@quorate/core/api/host-operations';
 import type { RestoreStatus } from '@quorate/core/api/restore';
 import type { Task } from '@quorate/core/api/tasks';
-import type { UpgradeStatus } from '@quorate/core/api/upgrade';
 import type { VmSummary } from '@quorate/core/api/vm-summary';
 import type { JoinProgress } from '@quorate/core/cluster/join-saga';
 import type { BuiltInKind } from '@quorate/core/jobs/built-in-kinds';
@@ -131,15 +130,6 @@ export const toJoinItems = (join: JoinProgress): TaskItem[] => {
   const subject = { name: join.name, href: REPLICAS.href };
   const detail = join.stallReason ?? describeJoin(join);
   return [{ key: `join/${join.joinId}`, title, isFailed, subject, detail, percent: join.percent, at: join.startedAt }];
-};
-
-/** Returns the row of an unfinished upgrade. An upgrade that has stopped automatically counts as failed. */
-export const toUpgradeItems = (upgrade?: UpgradeStatus | null): TaskItem[] => {
-  if (!upgrade || upgrade.state === 'done') return [];
-  const { id, state, now, startedAt } = upgrade;
-  const title = { running: 'Upgrading', paused: 'The upgrade is paused', stopped: 'The upgrade has stopped' }[state];
-  const key = `upgrade/${id}/${upgrade.replicas.filter(({ isStepComplete }) => isStepComplete).length}`;
-  return [{ key, title, isFailed: state === 'stopped', subject: REPLICAS, detail: now, at: startedAt }];
 };
 
 /** Returns the row of an unfinished maintenance, reboot or update of hosts. */

@@ -14,7 +14,6 @@ import {
   toJoinItems,
   toRestoreItems,
   toRotationItems,
-  toUpgradeItems,
   toVmItem,
 } from './task-items';
 
@@ -82,12 +81,6 @@ const useClusterTasks = (hasQuorum: boolean) => {
   const isAdmin = useCurrentUser().role === 'admin';
   const enabled = hasQuorum && !isMember;
   const getInterval = (isBusy: unknown) => (isBusy ? POLL_MS.busy : POLL_MS.idleCluster);
-  const upgrade = useQuery(
-    trpc.upgrade.status.queryOptions(undefined, {
-      enabled,
-      refetchInterval: ({ state }) => getInterval(state.data?.upgrade?.state === 'running'),
-    }),
-  );
   const ca = useQuery(
     trpc.ca.rotation.queryOptions(undefined, {
       enabled,
@@ -113,11 +106,10 @@ const useClusterTasks = (hasQuorum: boolean) => {
       refetchInterval: ({ state }) => getInterval(state.data?.operation?.state === 'running'),
     }),
   );
-  const queries = [upgrade, ca, key, restore, ...(isAdmin ? [hosts] : [])];
+  const queries = [ca, key, restore, ...(isAdmin ? [hosts] : [])];
   return {
     items: [
       ...toRestoreItems(getCurrent(restore)?.restore, restore.dataUpdatedAt),
-      ...toUpgradeItems(getCurrent(upgrade)?.upgrade),
       ...toHostItems(getCurrent(hosts)?.operation),
       ...toRotationItems('Rotating the CA', getCurrent(ca)?.rotation),
       ...toRotationItems('Rotating the cluster key', getCurrent(key)?.rotation),

@@ -73,7 +73,7 @@ export const makePeerReport = (
       reclaim: null,
       disks: [],
       etcdData: null,
-      programs: { isServing: true, awaitsAgent: false, isQuorateNew: false, restarts: 'exec', failed: null },
+      programs: { isServing: true },
       time: new Date(NOON_MS).toISOString(),
       clusterTime: null,
       ...statusOverrides,
