@@ -2,6 +2,7 @@
  * Applies backup retention: keeps the newest snapshots, plus the newest snapshot of a configured number of hours, days,
  * weeks and months.
  */
+import { createOffsetReader } from '../schedules/time-zone';
 import { isFromFuture, parseSnapshotTime } from './snapshot-name';
 
 export type Retention = {
@@ -30,12 +31,9 @@ const toWeekNumber = (ms: number): number => Math.floor((ms / DAY_MS + 3) / 7);
 
 /** Returns a function that numbers the hour, day, week and month of a time (Unix milliseconds) in an IANA time zone. */
 const createCalendar = (zone: string) => {
-  const format =
-    zone === 'UTC' ? null : new Intl.DateTimeFormat('en-US', { timeZone: zone, timeZoneName: 'longOffset' });
+  const getOffsetMs = createOffsetReader(zone);
   return (ms: number): Record<(typeof TIERS)[number], number> => {
-    const [, sign, hours = 0, minutes = 0] = /GMT([+-])(\d\d):(\d\d)/.exec(format?.format(ms) ?? '') ?? [];
-    const offsetMs = (sign === '-' ? -1 : 1) * (Number(hours) * HOUR_MS + Number(minutes) * 60_000);
-    const localMs = ms + offsetMs;
+    const localMs = ms + getOffsetMs(ms);
     const local = new Date(localMs);
     return {
       // The hour that repeats at the end of daylight saving time counts as two hours.

@@ -46,6 +46,22 @@ describe('a cron schedule', () => {
     expect(formatNextTicks('0 0 1 1 MON', 'UTC', '2026-01-02T00:00:00Z', 1)).toEqual(['2026-01-05T00:00:00Z']);
   });
 
+  it('searches no further than 30 years, for one tick and for a list', () => {
+    // February has five Mondays in 2044, 2072 and 2112.
+    expect(formatNextTicks('0 0 * 2 MON#5', 'UTC', '2044-03-01T00:00:00Z', 2)).toEqual(['2072-02-29T00:00:00Z']);
+    expect(formatNextTicks('@yearly', 'Asia/Tokyo', '2026-06-01T00:00:00Z', 100)).toHaveLength(31);
+  });
+
+  it('finds the latest ticks of a ten-year span without iterating over it', () => {
+    const upToMs = 3_650 * 86_400_000;
+    const ticks = createTicks({ cron: '* * * * * *', zone: 'UTC' }, 0);
+    expect(ticks.newest({ afterMs: 0, upToMs }, 2)).toEqual([upToMs - 1_000, upToMs]);
+  });
+
+  it('ticks once for a single date', () => {
+    expect(formatNextTicks('2027-01-01T09:00', 'Asia/Tokyo', '2026-06-01T00:00:00Z', 2)).toEqual(['2027-01-01T00:00:00Z']);
+  });
+
   it('accepts a macro', () => {
     expect(formatNextTicks('@daily', 'UTC', '2026-01-02T03:00:00Z', 1)).toEqual(['2026-01-03T00:00:00Z']);
   });

@@ -9,9 +9,13 @@
  *   transition, and a repeated time ticks only the first time.
  * - An expression with a wildcard or step in the second, minute or hour (as in "30 * * * *") ticks in both occurrences
  *   of a repeated hour, and not in a skipped hour.
+ *
+ * Every search is bounded, because it runs on the main thread for a caller's expression. Only this file may use the cron
+ * library.
  */
-import { Cron } from 'croner';
+import { Cron, CronPattern } from 'croner';
 import { AppError } from '../errors/app-error';
+import { createOffsetReader } from './time-zone';
 
 export type Timing = { readonly cron: string; readonly zone: string } | { readonly everyMs: number };
 
@@ -19,13 +23,18 @@ export type Timing = { readonly cron: string; readonly zone: string } | { readon
 export type Span = { readonly afterMs: number; readonly upToMs: number };
 
 export type Ticks = {
-  /** Returns the first tick after this time, or null if there are no more ticks. */
+  /** Returns the first tick after this time, or null if the next `SEARCH_YEARS` calendar years have none. */
   readonly next: (afterMs: number) => number | null;
   /** Returns at most `limit` of the latest ticks in the span, oldest first. */
   readonly newest: (span: Span, limit: number) => readonly number[];
 };
 
 export const INTERVAL_MIN_MS = 1_000;
+/** The weekdays of the calendar usually repeat after 28 years. */
+const SEARCH_YEARS = 30;
+const DAY_MS = 86_400_000;
+const SEARCH_MS = SEARCH_YEARS * 366 * DAY_MS;
+const CRON_OPTIONS = { mode: '5-or-6-parts', fixedTimeRule: 'no-wildcard' } as const;
 
 /**
  * Creates the tick calculator of a schedule.
@@ -36,11 +45,14 @@ export const INTERVAL_MIN_MS = 1_000;
 export const createTicks = (timing: Timing, anchorMs: number): Ticks =>
   'cron' in timing ? cronTicks(timing) : intervalTicks(timing.everyMs, anchorMs);
 
-/** Returns at most `count` of the next ticks after the given time. */
+/** Returns at most `count` of the next ticks after the given time. The list ends once it covers `SEARCH_YEARS`. */
 export const nextTicks = (ticks: Ticks, afterMs: number, count: number): readonly number[] => {
   const found: number[] = [];
-  for (let tickMs = ticks.next(afterMs); tickMs !== null && found.length < count; tickMs = ticks.next(tickMs))
-    found.push(tickMs);
+  let tickMs: number | null = afterMs;
+  while (tickMs !== null && found.length < count && tickMs < afterMs + SEARCH_MS) {
+    tickMs = ticks.next(tickMs);
+    if (tickMs !== null) found.push(tickMs);
+  }
   return found;
 };
 
@@ -62,28 +74,68 @@ const intervalTicks = (everyMs: number, anchorMs: number): Ticks => {
 };
 
 const cronTicks = ({ cron, zone }: { readonly cron: string; readonly zone: string }): Ticks => {
-  checkZone(zone);
-  const pattern = parseCron(cron, zone);
-  const next = (afterMs: number): number | null => pattern.nextRun(new Date(afterMs))?.getTime() ?? null;
-  /** Returns the last tick before this time. */
-  const previous = (ms: number): number | null => pattern.previousRuns(1, new Date(ms))[0]?.getTime() ?? null;
-  return {
-    next,
-    newest: ({ afterMs, upToMs }, limit) => {
-      const first = next(afterMs);
-      if (first === null || first > upToMs) return [];
-      const found: number[] = [];
-      // Ticks fall on whole seconds, so the last tick up to `upToMs` is the last one before the next second.
-      let tickMs = previous((Math.floor(upToMs / 1_000) + 1) * 1_000);
-      for (; tickMs !== null && tickMs >= first && found.length < limit; tickMs = previous(tickMs)) found.push(tickMs);
-      return found.reverse();
-    },
+  const timeZone = resolveZone(zone);
+  const onceMs = parseCron(cron, timeZone).getOnce()?.getTime();
+  // The library also accepts a single date in place of an expression.
+  const next: Ticks['next'] =
+    onceMs === undefined ? createSearch(cron, timeZone) : (afterMs) => (onceMs > afterMs ? onceMs : null);
+  // The later half of the span is searched first, so the work depends on the limit and not on the number of ticks.
+  const newest: Ticks['newest'] = ({ afterMs, upToMs }, limit) => {
+    const first = limit > 0 ? next(afterMs) : null;
+    if (first === null || first > upToMs) return [];
+    const middleMs = Math.floor((first + upToMs) / 2);
+    const later = newest({ afterMs: middleMs, upToMs }, limit);
+    return [first, ...newest({ afterMs: first, upToMs: middleMs }, limit - later.length), ...later].slice(-limit);
   };
+  return { next, newest };
+};
+
+/** The library matches wall-clock times within a range of years, and this function converts them to real times. */
+const createSearch = (cron: string, zone: string): Ticks['next'] => {
+  const { pattern, isFixedTime } = new CronPattern(cron, undefined, CRON_OPTIONS);
+  const sixFields = ['0', ...pattern.trim().split(/\s+/)].slice(-6).join(' ');
+  const getOffsetMs = createOffsetReader(zone);
+  let calendar: { readonly year: number; readonly cron: Cron } | undefined;
+  return (afterMs) => {
+    const year = new Date(afterMs).getUTCFullYear();
+    if (calendar?.year !== year)
+      calendar = { year, cron: new Cron(`${sixFields} ${year - 1}-${year + SEARCH_YEARS}`, { utcOffset: 0 }) };
+    let fromMs = (Math.floor(afterMs / 1_000) + 1) * 1_000;
+    // Each step searches a period that has one UTC offset.
+    while (Number.isFinite(fromMs)) {
+      const { atMs, oldOffsetMs, newOffsetMs } = findTransition(getOffsetMs, fromMs);
+      const isPast = atMs <= fromMs;
+      const offsetMs = isPast ? newOffsetMs : oldOffsetMs;
+      // A fixed time continues from the wall-clock time at which the transition began.
+      const continues = isFixedTime && isPast && (fromMs === atMs || fromMs + offsetMs < atMs + oldOffsetMs);
+      const wallMs = continues ? atMs + oldOffsetMs : fromMs + offsetMs;
+      const matchMs = calendar.cron.nextRun(new Date(wallMs - 1_000))?.getTime() ?? Infinity;
+      const tickMs = Math.max(fromMs, matchMs - offsetMs);
+      if (!isPast && atMs <= tickMs) fromMs = atMs;
+      else if (tickMs <= fromMs + DAY_MS) return tickMs;
+      else fromMs = tickMs - DAY_MS;
+    }
+    return null;
+  };
+};
+
+/** Finds a change of the UTC offset within a day of a whole second. Without a change, `atMs` is infinite. */
+const findTransition = (getOffsetMs: (ms: number) => number, nearMs: number) => {
+  let beforeMs = nearMs - DAY_MS;
+  let atMs = nearMs + DAY_MS;
+  const offsets = { oldOffsetMs: getOffsetMs(beforeMs), newOffsetMs: getOffsetMs(atMs) };
+  if (offsets.oldOffsetMs === offsets.newOffsetMs) return { ...offsets, atMs: Infinity };
+  while (atMs - beforeMs > 1_000) {
+    const middleMs = Math.floor((beforeMs + atMs) / 2_000) * 1_000;
+    if (getOffsetMs(middleMs) === offsets.oldOffsetMs) beforeMs = middleMs;
+    else atMs = middleMs;
+  }
+  return { ...offsets, atMs };
 };
 
 const parseCron = (cron: string, zone: string): Cron => {
   try {
-    return new Cron(cron, { paused: true, timezone: zone, mode: '5-or-6-parts', fixedTimeRule: 'no-wildcard' });
+    return new Cron(cron, { ...CRON_OPTIONS, timezone: zone });
   } catch (error) {
     throw invalidCronError(cron, error instanceof Error ? error.message.replace(/^CronPattern: /, '') : String(error));
   }
@@ -95,11 +147,12 @@ const invalidCronError = (cron: string, reason: string): AppError =>
     hint: 'Use five fields (minute, hour, day, month, weekday), such as "0 3 * * *". An optional sixth field at the start sets the second.',
   });
 
-const checkZone = (zone: string): void => {
+/** Returns the canonical name of a time zone. */
+const resolveZone = (zone: string): string => {
   // Skip the check for the most common zone, because it takes about 0.3 ms.
-  if (zone === 'UTC') return;
+  if (zone === 'UTC') return zone;
   try {
-    new Intl.DateTimeFormat('en', { timeZone: zone });
+    return new Intl.DateTimeFormat('en', { timeZone: zone }).resolvedOptions().timeZone;
   } catch (error) {
     throw new AppError('INVALID_INPUT', {
       message: `unknown time zone "${zone}"`,
