@@ -5,6 +5,8 @@ export const findClosestMatch = (text: string, candidates: readonly string[]): s
   const limit = Math.max(2, Math.floor(text.length / 3));
   let best: { candidate: string; distance: number } | null = null;
   for (const candidate of candidates) {
+    // The distance is at least the difference in length, and computing it for a long text is slow.
+    if (Math.abs(text.length - candidate.length) > limit) continue;
     const distance = editDistance(text.toLowerCase(), candidate.toLowerCase());
     if (distance <= limit && distance < (best?.distance ?? Number.POSITIVE_INFINITY)) best = { candidate, distance };
   }

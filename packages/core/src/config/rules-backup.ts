@@ -61,6 +61,6 @@ export const checkSnapshotDir = (dir: string, { data_dir, etcd }: Pick<Config, '
 /** Returns true if the path is absolute and has no ".." segment. */
 export const isSafeAbsolutePath = (dir: string): boolean => dir.startsWith('/') && !dir.split('/').includes('..');
 
-const trimTrailingSlash = (path: string): string => path.replace(/\/+$/, '');
+const trimTrailingSlash = (path: string): string => path.replace(/(?<!\/)\/+$/, '');
 const isWithin = (path: string, directory: string): boolean =>
   `${trimTrailingSlash(path)}/`.startsWith(`${trimTrailingSlash(directory)}/`);

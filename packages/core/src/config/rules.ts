@@ -170,4 +170,4 @@ const checkMembership = ({ membership }: Config): RuleProblem[] => {
   return problems;
 };
 
-const trimSlash = (path: string): string => path.replace(/\/+$/, '');
+const trimSlash = (path: string): string => path.replace(/(?<!\/)\/+$/, '');

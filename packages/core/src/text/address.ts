@@ -63,7 +63,7 @@ export const normalizeUrl = (text: string): string => {
  */
 export const canonicalAddress = (text: string): string | null => {
   if (isIpv4(text)) return text;
-  const bare = withoutBrackets(text).replace(/%.*$/, '');
+  const bare = withoutBrackets(text).replace(/%.*/, '');
   if (!/^[0-9a-f:.]+$/i.test(bare) || !URL.canParse(`http://[${bare}]`)) return null;
   const short = shortenIpv6(bare);
   const mapped = /^::ffff:([0-9a-f]+):([0-9a-f]+)$/.exec(short);

@@ -6,7 +6,7 @@ export const SECRET_PLACEHOLDER = '…';
 /** Matches Quorate's tokens and invitations, and private keys. */
 export const SECRET_PATTERN = /\bqr[tis]\w*[_.][A-Za-z0-9_.-]{8,}|-----BEGIN [A-Z ]*PRIVATE KEY-----[\s\S]*/g;
 /** Matches the username and password of any URL. */
-export const USER_INFO = /\b([a-z][a-z0-9+.-]*:\/\/)[^\s/?#@]+@/gi;
+export const USER_INFO = /(:\/\/)[^\s/?#@]+@/g;
 const AUTHORIZATION = /\b(Bearer |Authorization: Basic )[\w.~+/=-]{12,}/gi;
 const SECRET_NAME = '(?:password|passwd|passphrase|secret|token|(?:api|access|private)[-_]?key|signature)';
 const SECRET_PARAMETER = new RegExp(`(${SECRET_NAME}=)[^\\s&;,"']+`, 'gi');

@@ -141,7 +141,7 @@ const validateVmdk = async (candidate: Candidate): Promise<null> => {
   // QEMU looks for a parent in the 20 sectors after the header, wherever the descriptor is stored.
   if (`${descriptor}${head.toString('latin1', SECTOR, 21 * SECTOR)}`.includes('parentFileNameHint'))
     throw invalidImageError(name, 'is a VMDK snapshot, which refers to other files', STANDALONE_HINT);
-  const isOneFile = /^\s*createType\s*=\s*"(monolithicSparse|streamOptimized)"/m.test(descriptor);
+  const isOneFile = /^[ \t]*createType\s*=\s*"(monolithicSparse|streamOptimized)"/m.test(descriptor);
   // If the capacity is zero, QEMU opens the files that the descriptor names.
   if (!isOneFile || head.readBigUInt64LE(12) === 0n)
     throw invalidImageError(name, 'is one part of a VMDK that consists of several files', STANDALONE_HINT);

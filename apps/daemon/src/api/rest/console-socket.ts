@@ -119,7 +119,7 @@ const authorize = async (deps: ConsoleDeps, reply: FastifyReply, type: StreamTyp
   const ctx = await deps.context(request);
   const query = request.query as { readonly port?: string };
   const input = { ...query, ...(type === 'tunnel' && { port: Number(query.port) }), ...(request.params as object) };
-  const offered = (request.headers['sec-websocket-protocol'] ?? '').split(/ *, */);
+  const offered = (request.headers['sec-websocket-protocol'] ?? '').split(',').map((name) => name.trim());
   const issued =
     findTicket(offered) === undefined
       ? ((await callTicketProcedure({ ctx, path: `vms.${type}`, input }, reply)) as VmConsole)
