@@ -9,7 +9,6 @@ import { ensureDebianKernel } from './debian-kernel.mjs';
 import { ensureEtcd } from './etcd.mjs';
 import { ensurePinnedEtcd } from './etcd-release.mjs';
 import { ensureEtcdVersions } from './etcd-versions.mjs';
-import { ensureGuestParsers } from './guest-parsers.mjs';
 import { ensureGuestfsAppliance } from './guestfs-appliance.mjs';
 import { ensureImportTools } from './import-tools.mjs';
 import { withSetupLock } from './lock.mjs';
@@ -68,7 +67,6 @@ const tools = [
   { need: 'debianKernel', ensure: ensureDebianKernel, skips: "Tests with Debian's kernel" },
   { need: 'guestfs', ensure: ensureGuestfsAppliance, skips: 'File restore tests' },
   { need: 'importTools', ensure: ensureImportTools, skips: 'Tests with libvirt and a second VMA reader' },
-  { need: 'guestParsers', ensure: ensureGuestParsers, skips: 'Comparisons with cloud-init and Ignition' },
   { need: 'openTofu', ensure: ensureOpenTofu, skips: 'Provider tests' },
   { need: 'seaweedFs', ensure: ensureSeaweedFs, skips: 'Tests of S3 Object Lock' },
   { need: 'actionlint', ensure: ensureActionlint, skips: 'Checks of the workflows' },

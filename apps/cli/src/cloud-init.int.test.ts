@@ -68,13 +68,13 @@ describe.skipIf(installedQemu === null)('cloud-init settings', () => {
     await quorated.remove();
   });
 
-  it('warns about a VM without a login, and rejects user data without a header', async () => {
+  it('warns about a VM without a login, and about user data without a header', async () => {
     const { err } = await succeed('vm create locked --image cloud --memory 16M --no-start');
     expect(err).toContain('Warning: VM locked has no SSH key and no password');
-    const rejected = await quorate(
-      `vm create bad --image cloud --user-data ${await file('bad', `password: ${SECRET}`)}`,
+    const headerless = await succeed(
+      `vm create bad --image cloud --memory 16M --no-start --user-data ${await file('bad', `password: ${SECRET}`)}`,
     );
-    expect(rejected.err).toContain('The user data has no header');
+    expect(headerless.err).toContain('The user data has no header');
   });
 
   it('gives a new VM the saved keys and the largest binary user data, and a clone the same', async () => {
@@ -113,10 +113,8 @@ describe.skipIf(installedQemu === null)('cloud-init settings', () => {
     await succeed('vm start bare');
   });
 
-  it('passes an Ignition configuration to a VM and to its clone, and explains a Butane file', async () => {
+  it('passes an Ignition configuration to a VM and to its clone', async () => {
     const create = 'vm create flatcar --image cloud --memory 16M --user-data';
-    const butane = await quorate(`${create} ${await file('config.bu', 'variant: flatcar\nversion: 1.0.0\n')}`);
-    expect(butane.err).toContain('butane --strict');
     const config = { ignition: { version: '3.3.0' }, passwd: { users: [{ name: 'core', passwordHash: SECRET }] } };
     const { err } = await succeed(`${create} ${await file('config.ign', gzipSync(JSON.stringify(config)))}`);
     expect(err).toContain('Warning: Ignition does not use the SSH keys');
@@ -135,8 +133,7 @@ describe.skipIf(installedQemu === null)('cloud-init settings', () => {
     expect(await check({ userData: 'version: v1alpha1\n' })).toEqual({ warnings: [] });
     const userData = gzipSync(`#cloud-config\npassword: ${SECRET}`).toString('base64');
     expect(await check({ userDataBase64: userData })).toEqual({ warnings: [] });
-    expect(await check({ userData })).toMatchObject({ code: 'INVALID_INPUT' });
-    expect(await check({ userData, allowInvalid: true })).toMatchObject({ warnings: [{ code: 'USER_DATA_INVALID' }] });
+    expect(await check({ userData })).toMatchObject({ warnings: [{ code: 'USER_DATA_OPAQUE' }] });
   });
 
   it('returns warnings over REST, and lets only operators save keys', async () => {

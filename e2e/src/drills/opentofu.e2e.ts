@@ -198,12 +198,12 @@ describe.runIf(hasOpenTofu() && hasQemu() && canRunOverlay())('OpenTofu', { time
     expect(await vms().vmStatus('vm')).toMatchObject({ state: 'running', isRestartNeeded: false });
   });
 
-  it('accepts compressed and Talos user data, and rejects a mistake in the plan', async () => {
+  it('accepts compressed and Talos user data, and warns about a mistake in the plan', async () => {
     const base64 = gzipSync('#cloud-config\nhostname: secret-3\n').toString('base64');
     await apply({ cloud_init: { user_data_base64: base64 } });
     await apply({ cloud_init: { user_data: 'version: v1alpha1\n' } });
     configureVmOnce({ cloud_init: { user_data: base64 } });
-    expect(await tofu().fail('plan')).toContain('is encoded in Base64');
+    expect(await tofu().run('plan')).toContain('has no header');
   });
 
   it('keeps a removed disk, and the addresses of a NIC whose position changes', async () => {

@@ -127,7 +127,6 @@ const filesByNeed = {
   debianKernel: /debian-kernel\.drill/,
   guestfs: /file-restore\.drill/,
   importTools: /independent-readers\.int/,
-  guestParsers: /cloud-init\/differential\.drill/,
   openTofu: /(opentofu|drills\/release)\.e2e/,
   release: /drills\/release\.e2e/,
   actionlint: /workflows\.e2e/,

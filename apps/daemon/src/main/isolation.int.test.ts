@@ -34,10 +34,14 @@ describe("a project's documents", () => {
 
   it('are checked in a parser process until the budget of the request is used up', async () => {
     const client = await createDeveloper('ci');
-    const toVm = (userData: string) =>
-      toDocument('VM', { name: 'web', project: 'shop' }, { image: 'tiny', cloudInit: { userData } });
-    expect(await client.listProblems([toVm('#cloud-config\na: [')])).toEqual(['0 spec.cloudInit INVALID_INPUT']);
-    expect((await client.plan([toVm('#cloud-config\na: []')])).problems).toEqual([]);
+    const toVm = (user: string) =>
+      toDocument(
+        'VM',
+        { name: 'web', project: 'shop' },
+        { image: 'tiny', cloudInit: { user, userData: '#cloud-config' } },
+      );
+    expect(await client.listProblems([toVm('operator')])).toEqual(['0 spec.cloudInit INVALID_INPUT']);
+    expect((await client.plan([toVm('ada')])).problems).toEqual([]);
     await expect(client.plan(Array.from({ length: 200 }, (_, index) => toCostlyVm(index)))).rejects.toThrow(
       /budget for seconds of parsing per request.*quorate project set shop --budget/,
     );

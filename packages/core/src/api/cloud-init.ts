@@ -58,7 +58,9 @@ export const CloudInitSchema = z.strictObject({
   allowInvalid: z
     .boolean()
     .optional()
-    .describe('Accept user data, a network configuration or a user name that fails validation, with a warning.'),
+    .describe(
+      'Accept the name of a system account as `user`, and a replacement VM whose network configuration matches no NIC.',
+    ),
 });
 export type CloudInit = z.output<typeof CloudInitSchema>;
 

@@ -30,7 +30,10 @@ const FIELD_COUNTS: Readonly<Record<string, number>> = {
 
 const OTHER_FORMATS: readonly (readonly [RegExp, string])[] = [
   [/PuTTY-User-Key-File-/, 'is a PuTTY private key. Export the public key with "puttygen FILE -L"'],
-  [/BEGIN [A-Z0-9 ]{0,32}PRIVATE KEY/, 'is a private key, which must stay secret. Use the public key from the ".pub" file'],
+  [
+    /BEGIN [A-Z0-9 ]{0,32}PRIVATE KEY/,
+    'is a private key, which must stay secret. Use the public key from the ".pub" file',
+  ],
   [/BEGIN SSH2 PUBLIC KEY/, 'is in RFC 4716 format. Convert the key with "ssh-keygen -i -f FILE"'],
   [/BEGIN (RSA )?PUBLIC KEY/, 'is in PEM format. Convert the key with "ssh-keygen -i -m PKCS8 -f FILE"'],
 ];

@@ -59,7 +59,9 @@ describe('a cron schedule', () => {
   });
 
   it('ticks once for a single date', () => {
-    expect(formatNextTicks('2027-01-01T09:00', 'Asia/Tokyo', '2026-06-01T00:00:00Z', 2)).toEqual(['2027-01-01T00:00:00Z']);
+    expect(formatNextTicks('2027-01-01T09:00', 'Asia/Tokyo', '2026-06-01T00:00:00Z', 2)).toEqual([
+      '2027-01-01T00:00:00Z',
+    ]);
   });
 
   it('accepts a macro', () => {

@@ -96,7 +96,6 @@ export const CloudInitDialog = ({ vm, onClose }: { readonly vm: Vm; readonly onC
 /** The fields for user data and network configuration. The surrounding form must have `CloudInitFilesDraft`. */
 export const CloudInitFileFields = () => {
   const { control, formState, setValue, watch } = useFormContext<CloudInitFilesDraft>();
-  const hasFiles = watch(['userData', 'userDataBase64', 'networkConfig']).some((text) => text !== '');
   const hasChosenFile = watch('userDataBase64') !== '';
   const chooseFile = async (file: File | null): Promise<void> => {
     // A few bytes above the limit are enough for the validation to reject a large file.
@@ -131,11 +130,6 @@ export const CloudInitFileFields = () => {
         spellCheck={false}
         hint="Use version 1 or 2. If this field is empty, Quorate configures the NICs of a new VM."
       />
-      {hasFiles && (
-        <FormCheckbox control={control} name="allowInvalid">
-          Accept these files even if they fail validation
-        </FormCheckbox>
-      )}
     </>
   );
 };

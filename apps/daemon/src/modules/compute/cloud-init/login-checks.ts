@@ -4,10 +4,11 @@
  * cloud-init merges user data over vendor data. Mappings are merged key by key, and every other value of the user data
  * replaces Quorate's value. An entry of `users` with the default user's name is the exception: it loses to `user`.
  */
+import type { Warning } from '@quorate/core/api/warnings';
 import { parseAuthorizedKey } from '@quorate/core/compute/authorized-keys';
 import { isSystemAccount, isSystemGroup } from '@quorate/core/compute/guest-accounts';
 import type { SeedSettings } from '@quorate/core/compute/seed-calls';
-import { asList, asMapping, asText, type Mapping, type Problem } from './problems';
+import { asList, asMapping, asText, type Mapping } from './document';
 import type { UserDataContent } from './user-data';
 
 type Login = Pick<SeedSettings, 'user' | 'passwordHash' | 'sshKeys'>;
@@ -21,13 +22,12 @@ const LOGIN_KEYS = /^(ssh_authorized_keys|ssh_import_id|password)$/;
 const LOGIN_COMMAND = /authorized_keys|passwd|usermod|useradd|ssh-import-id|TrustedUserCAKeys/;
 
 /** Returns the problems of the user's name and keys. */
-export const checkAccount = ({ user, sshKeys }: Login): Problem[] => {
-  const problems: Problem[] = [];
+export const checkAccount = ({ user, sshKeys }: Login): Warning[] => {
+  const problems: Warning[] = [];
   if (user !== null && isSystemAccount(user))
     problems.push({
       code: 'USER_NAME_RESERVED',
       message: `The user name "${user}" belongs to a system account in common images, which cannot log in. Choose another name.`,
-      isFatal: true,
     });
   else if (user !== null && isSystemGroup(user))
     problems.push({
@@ -47,39 +47,36 @@ export const checkAccount = ({ user, sshKeys }: Login): Problem[] => {
 };
 
 /** Returns the ways in which the user data overrides Quorate's user, keys or password, or is overridden by them. */
-export const checkOverrides = (login: Login, { configs }: UserDataContent): Problem[] => {
-  const messages = new Set<string>();
-  for (const config of configs) {
-    const { enabled = true, disabled_handlers: disabledHandlers } = asMapping(config.vendor_data) ?? {};
-    if (!/^(true|1|on|yes)$/i.test(asText(enabled)) || disabledHandlers !== undefined)
-      messages.add(
-        'The user data disables vendor data, so the guest may ignore the user, password and SSH keys from Quorate, and their resets. Remove "vendor_data".',
-      );
-    const modules = asList(config.cloud_init_modules).map((entry) => asText(asList(entry)[0] ?? entry));
-    if (config.cloud_init_modules !== undefined && !modules.some((name) => /users[-_]groups/.test(name)))
-      messages.add(
-        'The user data replaces "cloud_init_modules" with a list without "users_groups", so the guest may create no account.',
-      );
-    const overridden = findOverriddenFields(login, config);
-    if (overridden.length > 0)
-      messages.add(
-        `The key "user" in the user data replaces these settings: ${overridden.join(', ')}. To add accounts, use "users".`,
-      );
-    const entry = getAccounts(config).find(({ name }) => name === login.user);
-    if (entry !== undefined && isEntryOverridden(login, entry))
-      messages.add(
-        `The user data also defines the user "${login.user}" in "users". cloud-init ignores the SSH keys or locks the password of that entry. Define the user in only one place.`,
-      );
-  }
-  return [...messages].map((message) => ({ code: 'USER_DATA_CONFLICT', message }));
+export const checkOverrides = (login: Login, { config }: UserDataContent): Warning[] => {
+  const messages: string[] = [];
+  const { enabled = true, disabled_handlers: disabledHandlers } = asMapping(config.vendor_data) ?? {};
+  if (!/^(true|1|on|yes)$/i.test(asText(enabled)) || disabledHandlers !== undefined)
+    messages.push(
+      'The user data disables vendor data, so the guest may ignore the user, password and SSH keys from Quorate, and their resets. Remove "vendor_data".',
+    );
+  const modules = asList(config.cloud_init_modules).map((entry) => asText(asList(entry)[0] ?? entry));
+  if (config.cloud_init_modules !== undefined && !modules.some((name) => /users[-_]groups/.test(name)))
+    messages.push(
+      'The user data replaces "cloud_init_modules" with a list without "users_groups", so the guest may create no account.',
+    );
+  const overridden = findOverriddenFields(login, config);
+  if (overridden.length > 0)
+    messages.push(
+      `The key "user" in the user data replaces these settings: ${overridden.join(', ')}. To add accounts, use "users".`,
+    );
+  const entry = getAccounts(config).find(({ name }) => name === login.user);
+  if (entry !== undefined && isEntryOverridden(login, entry))
+    messages.push(
+      `The user data also defines the user "${login.user}" in "users". cloud-init ignores the SSH keys or locks the password of that entry. Define the user in only one place.`,
+    );
+  return messages.map((message) => ({ code: 'USER_DATA_CONFLICT', message }));
 };
 
 /** Returns a warning if the user data is for a program that does not read the keys and the password from Quorate. */
-export const checkConsumer = ({ passwordHash, sshKeys }: Login, { consumer }: UserDataContent): Problem[] => {
+export const checkConsumer = ({ passwordHash, sshKeys }: Login, { consumer }: UserDataContent): Warning[] => {
   if (sshKeys.length === 0 && passwordHash === null) return [];
   const advice = {
     'cloud-init': null,
-    unknown: null,
     Ignition: 'Quorate does not change the configuration, so list your keys in its "passwd.users".',
     Talos: 'Talos has no accounts and is managed with talosctl.',
   }[consumer];
@@ -88,13 +85,13 @@ export const checkConsumer = ({ passwordHash, sshKeys }: Login, { consumer }: Us
 };
 
 /** Returns a warning if neither the settings nor the user data give any account a key or a password. */
-export const checkHasLogin = (vm: string, login: Login, userData: UserDataContent | null): Problem[] => {
+export const checkHasLogin = (vm: string, login: Login, userData: UserDataContent | null): Warning[] => {
   if (userData?.consumer === 'Talos') return [];
   if (userData?.consumer === 'Ignition') {
     const message = `The Ignition configuration of VM ${vm} has no SSH key and no password, so you cannot log in. Add a key to "passwd.users".`;
     return userData.isOpaque ? [] : [{ code: 'NO_LOGIN', message }];
   }
-  if (login.sshKeys.length > 0 || login.passwordHash !== null || userData?.configs.some(hasCredentials)) return [];
+  if (login.sshKeys.length > 0 || login.passwordHash !== null || hasCredentials(userData?.config ?? {})) return [];
   const consequence = userData?.isOpaque ? 'unless its user data sets up a login' : 'unless its image has an account';
   const message = `VM ${vm} has no SSH key and no password, so you cannot log in ${consequence}. To add a key, run "quorate vm cloud-init set ${vm} --ssh-key FILE".`;
   return [{ code: 'NO_LOGIN', message }];

@@ -1,12 +1,11 @@
 /** Checks a user's network configuration against a VM's NICs. Source: the cloud-init documentation, "Networking". */
+
 import { isIP } from 'node:net';
+import type { Warning } from '@quorate/core/api/warnings';
 import { getOverlayMtu } from '@quorate/core/compute/overlay';
 import type { VmNic } from '@quorate/core/compute/vm';
 import { z } from 'zod';
-import { checkYamlNotes } from './cloud-config';
-import { asList, asMapping, asText, describeYamlError, type Mapping, type Problem } from './problems';
-import { parseYaml } from './yaml';
-import { YamlError } from './yaml-tokens';
+import { asList, asMapping, asText, type Mapping, readYaml } from './document';
 
 export type CheckedNic = Pick<VmNic, 'mac' | 'address' | 'network'>;
 /** An entry of either version. `name` is an interface name or a pattern, and is null if the MAC selects the NIC. */
@@ -34,7 +33,7 @@ const SubnetSchema = z
     address: z.string().optional(),
   })
   .refine(({ type, address }) => !type.startsWith('static') || address !== undefined, { path: ['address'] });
-/** The entries that cloud-init may fail on or skip. Their effect depends on the guest, so they cause only warnings. */
+/** The entries that cloud-init may fail on or skip. */
 const Version1EntrySchema = z
   .looseObject({ type: z.string(), name: z.string().optional(), subnets: z.array(SubnetSchema).optional() })
   .refine(({ type, name }) => name !== undefined || type === 'nameserver' || type === 'route', { path: ['name'] });
@@ -46,24 +45,28 @@ const Version2EntrySchema = z.looseObject({
   nameservers: z.partialRecord(z.enum(['addresses', 'search']), z.array(z.unknown())).optional(),
 });
 
-const invalid = (problem: string, isFatal = true): Problem => ({
+const invalid = (problem: string): Warning => ({
   code: 'NETWORK_CONFIG_INVALID',
   message: `${SUBJECT} ${problem}.`,
-  isFatal,
 });
-const warn = (problem: string): Problem => ({ code: 'NETWORK_CONFIG_MISMATCH', message: `${SUBJECT} ${problem}` });
+const warn = (problem: string): Warning => ({ code: 'NETWORK_CONFIG_MISMATCH', message: `${SUBJECT} ${problem}` });
 
 /**
- * Returns the problems of a network configuration of version 1 or 2, with or without the top-level key `network`. Only
- * a document that cloud-init cannot load is fatal.
+ * Returns the problems of a network configuration of version 1 or 2, with or without the top-level key `network`.
  *
  * @param nics - Null if the NICs are not known yet.
  */
-export const checkNetworkConfig = (text: string, nics: readonly CheckedNic[] | null): Problem[] => {
-  const document = parseYaml(text);
-  if (document instanceof YamlError) return [invalid(describeYamlError(document), document.isCertain)];
-  const root = asMapping(document.value);
-  const value = root !== null && 'network' in root ? root.network : document.value;
+export const checkNetworkConfig = (text: string, nics: readonly CheckedNic[] | null): Warning[] => {
+  const { value, problem } = readYaml(text);
+  return [
+    ...(problem === undefined ? [] : [invalid(problem)]),
+    ...(value === undefined ? [] : checkDocument(value, nics)),
+  ];
+};
+
+const checkDocument = (document: unknown, nics: readonly CheckedNic[] | null): Warning[] => {
+  const root = asMapping(document);
+  const value = root !== null && 'network' in root ? root.network : document;
   const config = asMapping(value || {});
   if (config !== null && Object.keys(config).length === 0)
     return [warn('is empty, so cloud-init uses DHCP on one NIC only.')];
@@ -71,18 +74,16 @@ export const checkNetworkConfig = (text: string, nics: readonly CheckedNic[] | n
     return [warn('disables networking in cloud-init, so the guest may get no address.')];
   if (config?.version !== 1 && config?.version !== 2) return [invalid('must have "version: 1" or "version: 2"')];
 
-  const problems = [...checkStructure(config), ...checkYamlNotes(document, SUBJECT)];
-  if (problems.some(({ isFatal }) => isFatal)) return problems;
   const devices = config.version === 1 ? getVersion1Devices(config) : getVersion2Devices(config);
-  problems.push(...checkEntries(config));
+  const problems = [...checkStructure(config), ...checkEntries(config)];
   if (devices.some(({ addresses }) => !addresses.every(isAddress)))
-    problems.push(invalid('has a static address that is not an IP address', false));
+    problems.push(invalid('has a static address that is not an IP address'));
   if (config.version === 2 && devices.some(({ addresses }) => addresses.some((address) => !address.includes('/'))))
-    problems.push(invalid('has a static address without a prefix length such as "/24", which Netplan rejects', false));
+    problems.push(invalid('has a static address without a prefix length such as "/24", which Netplan rejects'));
   return nics === null ? problems : [...problems, ...checkDevices(devices, nics)];
 };
 
-const checkStructure = (config: Mapping): Problem[] => {
+const checkStructure = (config: Mapping): Warning[] => {
   if (config.version === 1) {
     if (!Array.isArray(config.config)) return [invalid('has version 1, so it must have a list in "config"')];
     return config.config.every((entry) => VERSION_1_TYPES.includes(asText(asMapping(entry)?.type)))
@@ -95,30 +96,31 @@ const checkStructure = (config: Mapping): Problem[] => {
     return [invalid('must have a mapping in "ethernets", with a mapping for each interface')];
   return Object.keys(config).every((key) => ['version', 'renderer', 'wifis', ...VERSION_2_DEVICES].includes(key))
     ? []
-    : [invalid('has a top-level key that is misspelled, or that works only in guests with Netplan', false)];
+    : [invalid('has a top-level key that is misspelled, or that works only in guests with Netplan')];
 };
 
-const checkEntries = ({ version, config, ethernets }: Mapping): Problem[] => {
+const checkEntries = ({ version, config, ethernets }: Mapping): Warning[] => {
   const entries = version === 1 ? asList(config) : Object.values(asMapping(ethernets) ?? {});
   return entries.flatMap((entry, index) => {
     const [issue] = (version === 1 ? Version1EntrySchema : Version2EntrySchema).safeParse(entry).error?.issues ?? [];
     // The further elements of the path could be the user's own text.
-    return issue
-      ? [invalid(`has a missing or invalid value in "${String(issue.path[0])}" of entry ${index + 1}`, false)]
-      : [];
+    return issue ? [invalid(`has a missing or invalid value in "${String(issue.path[0])}" of entry ${index + 1}`)] : [];
   });
 };
 
 const isAddress = (text: string): boolean => isIP(text.replace(/\/(\d{1,3}|\d+(\.\d+){3})$/, '')) !== 0;
 
-const checkDevices = (devices: readonly Device[], nics: readonly CheckedNic[]): Problem[] => {
+const checkDevices = (devices: readonly Device[], nics: readonly CheckedNic[]): Warning[] => {
   const physical = devices.filter(({ isPhysical }) => isPhysical);
   const unmatched = physical.filter((device) => !nics.some((nic) => mayMatch(device, nic)));
   if (unmatched.length === physical.length)
     return [
-      { ...warn(`matches no NIC of the VM, so the guest will have no network. ${MATCH_HINT}`), code: NO_NIC_MATCHED },
+      {
+        ...warn(`matches no NIC of the VM, so the guest will have no network. Put a MAC in quotes. ${MATCH_HINT}`),
+        code: NO_NIC_MATCHED,
+      },
     ];
-  const problems: Problem[] = [];
+  const problems: Warning[] = [];
   if (unmatched.length > 0)
     problems.push(warn('has a MAC or a name that no NIC of the VM has. cloud-init may then configure no NIC at all.'));
   if (physical.some(({ name }) => name !== null && !/[*?[]/.test(name)))

@@ -8,7 +8,6 @@ import type { Parser } from '../../../platform/parsing/parser';
 import type { ParsingSession } from '../../../platform/parsing/service';
 import { checkAccount, checkConsumer, checkHasLogin, checkOverrides } from './login-checks';
 import { type CheckedNic, checkNetworkConfig } from './network-config';
-import type { Problem } from './problems';
 import { inspectUserData } from './user-data';
 
 type SettingsRequest = Pick<CloudInit, 'user' | 'password' | 'userDataBase64'> & {
@@ -53,7 +52,7 @@ type CheckOptions = {
  * Checks the settings for a VM, and returns the warnings. Documents are parsed in a parser process.
  *
  * @param getSession - Is called only if there is a document.
- * @throws AppError `INVALID_INPUT` if a setting is certainly invalid, unless `allowInvalid` is set, and the errors
+ * @throws AppError `INVALID_INPUT` for the name of a system account, unless `allowInvalid` is set, and the errors
  *   of the session.
  */
 export const checkSeedSettings = async (
@@ -73,26 +72,24 @@ export const seedParser: Parser<{ readonly settings: SeedSettings; readonly opti
   parse: ({ settings, options }) => findSeedWarnings(settings, options),
 };
 
-/** Limits the problems of one document. Warnings never displace a fatal problem. */
-const limit = (problems: readonly Problem[]): Problem[] =>
-  [...problems.filter(({ isFatal }) => isFatal), ...problems.filter(({ isFatal }) => !isFatal)].slice(0, 10);
+const MAX_NETWORK_WARNINGS = 10;
 
 const findSeedWarnings = (settings: SeedSettings, options: CheckOptions): Warning[] => {
   const { userDataBase64, networkConfig } = settings;
-  const userData = userDataBase64 === null ? null : inspectUserData(Buffer.from(userDataBase64, 'base64'));
-  const problems: Problem[] = [
+  const userData = userDataBase64 === null ? null : inspectUserData(userDataBase64);
+  const warnings = [
     ...checkAccount(settings),
-    ...(userData === null ? [] : [...limit(userData.problems), ...checkOverrides(settings, userData)]),
+    ...(userData === null ? [] : [...userData.warnings, ...checkOverrides(settings, userData)]),
     ...(userData === null ? [] : checkConsumer(settings, userData)),
-    ...(networkConfig === null ? [] : limit(checkNetworkConfig(networkConfig, options.nics))),
+    ...(networkConfig === null ? [] : checkNetworkConfig(networkConfig, options.nics).slice(0, MAX_NETWORK_WARNINGS)),
     ...(options.needsLogin ? checkHasLogin(options.name, settings, userData) : []),
   ];
-  const fatal = options.allowInvalid ? undefined : problems.find(({ isFatal }) => isFatal);
-  if (fatal === undefined) return problems.map(({ code, message }) => ({ code, message }));
+  const reserved = warnings.find(({ code }) => code === 'USER_NAME_RESERVED');
+  if (reserved === undefined || options.allowInvalid) return warnings;
   throw new AppError('INVALID_INPUT', {
-    message: fatal.message,
-    hint: 'Correct the input. To use the input unchanged, pass --allow-invalid (allowInvalid in the API and in manifests, allow_invalid in OpenTofu).',
-    data: { reason: fatal.code },
+    message: reserved.message,
+    hint: 'To use the name anyway, pass --allow-invalid (allowInvalid in the API and in manifests, allow_invalid in OpenTofu).',
+    data: { reason: reserved.code },
   });
 };
 

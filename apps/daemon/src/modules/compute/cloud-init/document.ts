@@ -1,0 +1,35 @@
+/** Reads YAML documents of unknown shape for the cloud-init checks. */
+import { LineCounter, parseDocument } from 'yaml';
+
+export type Mapping = Readonly<Record<string, unknown>>;
+
+/** Returns the value if it is a YAML mapping or a JSON object, and null otherwise. */
+export const asMapping = (value: unknown): Mapping | null =>
+  Object.prototype.toString.call(value) === '[object Object]' ? (value as Mapping) : null;
+
+/** Returns the items of a list, or no items for any other value. */
+export const asList = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value : []);
+
+/** Converts a scalar to text. A collection becomes an empty string. */
+export const asText = (value: unknown): string => (typeof value === 'object' || value === undefined ? '' : `${value}`);
+
+/**
+ * Parses YAML 1.1, which is closest to what cloud-init reads.
+ *
+ * @returns `value` is undefined if the document cannot be read. `problem` completes a sentence about the document, and
+ *   never quotes it, as the library's messages do.
+ */
+export const readYaml = (text: string): { readonly value?: unknown; readonly problem?: string } => {
+  const lineCounter = new LineCounter();
+  try {
+    const document = parseDocument(text, { version: '1.1', lineCounter, prettyErrors: false, logLevel: 'error' });
+    const syntaxError = document.errors.find(({ code }) => code !== 'DUPLICATE_KEY');
+    const error = syntaxError ?? document.errors[0] ?? document.warnings[0];
+    if (error === undefined) return { value: document.toJS() };
+    const reason = error.code.toLowerCase().replaceAll('_', ' ');
+    const problem = `may not be valid YAML in line ${lineCounter.linePos(error.pos[0]).line} (${reason})`;
+    return { value: syntaxError ? undefined : document.toJS(), problem };
+  } catch {
+    return { problem: 'may not be valid YAML, because an alias or a nested value could not be resolved' };
+  }
+};
