@@ -124,7 +124,7 @@ export const VmRequestSpecSchema = z
     disks: z
       .array(DiskSchema)
       .min(1)
-      .max(MAX_DISKS)
+      .max(MAX_DISKS, { abort: true })
       .optional()
       .describe(
         'All disks, starting with the system disk. A disk that is not listed is deleted. `image`, `diskSize` and `pool` are short forms for the fields of the first entry.',

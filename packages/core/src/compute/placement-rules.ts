@@ -29,11 +29,17 @@ export const NO_PLACEMENT_RULES: PlacementRules = {
 
 const SelectorsSchema = z
   .array(
-    LabelSelectorSchema.max(MAX_SELECTOR_LENGTH)
-      .refine((selector) => selector.trim() !== '', 'must not be empty')
-      .refine(isSatisfiable, 'can never match, because its terms contradict each other'),
+    LabelSelectorSchema.max(MAX_SELECTOR_LENGTH, { abort: true }).refine(
+      (selector) => selector.trim() !== '',
+      'must not be empty',
+    ),
   )
-  .max(MAX_SELECTORS);
+  .max(MAX_SELECTORS, { abort: true })
+  .superRefine((selectors, context) => {
+    const index = selectors.findIndex((selector) => !isSatisfiable(selector));
+    const message = 'can never match, because its terms contradict each other';
+    if (index >= 0) context.addIssue({ code: 'custom', path: [index], message });
+  });
 /** The rules in a request. An omitted list is empty for a new VM, and unchanged for an existing VM. */
 export const PlacementRulesInputSchema = z.strictObject({
   requiredNodeSelectors: SelectorsSchema.refine(

@@ -38,9 +38,10 @@ const parseSelector = (selector: string): readonly Requirement[] | null => {
 const MAX_SELECTOR_LENGTH = 1_024;
 export const LabelSelectorSchema = z
   .string()
-  .max(MAX_SELECTOR_LENGTH)
+  // Without `abort`, zod would pass a text of any length to the refinements.
+  .max(MAX_SELECTOR_LENGTH, { abort: true })
   .refine(
-    (selector) => selector.length > MAX_SELECTOR_LENGTH || parseSelector(selector) !== null,
+    (selector) => parseSelector(selector) !== null,
     'must be a label selector: comma-separated terms such as app=web, tier!=db, zone in (a,b), canary or !canary',
   );
 
