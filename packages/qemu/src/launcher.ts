@@ -31,7 +31,7 @@ export type LaunchOptions = {
   readonly command: readonly string[];
   readonly sandbox: Sandbox;
   /** The runs of other VMs, which determine the order of shutdown. */
-  readonly others: readonly { readonly name: string; readonly startOrder: number }[];
+  readonly others: readonly { readonly name: string; readonly project: string; readonly startOrder: number }[];
   /** If true, a host shutdown stops QEMU without waiting for the guest to shut down. */
   readonly isDisposable?: boolean;
   /** Aborts a start that still waits for the service manager. No process is left then. */

@@ -1,10 +1,12 @@
 /** These tests use fake systemd commands. The installation tests run the launcher under a real systemd. */
+
 import { randomUUID } from 'node:crypto';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import type { LaunchOptions } from './launcher';
 import { unitLauncher } from './unit-launcher';
 
 /** Sets up a fake systemd that queues every start and never runs it, as happens while the daemon's unit is stopping. */
@@ -45,14 +47,14 @@ const setUp = () => {
     start,
     calls: () => (existsSync(log) ? readFileSync(log, 'utf8').split('\n').slice(0, -1) : []),
     readArguments: () => readFileSync(`${log}.arguments`, 'utf8'),
-    startVm: (changes: Partial<VmSpec> = {}) =>
+    startVm: (changes: Partial<VmSpec> = {}, others: LaunchOptions['others'] = []) =>
       launcher.launch({
         spec: { ...spec, ...changes },
         name: 'quorate-vm-web',
         dir,
         command: ['qemu'],
         sandbox: {},
-        others: [],
+        others,
         signal: start.signal,
       }),
     startHelper: () => launcher.helper({ name: 'guard', file: '/bin/sh', args: [], cwd: dir, logPath: log }),
@@ -66,6 +68,21 @@ it("orders a VM after Ceph's units, so that the VM stops first when the host shu
   host.start.abort(new Error('stopping'));
   await expect(starting).rejects.toThrow('stopping');
   expect(host.readArguments()).toMatch(/--property=After=[^=]* quorate-ceph\.target /);
+});
+
+it.each([
+  ['shop', ['After=default-0']],
+  ['default', ['After=default-0', 'Before=default-2', 'Before=shop-2', 'Before=noisy-2']],
+])('orders a VM of %s so that only guests of default wait in a host shutdown', async (own, expected) => {
+  const host = setUp();
+  const others = ['default', 'shop', 'noisy'].flatMap((project) =>
+    [0, 1, 2].map((startOrder) => ({ name: `${project}-${startOrder}`, project, startOrder })),
+  );
+  const starting = host.startVm({ project: own }, others);
+  await expect.poll(host.calls).toHaveLength(1);
+  host.start.abort(new Error('stopping'));
+  await expect(starting).rejects.toThrow('stopping');
+  expect(host.readArguments().match(/(After|Before)=\w+-\d/g)).toEqual(expected);
 });
 
 it.each([

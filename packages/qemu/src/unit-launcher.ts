@@ -3,6 +3,7 @@
  * unit's processes when it stops and its sandbox is too strict for QEMU. QEMU opens its files as root with almost no
  * capabilities, and switches to a per-VM user before the guest starts.
  */
+
 import { randomBytes } from 'node:crypto';
 import { chmodSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -10,6 +11,7 @@ import { listOpenedVolumes } from '@quorate/core/compute/devices';
 import { hasPassthrough } from '@quorate/core/compute/passthrough';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
+import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { withTimeout } from '@quorate/kit/abort';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { exec } from '@quorate/kit/exec';
@@ -273,7 +275,12 @@ const resourceLimits = (spec: VmSpec): string[] => [
 const buildVmUnit = (launch: LaunchOptions, { version, unit, users }: Host): Unit => {
   const { spec, name, dir, command, others } = launch;
   const { network = 'none', writablePaths = [], hostDevices = [] } = launch.sandbox;
-  const ordered = others.filter(({ startOrder }) => startOrder !== spec.startOrder);
+  // The timeouts of ordered units add up, and delay the whole host. Only guests of `default` therefore wait for others.
+  const ordered = others.filter(
+    (other) =>
+      other.startOrder !== spec.startOrder &&
+      (other.startOrder < spec.startOrder ? other : spec).project === DEFAULT_PROJECT,
+  );
   return {
     name,
     description: `Quorate VM ${spec.name}`,

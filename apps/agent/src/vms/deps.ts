@@ -99,5 +99,5 @@ export type VmContext = VmDeps &
     /** Called when a guest has stopped for a cluster shutdown. */
     readonly onStoppedForShutdown: () => void;
     /** Returns the current runs (QEMU processes) of all VMs. */
-    readonly runs: () => readonly { readonly name: string; readonly startOrder: number }[];
+    readonly runs: () => readonly { readonly name: string; readonly project: string; readonly startOrder: number }[];
   };

@@ -115,7 +115,7 @@ export const startVmService = async (agent: ServiceContext, deps: VmDeps): Promi
     boot: `${(await readInitStartTime()) ?? ''}${(await readFileIfExists(join(agent.dir, 'boot'))) ?? ''}`,
     runs: () =>
       [...vms.values()].flatMap(({ activeRun }) =>
-        activeRun === null ? [] : [{ name: activeRun.run.name, startOrder: activeRun.run.spec.startOrder }],
+        activeRun === null ? [] : [{ ...activeRun.run.spec, name: activeRun.run.name }],
       ),
   };
   for (const record of records.found) vms.set(record.spec.id, new ManagedVm(context, record, true));

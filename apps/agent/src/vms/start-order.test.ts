@@ -40,3 +40,33 @@ it('does not give up on a VM while its storage is down after a power-on', async 
   await base.clock.advance(10 * MINUTE_MS);
   expect(setState).toHaveBeenCalledWith(expect.objectContaining({ state: 'crashed' }), { run: null });
 });
+
+it("starts a project's VM soon after its wait, although another project has 250 earlier VMs", async () => {
+  const stop = new AbortController();
+  onTestFinished(() => stop.abort());
+  const clock = createFakeClock();
+  const started: string[] = [];
+  const callReplica = async () => ({ isShuttingDown: false, waiting: [] });
+  const base = { clock, logger: silentLogger, signal: stop.signal };
+  const poolWatch = createPoolWatch(base, async () => ({ kind: 'responding', rejectsFencedWrites: true }));
+  const context = { ...base, poolWatch, callReplica, boot: 'second' } as unknown as VmContext;
+  const createVm = (name: string, project: string, startOrder: number) => {
+    const spec = { id: name, name, project, startOrder, disks: [] };
+    const run = { boot: 'first', spec };
+    // A start takes one second, and `web` has to wait during its first turn.
+    const withLock = async () => {
+      if (name === 'web' && started.length < 2) return;
+      await clock.sleep(1_000, stop.signal);
+      started.push(name);
+      run.boot = 'second';
+    };
+    return { context, record: { spec, run, migration: null }, activeRun: null, withLock } as unknown as ManagedVm;
+  };
+  const vms = [
+    ...Array.from({ length: 250 }, (_, index) => createVm(`a${index}`, 'noisy', 0)),
+    createVm('web', 'shop', 100),
+  ];
+  startRestartLoop(context, () => vms);
+  await clock.advance(10_000);
+  expect(started).toContain('web');
+});

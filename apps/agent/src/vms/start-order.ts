@@ -2,7 +2,7 @@
  * Starts the VMs again that ran until their host went down or the cluster was shut down. A replica decides when it is a
  * VM's turn. Without a replica, the agent follows the start order of its own VMs. See "Start order" in DESIGN.md.
  */
-import { createStartBarrier } from '@quorate/core/compute/start-order';
+import { createStartBarrier, sortInTurns } from '@quorate/core/compute/start-order';
 import { MAX_VMS_PER_TURN_REQUEST, type StartTurns, vmRequests } from '@quorate/core/compute/vm-calls';
 import { errorChain } from '@quorate/core/errors/app-error';
 import { withTimeout } from '@quorate/kit/abort';
@@ -14,6 +14,8 @@ import { launch } from './power';
 import { findIncompleteDisks } from './restore-disks';
 
 const POLL_MS = 500;
+/** A long round ends early, so that a VM whose wait is over does not also wait for all VMs of other projects. */
+const MAX_ROUND_MS = 5_000;
 const IDLE_DELAY_MS = 3_600_000;
 const REQUEST_TIMEOUT_MS = 3_000;
 /** Without a cluster shutdown, the host may have been the only one to fail, and the cluster may stay unreachable. */
@@ -46,13 +48,16 @@ export const startRestartLoop = (context: VmContext, listVms: () => readonly Man
   let retry = { atMs: 0, delayMs: POLL_MS };
   let lastResponseAtMs = clock.monotonic();
 
-  const run = async (): Promise<void> => {
-    const pending = listVms()
-      .filter(isAwaitingRestart)
-      .sort((a, b) => a.record.spec.startOrder - b.record.spec.startOrder);
+  /** Returns the VMs of the next round, and forgets the failures of VMs that no longer wait. */
+  const beginRound = (): ManagedVm[] => {
+    const withRun = listVms().filter(({ record }) => record.run !== null);
+    const pending = sortInTurns(withRun, ({ record }) => record.spec).filter(isAwaitingRestart);
     for (const vm of failedSinceMs.keys()) if (!pending.includes(vm)) failedSinceMs.delete(vm);
     if (failedSinceMs.size === 0) retry = { atMs: 0, delayMs: POLL_MS };
-    const asked = pending.slice(0, MAX_VMS_PER_TURN_REQUEST);
+    return pending.slice(0, MAX_VMS_PER_TURN_REQUEST);
+  };
+  const run = async (): Promise<void> => {
+    const asked = beginRound();
     if (asked.length === 0) return;
     const input = { ids: asked.map(({ record }) => record.spec.id) };
     const turns = await context
@@ -74,6 +79,7 @@ export const startRestartLoop = (context: VmContext, listVms: () => readonly Man
       };
       // The lock is lost only if a forced stop or the end of the agent interrupts the attempt.
       await vm.withLock(null, signal, attempt).catch(() => undefined);
+      if (!isAwaitingRestart(vm) && clock.monotonic() - roundAtMs > MAX_ROUND_MS) break;
     }
     if (isRetryDue && failedSinceMs.size > 0)
       retry = { atMs: clock.monotonic() + retry.delayMs, delayMs: Math.min(2 * retry.delayMs, MAX_RETRY_DELAY_MS) };

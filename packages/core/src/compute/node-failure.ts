@@ -3,20 +3,15 @@
 import { createClusterLoad } from './cluster-load';
 import { evaluateNodes, findBestNode, type PlacementCluster, toPlacementError } from './placement';
 import type { VmFailureOutcome } from './placement-reports';
+import { type OrderedVm, sortInTurns } from './start-order';
 
-type RunningVm = { readonly name: string; readonly node: string; readonly ha: boolean; readonly startOrder: number };
-
-type OrderedVm = Pick<RunningVm, 'name' | 'startOrder'>;
-
-/** Sorts VMs in the order in which a failover places them: by start order, and then by name. */
-export const compareRestartOrder = (a: OrderedVm, b: OrderedVm): number =>
-  a.startOrder - b.startOrder || (a.name < b.name ? -1 : 1);
+type RunningVm = OrderedVm & { readonly name: string; readonly node: string; readonly ha: boolean };
 
 /**
  * Simulates the simultaneous failure of nodes. The HA VMs are placed in the order of a real failover. The cluster
  * is not modified. The work is proportional to the affected HA VMs times the number of nodes.
  *
- * @param vms - The running VMs. Those on other nodes than `failedNodes` are ignored.
+ * @param vms - The running VMs. Those on other nodes than `failedNodes` affect only the order.
  */
 export const simulateNodeFailure = (
   cluster: PlacementCluster,
@@ -24,11 +19,16 @@ export const simulateNodeFailure = (
 ): VmFailureOutcome[] => {
   const draft = { ...cluster, load: createClusterLoad(cluster.load) };
   const failed = new Set(failedNodes);
-  const affected = vms.flatMap((entry) => {
+  const ordered = [true, false].flatMap((isHa) =>
+    sortInTurns(
+      vms.filter(({ ha }) => ha === isHa),
+      (vm) => vm,
+    ),
+  );
+  const affected = ordered.flatMap((entry) => {
     const vm = failed.has(entry.node) ? cluster.load.on(entry.node).vms.get(entry.name) : undefined;
     return vm === undefined ? [] : [{ ...entry, vm }];
   });
-  affected.sort(compareRestartOrder);
   return affected.map(({ name, node, ha, vm }) => {
     const stopped = { name, node, ha, restartsOn: null, problem: null };
     if (!ha) return stopped;

@@ -2,7 +2,7 @@
 import { DEFAULT_PROJECT } from '../resources/metadata';
 import { getVmSettings, type SomeVmSettings } from './vm-settings';
 
-type OrderedVm = { readonly project: string; readonly startOrder: number };
+export type OrderedVm = { readonly project: string; readonly startOrder: number };
 
 /** How long later VMs wait for a guest agent that does not respond. */
 export const GUEST_AGENT_WAIT_MS = 300_000;
@@ -31,3 +31,28 @@ export const createStartBarrier = () => {
   };
 };
 export type StartBarrier = ReturnType<typeof createStartBarrier>;
+
+/** Divides VMs by their project, and keeps their order. */
+export const groupByProject = <T>(vms: readonly T[], getSpec: (vm: T) => OrderedVm): Map<string, T[]> => {
+  const groups = new Map<string, T[]>(vms.map((vm) => [getSpec(vm).project, []]));
+  for (const vm of vms) groups.get(getSpec(vm).project)?.push(vm);
+  return groups;
+};
+
+/**
+ * Sorts VMs that compete for time or capacity. The VMs of `default` come first. The other projects then take turns with
+ * one VM each, so a start order or a name ranks a VM only within its project.
+ *
+ * @param vms - Include the VMs that have had their turn, so that the order stays the same between calls.
+ */
+export const sortInTurns = <T>(vms: readonly T[], getSpec: (vm: T) => OrderedVm & { readonly name: string }): T[] => {
+  const compare = (a: T, b: T): number =>
+    getSpec(a).startOrder - getSpec(b).startOrder || (getSpec(a).name < getSpec(b).name ? -1 : 1);
+  return [...groupByProject(vms, getSpec)]
+    .sort(([a], [b]) => (a < b ? -1 : 1))
+    .flatMap(([project, own]) =>
+      own.sort(compare).map((vm, index) => ({ vm, turn: project === DEFAULT_PROJECT ? -1 : index })),
+    )
+    .sort((a, b) => a.turn - b.turn)
+    .map(({ vm }) => vm);
+};

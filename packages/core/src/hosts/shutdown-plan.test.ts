@@ -4,10 +4,13 @@ import { decideShutdownRole, FORCE_STOP_MS, planGuestStep, type RunningGuest } f
 const DEADLINE_MS = 300_000;
 
 /** Runs the phase with one round per second. A guest stops `takesMs` after its first request, or when it is forced. */
-const simulate = (guests: Record<string, { startOrder: number; takesMs: number; survivesForce?: boolean }>) => {
+const simulate = (
+  guests: Record<string, { startOrder: number; takesMs: number; survivesForce?: boolean; project?: string }>,
+) => {
   let shutdown: Parameters<typeof planGuestStep>[0] = {
     currentGroup: null,
     forcedVms: [],
+    phaseSince: new Date(0).toISOString(),
     deadline: new Date(DEADLINE_MS).toISOString(),
   };
   const requestedAtMs: Record<string, number> = {};
@@ -15,15 +18,28 @@ const simulate = (guests: Record<string, { startOrder: number; takesMs: number; 
   for (let nowMs = 0; ; nowMs += 1_000) {
     const running = Object.entries(guests)
       .filter(([name, { takesMs }]) => !stopped.has(name) && nowMs < (requestedAtMs[name] ?? nowMs) + takesMs)
-      .map(([name, { startOrder }]): RunningGuest => ({ id: name, name, node: 'n1', startOrder, state: 'running' }));
+      .map(
+        ([name, { startOrder, project = 'default' }]): RunningGuest => ({
+          id: name,
+          name,
+          node: 'n1',
+          project,
+          startOrder,
+          state: 'running',
+        }),
+      );
     const step = planGuestStep(shutdown, running, nowMs);
     if (step.kind === 'done')
-      return { requestedAtMs, endMs: nowMs, failed: step.failedVms, forced: shutdown.forcedVms };
+      return {
+        requestedAtMs,
+        endMs: nowMs,
+        failed: step.failedVms,
+        forced: shutdown.forcedVms,
+        poweredOff: [...stopped],
+      };
     shutdown = { ...shutdown, ...step.changes };
-    for (const { name } of step.guests) {
-      requestedAtMs[name] ??= nowMs;
-      if (step.isForced && !guests[name]?.survivesForce) stopped.add(name);
-    }
+    for (const { name } of step.guests) requestedAtMs[name] ??= nowMs;
+    for (const { name } of step.forced) if (!guests[name]?.survivesForce) stopped.add(name);
   }
 };
 
@@ -40,6 +56,22 @@ describe('planGuestStep', () => {
   it("powers off a guest that hangs when its group's share of the time is over", () => {
     const result = simulate({ db: { startOrder: 1, takesMs: 100_000 }, web: { startOrder: 9, takesMs: 1e9 } });
     expect(result).toMatchObject({ requestedAtMs: { db: 151_000 }, forced: ['web'], failed: [] });
+  });
+
+  it('keeps the time of other projects although one project has 250 start orders that hang', () => {
+    const others = {
+      dns: { startOrder: 1, takesMs: 140_000 },
+      db: { project: 'shop', startOrder: 10, takesMs: 100_000 },
+      web: { project: 'shop', startOrder: 20, takesMs: 20_000 },
+    };
+    expect(simulate(others).requestedAtMs).toEqual({ web: 0, db: 20_000, dns: 120_000 });
+    const noisy = Array.from({ length: 250 }, (_, index) => [
+      `a${index}`,
+      { project: 'noisy', startOrder: 1_000 - index, takesMs: 1e9 },
+    ]);
+    const result = simulate({ ...others, ...Object.fromEntries(noisy) });
+    expect(result).toMatchObject({ requestedAtMs: { web: 0, db: 20_000, dns: 150_000 }, failed: [] });
+    expect(result.poweredOff.filter((name) => name in others)).toEqual([]);
   });
 
   it('stops the other guests and ends in time although a guest cannot be powered off', () => {

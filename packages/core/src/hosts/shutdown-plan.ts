@@ -1,6 +1,8 @@
 /** The decisions of a cluster shutdown. See DESIGN.md in the daemon's `modules/hosts/shutdown`. */
 
+import { groupByProject } from '../compute/start-order';
 import type { ProcessState } from '../compute/vm';
+import { DEFAULT_PROJECT } from '../resources/metadata';
 import { type ClusterShutdown, MAX_LISTED_VMS, type ShutdownPlan } from './shutdown';
 
 /** A VM that has a process. */
@@ -8,6 +10,7 @@ export type RunningGuest = {
   readonly id: string;
   readonly name: string;
   readonly node: string;
+  readonly project: string;
   readonly startOrder: number;
   readonly state: ProcessState;
 };
@@ -46,20 +49,24 @@ export const decideShutdownRole = (
   return shutdown.coordinator === name || quietMs > TAKE_OVER_MS ? 'coordinate' : 'wait';
 };
 
-type GuestFields = Pick<ClusterShutdown, 'currentGroup' | 'deadline' | 'forcedVms'>;
+type Group = NonNullable<ClusterShutdown['currentGroup']>;
+type GuestFields = Pick<ClusterShutdown, 'currentGroup' | 'deadline' | 'forcedVms' | 'phaseSince'> & {
+  readonly projectGroups?: (Group & { readonly project: string })[] | undefined;
+};
 type GuestStep =
   | { readonly kind: 'done'; readonly failedVms: string[] }
   | {
       readonly kind: 'stop';
       readonly guests: readonly RunningGuest[];
-      readonly isForced: boolean;
-      readonly changes: Omit<GuestFields, 'deadline'>;
+      /** The guests to power off. `guests` are those that get a shutdown request. */
+      readonly forced: readonly RunningGuest[];
+      readonly changes: Omit<GuestFields, 'deadline' | 'phaseSince'>;
     };
 
 /**
- * Plans one round of the phase `stopping-vms`. The groups stop from the highest start order to the lowest. Each group
- * gets an equal share of the remaining time, so a guest that hangs cannot use up the time of the later groups. The
- * phase ends at most `FORCE_STOP_MS` after the shutdown's deadline.
+ * Plans one round of the phase `stopping-vms`. The projects stop concurrently, each from its highest start order to its
+ * lowest. Each group gets an equal share of its project's remaining time. During the first half of the phase, `default`
+ * also waits for the later guests of other projects. The phase ends at most `FORCE_STOP_MS` after the deadline.
  */
 export const planGuestStep = (shutdown: GuestFields, running: readonly RunningGuest[], nowMs: number): GuestStep => {
   const { currentGroup, forcedVms } = shutdown;
@@ -67,22 +74,32 @@ export const planGuestStep = (shutdown: GuestFields, running: readonly RunningGu
   if (running.length === 0) {
     // A VM that is just starting or rebooting has no process for a moment, so a second round confirms the result.
     if (currentGroup === null) return { kind: 'done', failedVms: [] };
-    return { kind: 'stop', guests: [], isForced: false, changes: { currentGroup: null, forcedVms } };
+    return { kind: 'stop', guests: [], forced: [], changes: { currentGroup: null, forcedVms } };
   }
   if (nowMs > deadlineMs + FORCE_STOP_MS) return { kind: 'done', failedVms: listNames([], running) };
-  const group = chooseGroup({ currentGroup, deadlineMs }, running, nowMs);
-  const isOverdue = nowMs >= deadlineMs;
-  const guests = running.filter(({ startOrder }) => isOverdue || startOrder >= group.startOrder);
-  const isForced = isOverdue || nowMs >= Date.parse(group.deadline);
-  const changes = { currentGroup: group, forcedVms: isForced ? listNames(forcedVms, guests) : forcedVms };
-  return { kind: 'stop', guests, isForced, changes };
+  const isFirstHalf = nowMs < (Date.parse(shutdown.phaseSince) + deadlineMs) / 2;
+  const steps = [...groupByProject(running, (guest) => guest)].flatMap(([project, own]) => {
+    const previous = currentGroup && (shutdown.projectGroups?.find((group) => group.project === project) ?? null);
+    const next = chooseGroup({ currentGroup: previous, deadlineMs }, own, nowMs);
+    const isLater = (guest: RunningGuest): boolean => guest.project !== project && guest.startOrder > next.startOrder;
+    const group = project === DEFAULT_PROJECT && isFirstHalf && running.some(isLater) ? previous : next;
+    if (group === null) return [];
+    const due = own.filter(({ startOrder }) => nowMs >= deadlineMs || startOrder >= group.startOrder);
+    return { group: { ...group, project }, due, isForced: nowMs >= Math.min(deadlineMs, Date.parse(group.deadline)) };
+  });
+  const guests = steps.flatMap(({ due, isForced }) => (isForced ? [] : due));
+  const forced = steps.flatMap(({ due, isForced }) => (isForced ? due : []));
+  const projectGroups = steps.map(({ group }) => group);
+  const { startOrder, deadline } = projectGroups.reduce((a, b) => (b.startOrder > a.startOrder ? b : a));
+  const changes = { currentGroup: { startOrder, deadline }, projectGroups, forcedVms: listNames(forcedVms, forced) };
+  return { kind: 'stop', guests, forced, changes };
 };
 
 const chooseGroup = (
   { currentGroup, deadlineMs }: Pick<GuestFields, 'currentGroup'> & { readonly deadlineMs: number },
   running: readonly RunningGuest[],
   nowMs: number,
-): NonNullable<GuestFields['currentGroup']> => {
+): Group => {
   const orders = [...new Set(running.map(({ startOrder }) => startOrder))];
   const later = orders.filter((order) => currentGroup === null || order < currentGroup.startOrder);
   if (currentGroup !== null) {

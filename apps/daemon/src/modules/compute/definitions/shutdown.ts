@@ -21,6 +21,8 @@ export const ShutdownRecordSchema = ClusterShutdownSchema.extend({
   coordinator: z.string(),
   /** The time of the last write in Unix milliseconds. Its changes show other replicas that the coordinator is alive. */
   updatedAtMs: z.number(),
+  /** The group that each project is stopping. It is ignored while `currentGroup`, the highest of them, is null. */
+  projectGroups: z.array(ClusterShutdownSchema.shape.currentGroup.unwrap().extend({ project: z.string() })).optional(),
   /** The boots that the phase `stopping-replicas` may end. */
   replicaBoots: z.array(z.object({ name: z.string(), bootId: z.string() })),
 });

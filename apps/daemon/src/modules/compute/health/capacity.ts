@@ -2,8 +2,8 @@ import { setImmediate } from 'node:timers/promises';
 import { createClusterLoad, type PlacementVm, toPlacementVm } from '@quorate/core/compute/cluster-load';
 import { createFailoverEstimator } from '@quorate/core/compute/failover-capacity';
 import type { NodeInfo } from '@quorate/core/compute/node';
-import { compareRestartOrder } from '@quorate/core/compute/node-failure';
 import type { PlacementCluster } from '@quorate/core/compute/placement';
+import { sortInTurns } from '@quorate/core/compute/start-order';
 import type { ComputeFacts } from '@quorate/core/health/compute-messages';
 import type { VmResource } from '../definitions/vm';
 import type { KnownPool } from '../pools/deps';
@@ -24,16 +24,14 @@ export const findCapacityProblems = async ({
   pools,
   ...limits
 }: Cluster): Promise<ComputeFacts['VM_HA_CAPACITY_LOW']> => {
-  if (!vms.some(({ value }) => value.spec.ha && value.desired === 'running')) return [];
+  const restartable = vms.filter(({ value }) => value.spec.ha && value.desired === 'running');
+  if (restartable.length === 0) return [];
   const load = createClusterLoad();
   const haVmsByNode = new Map(nodes.filter(({ isAlive }) => isAlive).map(({ name }) => [name, [] as PlacementVm[]]));
-  const inRestartOrder = vms.toSorted(({ value: a }, { value: b }) => compareRestartOrder(a.spec, b.spec));
-  for (const { value, metadata } of inRestartOrder) {
-    const isRunning = value.desired === 'running';
-    const vm = toPlacementVm(value.spec, { labels: metadata.labels, isRunning });
-    load.add(value.node, vm);
-    if (value.spec.ha && isRunning) haVmsByNode.get(value.node)?.push(vm);
-  }
+  const toVm = ({ value, metadata: { labels } }: Cluster['vms'][number]) =>
+    toPlacementVm(value.spec, { labels, isRunning: value.desired === 'running' });
+  for (const vm of vms) load.add(vm.value.node, toVm(vm));
+  for (const vm of sortInTurns(restartable, ({ value }) => value.spec)) haVmsByNode.get(vm.value.node)?.push(toVm(vm));
   const poolNodes = new Map(pools.map((pool) => [pool.place.name, new Set(pool.nodes)]));
   const findUnplaced = createFailoverEstimator({ nodes, load, poolNodes, ...limits });
   const problems: ComputeFacts['VM_HA_CAPACITY_LOW'][number][] = [];

@@ -26,6 +26,7 @@ import { getVmBackupIndex, toSeries } from '../definitions/vm-backup-index';
 import { serialForKey } from '../nodes/admission';
 import { formatNames } from '../pools/deps';
 import type { PoolsService } from '../pools/service';
+import { restoreInTurns } from '../restore-in-turns';
 import { buildVmJob, waitForJob } from '../vm-job';
 import type { VmsService } from '../vms/service';
 import { isMissing } from '../vms/state/status';
@@ -45,7 +46,6 @@ type Restore = {
   readonly warn: (message: string) => void;
 };
 
-const CONCURRENT_VMS = 4;
 const DELETE_BATCH_SIZE = 50;
 
 /** Creates the steps of a replacement. Each step can be repeated, and throws the errors of etcd. */
@@ -221,24 +221,19 @@ const restoreVms = async (deps: Deps, restore: Restore, run: JobRun) => {
   );
   const missing = records.filter((record) => !present.has(record.spec.id) && needsRestore(deps, record));
   const result = { restoredVms: 0, failures: [] as string[] };
-  for (const order of [...new Set(missing.map(({ spec }) => spec.startOrder))].sort((a, b) => a - b)) {
-    const pending = missing.filter(({ spec }) => spec.startOrder === order).values();
-    const work = async (): Promise<void> => {
-      for (const record of pending) {
-        const { name } = record.spec;
-        const message = `restoring VM ${name} (${result.restoredVms} of ${missing.length} restored)`;
-        run.progress({ percent: Math.floor((100 * result.restoredVms) / missing.length), message });
-        try {
-          if (await restoreVm(deps, { ...restore, record }, signal)) result.restoredVms += 1;
-        } catch (error) {
-          signal.throwIfAborted();
-          result.failures.push(`${name} (${toAppError(error).message})`);
-          run.log(`Failed to restore VM ${result.failures.at(-1)}.`, 'err');
-        }
-      }
-    };
-    await Promise.all(Array.from({ length: CONCURRENT_VMS }, work));
-  }
+  const work = async (record: VmRecord): Promise<void> => {
+    const { name } = record.spec;
+    const message = `restoring VM ${name} (${result.restoredVms} of ${missing.length} restored)`;
+    run.progress({ percent: Math.floor((100 * result.restoredVms) / missing.length), message });
+    try {
+      if (await restoreVm(deps, { ...restore, record }, signal)) result.restoredVms += 1;
+    } catch (error) {
+      signal.throwIfAborted();
+      result.failures.push(`${name} (${toAppError(error).message})`);
+      run.log(`Failed to restore VM ${result.failures.at(-1)}.`, 'err');
+    }
+  };
+  await restoreInTurns(missing, { getSpec: ({ spec }) => spec, restore: work, signal });
   return result;
 };
 

@@ -12,6 +12,7 @@ import type { CommittingRun, JobRun } from '../../jobs/job-kind';
 import { createVmsStore } from '../definitions/vm';
 import { formatNames } from '../pools/deps';
 import { toJobMutation } from '../resources/writer';
+import { restoreInTurns } from '../restore-in-turns';
 import { buildVmJob, waitForJob } from '../vm-job';
 import { isAvailable, listContent, withContentBucket } from './content';
 import type { SiteDeps } from './deps';
@@ -23,7 +24,6 @@ import { UPLOAD_JOB } from './upload';
 type Options = SiteRestoreOptions & { readonly by: string };
 type Restore = { readonly options: Options; readonly run: JobRun; readonly report: ReturnType<typeof createReport> };
 
-const CONCURRENT_VMS = 4;
 const MAX_REPORTED_WARNINGS = 50;
 
 /** Throws `CONFLICT` unless the lost nodes are exactly the nodes that do not respond. Deleted nodes are ignored. */
@@ -129,20 +129,16 @@ const restoreAllContent = (deps: SiteDeps, { run, report }: Restore): Promise<vo
 
 /** Restores the VMs in start order. VMs without a record go last, so that the others keep their names and addresses. */
 const restoreVms = async (deps: SiteDeps, restore: Restore, vms: readonly SiteVm[]): Promise<void> => {
-  const getOrder = ({ record }: SiteVm): number => record?.spec.startOrder ?? Number.MAX_SAFE_INTEGER;
   let finished = 0;
-  for (const order of [...new Set(vms.map(getOrder))].sort((a, b) => a - b)) {
-    const pending = vms.filter((vm) => getOrder(vm) === order).values();
-    const work = async (): Promise<void> => {
-      for (const vm of pending) {
-        const words = `restoring VM ${vm.name} (${finished} of ${vms.length} finished)`;
-        restore.run.progress({ percent: Math.floor((100 * finished) / vms.length), message: words });
-        await restore.report.track('VM', vm.name, () => restoreVm(deps, restore, vm));
-        finished += 1;
-      }
-    };
-    await Promise.all(Array.from({ length: CONCURRENT_VMS }, work));
-  }
+  const work = async (vm: SiteVm): Promise<void> => {
+    const message = `restoring VM ${vm.name} (${finished} of ${vms.length} finished)`;
+    restore.run.progress({ percent: Math.floor((100 * finished) / vms.length), message });
+    await restore.report.track('VM', vm.name, () => restoreVm(deps, restore, vm));
+    finished += 1;
+  };
+  const getSpec = ({ record, backup }: SiteVm) => record?.spec ?? { project: backup?.project ?? '', startOrder: 0 };
+  for (const group of [vms.filter(({ record }) => record !== null), vms.filter(({ record }) => record === null)])
+    await restoreInTurns(group, { getSpec, restore: work, signal: restore.run.signal });
 };
 
 const restoreVm = async (deps: SiteDeps, { options, run, report }: Restore, vm: SiteVm): Promise<void> => {

@@ -1,6 +1,6 @@
 /** The steps that move the VMs off a host, and that return them. */
 import { downtimeError, listDowntime, listUnconfirmed } from '@quorate/core/compute/downtime';
-import { getVmSettings } from '@quorate/core/compute/vm-settings';
+import { createStartBarrier } from '@quorate/core/compute/start-order';
 import { isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { pluralize } from '@quorate/core/text/format';
 import { createVmsStore, type VmResource } from '../../compute/definitions/vm';
@@ -87,28 +87,33 @@ export const drain: Step = async (deps, { record, visit, host, signal }) => {
 export const returnVms = async (deps: OperationsDeps, input: StepInput): Promise<StepOutcome | null> => {
   const { visit, host, signal } = input;
   const current = new Map((await listVms(deps, signal)).map((vm) => [vm.value.spec.id, vm]));
-  const getOrder = ({ id }: DisplacedVm): number => {
-    const spec = current.get(id)?.value.spec;
-    return (spec && getVmSettings(spec).startOrder) ?? Number.MAX_SAFE_INTEGER;
-  };
-  const firstOrder = Math.min(...visit.vms.filter(({ wasStopped }) => wasStopped).map(getOrder));
+  const existing = visit.vms.flatMap((displaced) => {
+    const vm = current.get(displaced.id);
+    return vm === undefined ? [] : { displaced, vm };
+  });
+  const barrier = createStartBarrier();
+  for (const { displaced, vm } of existing) if (displaced.wasStopped) barrier.add(vm.value.spec);
   const remaining: DisplacedVm[] = [];
   const notes: string[] = [];
-  for (const displaced of visit.vms) {
-    const vm = current.get(displaced.id);
-    if (vm === undefined) continue;
-    if (displaced.wasStopped && getOrder(displaced) > firstOrder) {
+  let failure: string | undefined;
+  let isProgressing = false;
+  for (const { displaced, vm } of existing) {
+    if (displaced.wasStopped && barrier.findEarlier(vm.value.spec) !== null) {
       remaining.push(displaced);
       continue;
     }
     const result = await returnVm(deps, { ...input, displaced, vm });
+    isProgressing ||= displaced.wasStopped && result.kind !== 'failed';
     if (result.kind === 'pending') remaining.push({ ...displaced, attempts: result.attempts });
     else if (result.kind === 'left') notes.push(`VM ${vm.name} stays on ${vm.value.node}: ${result.reason}.`);
     else if (result.kind === 'failed') {
-      const vms = visit.vms.map((other) => ({ ...other, attempts: 0 }));
-      return { kind: 'fail', message: `VM ${vm.name} did not start again: ${result.reason}`, changes: { vms } };
+      remaining.push(displaced);
+      failure ??= `VM ${vm.name} did not start again: ${result.reason}`;
     }
   }
+  // The step fails last, so that one project's VM cannot keep the VMs of other projects stopped.
+  if (failure !== undefined && !isProgressing)
+    return { kind: 'fail', message: failure, changes: { vms: visit.vms.map((vm) => ({ ...vm, attempts: 0 })) } };
   if (visit.vms.length === 0) return null;
   const detail = `waiting for ${pluralize(remaining.length, 'VM')} to return to ${host.name}`;
   return { kind: 'wait', detail, notes, changes: { vms: remaining } };

@@ -98,7 +98,11 @@ const stopGuests = async (deps: ShutdownDeps, found: Found, signal: AbortSignal)
   // The write comes first, so that no guest is stopped on the basis of a record that was canceled before this round.
   if ((await updateShutdown(deps, { ...found, changes: { ...progress, ...step.changes } }, signal)) === null) return;
   // The write also wakes this loop, so the pause is part of the round.
-  await Promise.all([deps.guests.stop(step.guests, step.isForced, signal), deps.clock.sleep(ROUND_MS, signal)]);
+  await Promise.all([
+    deps.guests.stop(step.guests, false, signal),
+    deps.guests.stop(step.forced, true, signal),
+    deps.clock.sleep(ROUND_MS, signal),
+  ]);
 };
 
 /** Returns the reason why the host has not confirmed the power-off, or null. */

@@ -417,6 +417,20 @@ describe('failover', () => {
     await untilRestartedOn('n2', web);
   });
 
+  it("keeps capacity for a project's later VM although another project has only the lowest start order", async () => {
+    // Four VMs fit.
+    n2.memoryBytes = 5 * 2 ** 30;
+    for (let index = 0; index < 30; index += 1)
+      await recordVm({}, { name: `a${index}.noisy`, project: 'noisy', startOrder: 0 });
+    const db = await recordVm({}, { name: 'db.shop', project: 'shop', startOrder: 10 });
+    const web = await recordVm({}, { name: 'web.shop', project: 'shop', startOrder: 20 });
+    n1.isAlive = false;
+    startReplica(server.client, { nodes });
+    await untilRestartedOn('n2', db);
+    await untilRestartedOn('n2', web);
+    await expect.poll(() => n2.vms.size, POLL_OPTIONS).toBe(4);
+  });
+
   it('restarts a VM although another replica commits a guarded change during every plan', async () => {
     const spec = await recordVm();
     n1.isAlive = false;

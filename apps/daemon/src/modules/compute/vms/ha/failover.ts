@@ -7,7 +7,7 @@
 import type { Job } from '@quorate/core/api/jobs';
 import { decideRestart, RESTART_LIMIT, type UnclaimedVm } from '@quorate/core/compute/claims';
 import type { NodeInfo } from '@quorate/core/compute/node';
-import { compareRestartOrder } from '@quorate/core/compute/node-failure';
+import { createStartBarrier, sortInTurns } from '@quorate/core/compute/start-order';
 import { hasTaskTrait } from '@quorate/core/compute/task-kinds';
 import { isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { isShuttingDown } from '@quorate/core/hosts/shutdown';
@@ -101,7 +101,7 @@ export const startFailoverLoop = (deps: VmsDeps): void => {
 };
 
 /**
- * Checks the unclaimed VMs in start order. The VMs with the same start order are restarted together. A VM waits
+ * Checks the unclaimed VMs in start order. Each step restarts the next VMs of all projects. A VM waits
  * only for the VMs of its own project and of `default`. Returns the delay until the next check, in milliseconds.
  */
 const checkUnclaimedVms = async (
@@ -144,33 +144,48 @@ const checkUnclaimedVms = async (
   };
 
   let nextCheckMs = IDLE_DELAY_MS;
-  for (const [, all] of groupByStartOrder(unclaimed.list())) {
-    const group = all.filter(isDue);
+  const getTurn = assignTurns(cache.all());
+  let pending = unclaimed.list().toSorted((a, b) => getTurn(a) - getTurn(b));
+  while (pending.length > 0) {
+    const group = selectEarliest(pending).filter(isDue);
+    if (group.length === 0) return Math.min(nextCheckMs, SHORT_DELAY_MS);
+    const selected = new Set(group);
+    pending = pending.filter((vm) => !selected.has(vm));
+    const waiting = pending.filter((vm) => !view.isAlive(vm.value.node) && !isSuspended(vm));
     const results: CheckResult[] = [];
     for (let offset = 0; offset < group.length; offset += MAX_CONCURRENT_CHECKS)
       results.push(...(await Promise.all(group.slice(offset, offset + MAX_CONCURRENT_CHECKS).map(check))));
-    const restarts = results.flatMap(({ restart }) => restart ?? []);
+    const restarts = results
+      .flatMap(({ restart }) => restart ?? [])
+      .map((restart) => ({
+        ...restart,
+        listAhead: () =>
+          restart.state === 'lost' ? waiting.filter((vm) => getTurn(vm) < getTurn(restart.stored)) : [],
+      }));
     const stranded = await restartVms(deps, restarts, signal);
     for (const vm of group) if (stranded.has(vm.name)) retryAtMs.set(vm, deps.clock.monotonic() + LONG_DELAY_MS);
     const blocking = group.filter(
       ({ name }, index) => results[index]?.blocksLaterVms || (results[index]?.restart && !stranded.has(name)),
     );
     for (const vm of blocking) holdLaterVms(vm);
-    if (blocking.length > 0 || group.length < all.length) nextCheckMs = SHORT_DELAY_MS;
+    if (blocking.length > 0) nextCheckMs = SHORT_DELAY_MS;
     nextCheckMs = results.reduce((lowest, result) => Math.min(lowest, result.nextCheckMs), nextCheckMs);
   }
   return nextCheckMs;
 };
 
-/** Groups VMs by ascending start order. Each group is sorted by name, so that all replicas plan in the same order. */
-const groupByStartOrder = (vms: readonly VmResource[]): [number, VmResource[]][] => {
-  const groups = new Map<number, VmResource[]>();
-  for (const vm of vms.toSorted((a, b) => compareRestartOrder(a.value.spec, b.value.spec))) {
-    const group = groups.get(vm.value.spec.startOrder) ?? [];
-    groups.set(vm.value.spec.startOrder, group);
-    group.push(vm);
-  }
-  return [...groups];
+/** Returns a function that returns a VM's position among all HA VMs, so that all replicas plan in the same order. */
+const assignTurns = (vms: readonly VmResource[]) => {
+  const specs = vms.flatMap(({ value: { spec, desired } }) => (spec.ha && desired === 'running' ? spec : []));
+  const turns = new Map(sortInTurns(specs, (spec) => spec).map(({ id }, index) => [id, index]));
+  return ({ value }: Restart['stored']): number => turns.get(value.spec.id) ?? turns.size;
+};
+
+/** Returns the VMs that wait for none of the others. */
+const selectEarliest = (vms: readonly VmResource[]): VmResource[] => {
+  const barrier = createStartBarrier();
+  for (const { value } of vms) barrier.add(value.spec);
+  return vms.filter(({ value }) => barrier.findEarlier(value.spec) === null);
 };
 
 const createNodeView = (deps: VmsDeps, nodes: readonly NodeInfo[], signal: AbortSignal): NodeView => {

@@ -31,6 +31,8 @@ export type Restart = {
   readonly powerOn?: VmRecord['powerOn'];
   /** The task that gets the VM back after the restart. */
   readonly interrupted?: NonNullable<VmRecord['task']>['interrupted'];
+  /** Lists the VMs that have an earlier turn, but still wait for their start order. Their capacity stays free. */
+  readonly listAhead?: () => readonly StoredVm[];
 };
 type PlacedRestart = Restart & { readonly record: VmRecord };
 
@@ -148,7 +150,15 @@ const planRestarts = async (
 ) => {
   const placed: PlacedRestart[] = [];
   const stranded: { readonly stored: StoredVm; readonly message: string }[] = [];
+  const reserved = new Set<StoredVm>();
+  const reserve = async (vm: StoredVm): Promise<void> => {
+    reserved.add(vm);
+    const request = getRestartRequirements(withNetworks(vm.value, networks).spec);
+    const node = await cluster.place(request).catch(() => null);
+    if (node !== null) cluster.reserve(request, node);
+  };
   for (const restart of restarts) {
+    for (const vm of restart.listAhead?.() ?? []) if (!reserved.has(vm)) await reserve(vm);
     const { stored, restartsMs, powerOn } = restart;
     const current = withNetworks(stored.value, networks);
     const { spec, node: previousNode } = current;

@@ -1,5 +1,7 @@
 /** Decides whether other nodes could run the HA VMs of a node that has lost a pool. See apps/agent/src/pools/DESIGN.md. */
+
 import { poolCalls } from '@quorate/core/compute/pool-calls';
+import { sortInTurns } from '@quorate/core/compute/start-order';
 import type { PoolLocation } from '@quorate/core/compute/vm';
 import { withTimeout } from '@quorate/kit/abort';
 import { createHaSuspensionStore, isFailoverSuspended } from '../../definitions/ha-suspension';
@@ -39,7 +41,7 @@ export const checkTakeover = async (deps: VmsDeps, ids: readonly string[], { nod
     return check;
   };
   const records = ids.flatMap((id) => deps.store.cache.find('id', id)).map(({ value }) => value);
-  for (const record of records.toSorted((a, b) => a.spec.startOrder - b.spec.startOrder)) {
+  for (const record of sortInTurns(records, ({ spec }) => spec)) {
     if (record.node !== node || !needsClaim(record)) continue;
     const { spec } = await withCurrentNetworks(deps, record, signal);
     const requirements = { ...getRestartRequirements(spec), excludedNodes: [node] };

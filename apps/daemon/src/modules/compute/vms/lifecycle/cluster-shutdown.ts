@@ -13,7 +13,7 @@ const CALL_TIMEOUT_MS = 2_000;
 export const createGuestShutdown = (deps: VmsDeps) => ({
   /**
    * Returns the VMs that have a process. For a node that sends heartbeats but does not respond, its last reports count.
-   * A VM without a record has its ID as its name, and the start order 0.
+   * A VM without a record has its ID as its name, no project, and the start order 0.
    */
   listRunning: async (signal: AbortSignal): Promise<RunningGuest[]> => {
     const [nodes, cache] = await Promise.all([deps.nodes(signal), deps.store.read(signal)]);
@@ -28,8 +28,8 @@ export const createGuestShutdown = (deps: VmsDeps) => ({
       [...(statuses.get(node)?.values() ?? getLastReports(node))]
         .filter(({ pid }) => pid !== null)
         .map(({ id, state }) => {
-          const { name = id, startOrder = 0 } = cache.find('id', id)[0]?.value.spec ?? {};
-          return { id, name, node, startOrder, state };
+          const { name = id, project = '', startOrder = 0 } = cache.find('id', id)[0]?.value.spec ?? {};
+          return { id, name, node, project, startOrder, state };
         }),
     );
   },

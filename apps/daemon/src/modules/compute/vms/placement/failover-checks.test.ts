@@ -29,7 +29,7 @@ const HEALTHY = {
 const simulate = async (changes: Partial<typeof HEALTHY>) => {
   const facts = { ...HEALTHY, ...changes };
   const onTarget = <K extends keyof typeof HEALTHY>(key: K, node?: string) => (node === 'b' ? facts : HEALTHY)[key];
-  const vms = ['db', 'web'].map((name) => ({ name, node: 'a', ha: true, startOrder: 100 }));
+  const vms = ['db', 'web'].map((name) => ({ name, node: 'a', ha: true, project: 'default', startOrder: 100 }));
   const devices = {
     disks: [{ volume: { pool: toPool('nas') } }],
     unusedDisks: [{ volume: { pool: toPool('archive') } }],

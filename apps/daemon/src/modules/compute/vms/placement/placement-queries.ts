@@ -63,7 +63,7 @@ export const createPlacementQueries = (deps: VmsDeps) => ({
     const { hanging, displaced, cutOffNodes } = await predictStorageLoss(deps, failure, signal);
     const running = state.inventory.vms.flatMap(({ value: { spec, node, desired } }) =>
       desired === 'running' && !hanging.has(spec.name)
-        ? [{ name: spec.name, node, ha: spec.ha, startOrder: spec.startOrder }]
+        ? [{ name: spec.name, node, ha: spec.ha, project: spec.project, startOrder: spec.startOrder }]
         : [],
     );
     const others = input.isQuorumLost

@@ -1,7 +1,9 @@
 /** Predicts the failure of each node separately, for the safety report. */
+
 import { setImmediate } from 'node:timers/promises';
 import { createFailoverEstimator } from '@quorate/core/compute/failover-capacity';
-import { compareRestartOrder, simulateNodeFailure } from '@quorate/core/compute/node-failure';
+import { simulateNodeFailure } from '@quorate/core/compute/node-failure';
+import { sortInTurns } from '@quorate/core/compute/start-order';
 import { getAllDisks } from '@quorate/core/compute/vm-disks';
 import type { FailoverFacts, PredictedVm } from '@quorate/core/safety/assess-safety';
 import { findOutage } from '@quorate/core/safety/outage';
@@ -29,9 +31,10 @@ export const predictFailovers = async (
   // Nothing is written, so the prediction need not wait for a failover that has reserved the allocation guard.
   const state = await readPlacementState(deps, signal, { isFailover: true });
   const records = state.inventory.vms.map(({ value }) => value);
-  const haVms = records
-    .filter(({ spec, desired }) => spec.ha && desired === 'running')
-    .sort((a, b) => compareRestartOrder(a.spec, b.spec));
+  const haVms = sortInTurns(
+    records.filter(({ spec, desired }) => spec.ha && desired === 'running'),
+    ({ spec }) => spec,
+  );
   const haVmsByNode = new Map(haVms.map(({ node }) => [node, [] as VmRecord[]]));
   for (const vm of haVms) haVmsByNode.get(vm.node)?.push(vm);
 
@@ -50,7 +53,7 @@ export const predictFailovers = async (
     // Yield after each node, so that a large cluster does not delay lease renewals.
     await setImmediate(undefined, { signal });
     if (isSmall || node === exactNode) {
-      const vms = hosted.map(({ spec: { name, startOrder } }) => ({ name, node, ha: true, startOrder }));
+      const vms = haVms.map((vm) => ({ ...vm.spec, node: vm.node }));
       for (const { name, restartsOn, problem } of simulateNodeFailure(cluster, { failedNodes: [node], vms }))
         failovers.set(
           name,
