@@ -29,7 +29,7 @@ import {
   NODES,
   toVmName,
 } from './noisy-records';
-import { fillOpenRequests, fillParsing, fillWrites, startFlood } from './noisy-requests';
+import { fillCpuTime, fillOpenRequests, fillWrites, startFlood } from './noisy-requests';
 
 /** The drill fails if it does not exceed a budget that is missing here. */
 const NOT_EXCEEDED = {
@@ -126,8 +126,9 @@ describe.runIf(hasQemu() && hasLinuxImage() && canRunOverlay())('a noisy project
       expect(status.budgets[budget]?.used, budget).toBe(status.budgets[budget]?.limit);
   });
 
-  it('uses up its budgets on writes, parsing and requests, and keeps flooding every replica', async () => {
-    await Promise.all([fillWrites(noisy), fillParsing(noisy)]);
+  it('uses up its budgets on writes, CPU time and requests, and keeps flooding every replica', async () => {
+    await fillWrites(noisy);
+    await fillCpuTime(noisy);
     await startFlood(noisy, noise.signal);
   });
 

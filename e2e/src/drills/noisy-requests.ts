@@ -32,7 +32,6 @@ type HeldRequest = Pick<HttpRequest, 'method' | 'path' | 'headers'> & {
 
 const MANIFEST_DOCUMENTS = 400;
 const PACKAGES_PER_DOCUMENT = 39_000;
-const LARGE_BODY_BYTES = 7 * 2 ** 20;
 const CALLS_PER_BATCH = 16;
 /** The pauses keep the drill's own process from using the CPU time that the cluster needs. */
 const PAUSE_MS = { batch: 150, update: 250, manifest: 2_000 };
@@ -129,17 +128,11 @@ export const fillWrites = async ({ admin, developer, expectExceeded, replicas }:
   await expectExceeded('writeBytesPerHour', update(0));
 };
 
-/** Sends a manifest that is expensive to parse to every replica, and then large request bodies to one of them. */
-export const fillParsing = async ({ developer, expectExceeded, replicas }: NoisyProject): Promise<void> => {
+/** Sends a manifest that is expensive to parse, until the first replica rejects it. */
+export const fillCpuTime = async ({ developer, expectExceeded }: NoisyProject): Promise<void> => {
   const manifest = createManifest();
-  await Promise.all(
-    replicas.map((replica) =>
-      expectExceeded('parsingSecondsPerRequest', send(developer(0, replica), 'manifests.plan', manifest)),
-    ),
-  );
-  const large = { documents: ['x'.repeat(LARGE_BODY_BYTES)] };
-  const sendLarge = () => send(developer(), 'manifests.plan', large);
-  await expectExceeded('parsingSecondsPerMinute', repeatUntilRejected(sendLarge));
+  const plan = () => send(developer(), 'manifests.plan', manifest);
+  await expectExceeded('cpuSecondsPerMinute', repeatUntilRejected(plan));
 };
 
 /**

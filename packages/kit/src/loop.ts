@@ -146,8 +146,6 @@ export const runLoop = (options: LoopOptions): Loop => {
   };
 
   const main = async (): Promise<void> => {
-    // Let `runLoop` return first, so that `run` can use the loop handle and other variables that it closes over.
-    await Promise.resolve();
     while (!signal.aborted) {
       await runIteration();
       if (signal.aborted) break;
@@ -159,7 +157,10 @@ export const runLoop = (options: LoopOptions): Loop => {
   // The sources are not awaited, so that one that ignores the signal cannot delay shutdown. `wakeOnItems` never
   // rejects.
   for (const source of [options.wake ?? []].flat()) void wakeOnItems(source, alarm, failures.wakeFailed);
-  return Object.freeze({ wake: alarm.ring, status: () => status, done: main() });
+  // Let `runLoop` return first, so that `run` can use the loop's handle. Unlike an `await`, this callback also keeps the
+  // loop's CPU time from being attributed to a request that happens to start the loop.
+  const done = new Promise<void>((resolve) => queueMicrotask(() => resolve(main())));
+  return Object.freeze({ wake: alarm.ring, status: () => status, done });
 };
 
 const delayUntilNextTick = (

@@ -22,6 +22,7 @@ import { type App, createApp, type ServerCertificate } from './http/app';
 import { admitByCredentials, authenticate, type Caller, getRequestOrigin, lookUpCaller } from './http/authenticate';
 import { type Dashboard, registerDashboard } from './http/dashboard';
 import { registerDownloads } from './http/downloads';
+import { measureRequests } from './http/measure-requests';
 import { classifySite, getBaseUrl, registerOrigins, type Site } from './http/origins';
 import { prioritizeHealthChecks } from './http/prioritize-health-checks';
 import { type RateLimits, registerRateLimits } from './http/rate-limits';
@@ -103,6 +104,7 @@ export const createPublicServer = async (deps: PublicServerDeps): Promise<TcpSer
   const failures = await registerRateLimits(app.fastify, { ...DEFAULT_LIMITS, ...deps.limits }, (request) =>
     admitByCredentials(request, deps.services()),
   );
+  measureRequests(app, deps.services);
   const context = async (request: FastifyRequest): Promise<ApiContext> => {
     // Callers cannot be authenticated until users, sessions and tokens are loaded, so calls fail with STARTING.
     const currentServices = deps.services();

@@ -94,11 +94,3 @@ it('holds a slot until a console is closed', async () => {
   socket.close();
   await expect.poll(requestTicket, { timeout: 30_000 }).toBe(200);
 });
-
-it("counts a VM's activity as many requests, even if it returns nothing", async () => {
-  const url = await serve({ requestsPerMinute: 80 });
-  const getStatus = async (path: string) => (await fetch(`${url}${path}`, { headers })).status;
-  expect([await getStatus('/v1/projects'), await getStatus('/v1/projects')]).toEqual([200, 200]);
-  expect(await getStatus('/v1/vms/web/activity')).not.toBe(429);
-  expect(await getStatus('/v1/projects')).toBe(429);
-});

@@ -30,9 +30,9 @@ afterAll(() => replica?.remove());
 describe("a project's documents", () => {
   const createDeveloper = (name: string) =>
     createManifestClient(replica, { name, role: 'member', projectRoles: { shop: 'developer' } });
-  beforeAll(() => mutate('projects.create', toCreateInput('shop', { budgets: { parsingSecondsPerRequest: 1 } })));
+  beforeAll(() => mutate('projects.create', toCreateInput('shop', { budgets: { cpuSecondsPerMinute: 2 } })));
 
-  it('are checked in a parser process until the budget of the request is used up', async () => {
+  it('are checked in a parser process until the budget is used up', async () => {
     const client = await createDeveloper('ci');
     const toVm = (user: string) =>
       toDocument(
@@ -43,12 +43,12 @@ describe("a project's documents", () => {
     expect(await client.listProblems([toVm('operator')])).toEqual(['0 spec.cloudInit INVALID_INPUT']);
     expect((await client.plan([toVm('ada')])).problems).toEqual([]);
     await expect(client.plan(Array.from({ length: 200 }, (_, index) => toCostlyVm(index)))).rejects.toThrow(
-      /budget for seconds of parsing per request.*quorate project set shop --budget/,
+      /for CPU seconds per minute.*quorate project set shop --budget/,
     );
   });
 
   it('are rejected before their validation if they have too many values', async () => {
-    const client = await createDeveloper('bulk');
+    const client = await createManifestClient(replica, { name: 'bulk', role: 'operator' });
     const labels = Object.fromEntries(Array.from({ length: 30_000 }, (_, index) => [index, 0]));
     expect(await client.listProblems([toDocument('VM', { name: 'web.shop', labels })])).toEqual([
       '0  PAYLOAD_TOO_LARGE',

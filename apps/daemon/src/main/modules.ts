@@ -16,16 +16,17 @@ import type { RunLog } from '../modules/cluster/supervisor/run-log';
 import { readBudgetedProject } from '../modules/compute/admission/record-budgets';
 import { listVmsRestoringFrom } from '../modules/compute/backups/backup-users';
 import { imagesUsingFile } from '../modules/compute/definitions/pool';
-import { createProjectsStore } from '../modules/compute/definitions/project';
 import { startComputeModule } from '../modules/compute/module';
+import { createProjectFinder } from '../modules/compute/projects/request-budgets';
 import { openDataModule, startDataModule } from '../modules/data/module';
 import { createKitStorageReader } from '../modules/hosts/kit-storage';
 import { createHostsReplicaApi, type StoragePort, startHostsModule } from '../modules/hosts/module';
 import { createOperationStore, isRunningUpgrade } from '../modules/hosts/operations/store';
 import { startJobsModule } from '../modules/jobs/module';
 import { startManifestsModule } from '../modules/manifests/module';
+import { createCpuLimiter } from '../platform/budgets/cpu-limiter';
 import { startPlatform } from '../platform/module';
-import { createParsing, type Parsing } from '../platform/parsing/service';
+import { createParsing } from '../platform/parsing/service';
 import type { ApiServices } from '../platform/rpc/services';
 import { type Host, toJoinHost } from './host';
 import { requireCompatibleEtcd } from './installed-etcd';
@@ -112,25 +113,6 @@ export const createReplicaApi = (
   ...createHostsReplicaApi(context),
 });
 
-const startParsing = ({ clock, resources, signal }: ReplicaContext): Parsing => {
-  const projects = createProjectsStore(resources);
-  let needsRead = true;
-  return createParsing({
-    clock,
-    signal,
-    loadProgram: async () => (await import('./parser-program.ts?program')).program,
-    getProject: (name) => {
-      // The default budgets apply until the cache is filled.
-      if (needsRead)
-        projects.read(signal).catch(() => {
-          needsRead = true;
-        });
-      needsRead = false;
-      return { name, spec: projects.cache.get(name)?.value.spec ?? { budgets: {} } };
-    },
-  });
-};
-
 type StartDeps = Pick<OpenDeps, 'host' | 'isStopping'> &
   Pick<RunOptions, 'onJobKinds' | 'startRepositoryThread'> & { readonly handlers: Pick<ListenerHandlers, 'nodes'> };
 
@@ -148,7 +130,9 @@ export const startModules = (
     readKitProblem: async (signal) => (await modules.cluster.certs.kits.state(signal)).problem,
     listVmsRestoringFrom: (location, signal) => listVmsRestoringFrom(context.resources, location, signal),
   });
-  const parsing = startParsing(context);
+  const cpu = createCpuLimiter({ clock: context.clock, getProject: createProjectFinder(context) });
+  const loadProgram = async () => (await import('./parser-program.ts?program')).program;
+  const parsing = createParsing({ clock: context.clock, signal: context.signal, cpu, loadProgram });
   // The hosts module starts last, and these functions are only called for requests.
   const storageGuards: StoragePort = {
     findBlockers: (...args) => hosts.storageGuards.findBlockers(...args),
@@ -200,6 +184,6 @@ export const startModules = (
     ...hosts.services,
     ...startSetup(context, { host, pushedJoin: modules.cluster.join.host, networks: compute.services.networks }),
     ...startManifestsModule(context, { queue, parsing }).services,
-    parsing,
+    cpu,
   };
 };

@@ -1,6 +1,6 @@
 /** API schemas for projects, shared by the daemon, the CLI and the dashboard. */
 import { z } from 'zod';
-import { BudgetOverridesSchema, BudgetStatusSchema } from '../compute/budgets';
+import { BudgetStatusSchema, StoredBudgetsSchema } from '../compute/budgets';
 import { ProjectQuotaSchema, ProjectSpecSchema, ProjectUsageSchema } from '../compute/project';
 import { ProjectNameSchema } from '../resources/names';
 import { defineKind, type ResourceOf } from './resources';
@@ -21,7 +21,7 @@ export const projectKind = defineKind({
   responseSpec: z.object({
     ...ProjectSpecSchema.shape,
     quota: z.object(ProjectQuotaSchema.shape),
-    budgets: z.object(BudgetOverridesSchema.shape).default({}),
+    budgets: StoredBudgetsSchema.default({}),
   }),
   status: {
     /** What counts toward `spec.quota`. */

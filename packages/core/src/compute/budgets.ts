@@ -65,14 +65,7 @@ export const BUDGETS = {
   runningJobs: { label: 'running jobs on each replica', unit: 'count', default: 25, inDefaultProject: null },
   runningLongJobs: { label: 'running long jobs on each replica', unit: 'count', default: 16, inDefaultProject: null },
 
-  // Parsing
-  parsingSecondsPerRequest: {
-    label: 'seconds of parsing per request',
-    unit: 'count',
-    default: 15,
-    inDefaultProject: 60,
-  },
-  parsingSecondsPerMinute: { label: 'seconds of parsing per minute', unit: 'count', default: 20, inDefaultProject: 40 },
+  cpuSecondsPerMinute: { label: 'CPU seconds per minute', unit: 'count', default: 30, inDefaultProject: 30 },
 
   // Storage pools
   diskBytes: { label: 'disks, snapshots and images', unit: 'bytes', default: 8 * 2 ** 40, inDefaultProject: null },
@@ -116,12 +109,24 @@ const toOverrideSchema = ({ label, unit, default: limit }: BudgetDefinition) => 
   return (unit === 'bytes' ? sizeSchema(amount) : amount).optional().describe(`Budget for ${label}. Default: ${text}.`);
 };
 
-export const BudgetOverridesSchema = z.strictObject(
+/** Records and manifests of 0.5.0 can have these budgets, which are ignored. */
+export const RETIRED_BUDGETS: readonly string[] = 'parsingSecondsPerRequest parsingSecondsPerMinute'.split(' ');
+
+/** Ignores unknown budgets, as a reader of records and responses must. */
+export const StoredBudgetsSchema = z.object(
   Object.fromEntries(BUDGET_NAMES.map((name) => [name, toOverrideSchema(BUDGETS[name])])) as unknown as {
     [Name in BudgetName]: z.ZodOptional<
       z.ZodType<NonNullable<BudgetOverrides[Name]>, NonNullable<BudgetOverrides[Name]>>
     >;
   },
+);
+
+export const BudgetOverridesSchema = z.preprocess(
+  (input: BudgetOverrides) =>
+    typeof input === 'object' && input !== null && !Array.isArray(input)
+      ? Object.fromEntries(Object.entries(input).filter(([name]) => !RETIRED_BUDGETS.includes(name)))
+      : input,
+  StoredBudgetsSchema.strict(),
 );
 
 /** Returns the limit that applies to a project, as a count or in bytes. It is infinite if the budget is unlimited. */

@@ -67,7 +67,7 @@ export type QuotaLimits = ReturnType<typeof toQuotaLimits>;
 /** What a project may use. The defaults are those of a new project. */
 export const ProjectSpecSchema = z.strictObject({
   quota: ProjectQuotaSchema.prefault({}),
-  budgets: BudgetOverridesSchema.default({}).describe('Budgets that differ from their defaults.'),
+  budgets: BudgetOverridesSchema.prefault({}).describe('Budgets that differ from their defaults.'),
   pools: AllowedNamesSchema.default([LOCAL_POOL]).describe(
     'Storage pools for disks, images and backups. `*` allows all pools.',
   ),

@@ -3,10 +3,12 @@
  * 9457 error responses, request logging and graceful shutdown, but no routes. Query strings, headers and bodies are
  * never logged.
  */
+
 import http from 'node:http';
 import https from 'node:https';
 import type { Socket } from 'node:net';
 import type { SecureVersion, TlsOptions } from 'node:tls';
+import { promisify } from 'node:util';
 import { createTooDeepError, isTooDeep } from '@quorate/core/api/depth';
 import { AppError } from '@quorate/core/errors/app-error';
 import { randomHex } from '@quorate/kit/ids';
@@ -119,7 +121,7 @@ export const createApp = (options: AppOptions): App => {
   });
   // An HTML form can send a text/plain body without a CORS preflight, so accept only JSON.
   fastify.removeContentTypeParser('text/plain');
-  addJsonParser(fastify);
+  setJsonParser(fastify);
   fastify.setErrorHandler((error, request, reply) => sendProblem({ error, request, reply, logger }));
   addHooks(fastify, options, closing.signal);
   const startRejecting = (): void => closing.abort(new AppError('STOPPING', { message: 'this replica is stopping' }));
@@ -209,15 +211,22 @@ const chooseRequestId = (header: string | string[] | undefined): string =>
 /**
  * Installs a JSON parser that treats an empty body as no body. It rejects keys that allow prototype pollution, such as
  * `__proto__`, and input that is nested too deeply.
+ *
+ * @param around - Decides whether and when to call `parse`, and returns its result.
  */
-const addJsonParser = (fastify: FastifyInstance): void => {
-  const parse = fastify.getDefaultJsonParser('error', 'error');
+export const setJsonParser = (
+  fastify: FastifyInstance,
+  around?: (request: FastifyRequest, text: string, parse: () => Promise<unknown>) => Promise<unknown>,
+): void => {
+  const parseJson = promisify<FastifyRequest, string, unknown>(fastify.getDefaultJsonParser('error', 'error'));
   fastify.removeContentTypeParser('application/json');
-  fastify.addContentTypeParser('application/json', { parseAs: 'string' }, (request, text: string, done) => {
-    if (text.length === 0) return done(null, undefined);
-    return parse(request, text, (error, value: unknown) =>
-      error === null && isTooDeep(value) ? done(createTooDeepError()) : done(error, value),
-    );
+  fastify.addContentTypeParser('application/json', { parseAs: 'string' }, (request: FastifyRequest, text: string) => {
+    const parse = async (): Promise<unknown> => {
+      const value = text.length === 0 ? undefined : await parseJson(request, text);
+      if (isTooDeep(value)) throw createTooDeepError();
+      return value;
+    };
+    return around?.(request, text, parse) ?? parse();
   });
 };
 

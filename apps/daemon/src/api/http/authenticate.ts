@@ -42,6 +42,10 @@ export const lookUpCaller = (request: FastifyRequest, services: ApiServices | nu
   }
 };
 
+/** Like `lookUpCaller`, but returns the caller from the start of the request if that is known. */
+export const getCaller = (request: FastifyRequest, services: ApiServices | null): Caller =>
+  callerByRequest.get(request) ?? lookUpCaller(request, services);
+
 /**
  * Converts the error for an expired access token to `UNAUTHENTICATED`. The session may still be valid, and clients
  * refresh their token on `UNAUTHENTICATED`, but treat `SESSION_EXPIRED` as the end of the session.
@@ -81,7 +85,7 @@ export const authenticate = async (
   countFailure: CountFailure,
 ): Promise<Caller> => {
   if (services === null || request.headers.authorization === undefined) return UNAUTHENTICATED;
-  const caller = callerByRequest.get(request) ?? lookUpCaller(request, services);
+  const caller = getCaller(request, services);
   if (caller.actor !== null || caller.error !== null) return caller;
   const retryAfterSeconds = await countFailure(request);
   if (retryAfterSeconds === null) return UNAUTHENTICATED;

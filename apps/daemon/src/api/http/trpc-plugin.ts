@@ -10,7 +10,6 @@ import { getCallerIdentity } from '../../platform/rpc/mutation-middleware';
 import { fromTrpcError } from '../../platform/rpc/trpc-error';
 import { type AppRouter, appRouter, declaredProcedures, pulseRouter } from '../router';
 import { BODY_LIMIT_BYTES } from './app';
-import { chargeLargeBodies } from './charge-large-bodies';
 import { combinedCalls } from './combined-calls';
 import { restrictLargeBodies } from './large-bodies';
 import { getErrorHeaders, logFailure } from './problem-reply';
@@ -53,7 +52,7 @@ export const registerTrpc = async (fastify: FastifyInstance, deps: TrpcDeps): Pr
         logFailure(deps.logger, fromTrpcError(error), { requestId: req.id, procedure: path ?? null }),
     },
   };
-  const bodyHooks = [restrictLargeBodies(deps.context), chargeLargeBodies({ ...deps, parsesLazily: true })];
+  const bodyHooks = [restrictLargeBodies(deps.context)];
   await fastify.register(withHooks(options, bodyHooks, combinedCalls({ ...deps, parseKey })));
 };
 

@@ -7,7 +7,6 @@ import { lazy } from '@quorate/kit/lazy';
 import type { FastifyInstance, FastifyPluginAsync, FastifyRequest } from 'fastify';
 import type { ApiContext } from '../../platform/rpc/init';
 import { callProcedure } from '../call-procedure';
-import { chargeLargeBodies } from '../http/charge-large-bodies';
 import { restrictLargeBodies } from '../http/large-bodies';
 import { registerAuditExport } from './audit-export';
 import { createDecoders, type Decoders, decodeParams, mergeInputs } from './decode';
@@ -41,7 +40,7 @@ const addRoute = (fastify: FastifyInstance, operation: RestOperation, deps: Rest
       ? {}
       : {
           bodyLimit: rest.bodyLimitBytes,
-          preParsing: [restrictLargeBodies(deps.context), chargeLargeBodies({ ...deps, parsesLazily: false })],
+          preParsing: [restrictLargeBodies(deps.context)],
         }),
     handler: async (request, reply) => {
       const ctx = await deps.context(request);

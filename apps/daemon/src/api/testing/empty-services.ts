@@ -140,6 +140,6 @@ export const emptyServices = {
   recordRestore: noRecordRestore,
   mutations: unrecordedMutations,
   audit: emptyAudit,
-  parsing: { admit: () => undefined, charge: () => undefined, check: () => undefined },
+  cpu: { find: () => null },
   writes: { enter: () => ({ leave: () => undefined }) },
 } satisfies Partial<ApiServices>;

@@ -1,7 +1,9 @@
 /** Locates the frozen formats in `fixtures/`, and compares schemas with them. See "Frozen formats" in STORED.md. */
+
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { RETIRED_BUDGETS } from '@quorate/core/compute/budgets';
 import { compareNatural } from '@quorate/core/text/natural-order';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { readEnvironment } from '@quorate/kit/environment';
@@ -28,6 +30,10 @@ const ACCEPTED_CHANGES: readonly string[] = [
   'data/etcd-choice.json: was removed',
   'data/install-order.json: was removed',
   'etcd/hosts/operation.visit.restartProgress: was removed',
+  // Retired budgets are ignored, and the defaults of the budgets that replace them apply.
+  ...['etcd/compute/projects', 'manifest/Project'].flatMap((schema) =>
+    RETIRED_BUDGETS.map((budget) => `${schema}.spec.budgets.${budget}: was removed`),
+  ),
 ];
 
 /** The secrets of the frozen clusters. They protect only the fixtures, and later versions need them to read those. */

@@ -116,7 +116,12 @@ export const seedProject = async (replica: LocalReplica, project: string, name: 
   const { getVm, mutate, runJob, expectJobSucceeds } = createApiHelpers(() => replica);
   const { call, putFile } = createRouteClient(replica.address);
   // The access tests send thousands of requests with one token.
-  const budgets = { requestsPerMinute: 1_000_000, writeBytesPerHour: '1GiB', historyBytesPerDay: '1GiB' };
+  const budgets = {
+    requestsPerMinute: 1_000_000,
+    cpuSecondsPerMinute: 600,
+    writeBytesPerHour: '1GiB',
+    historyBytesPerDay: '1GiB',
+  };
   const spec = { bridges: ['lan'], publishedPorts: '23000-23009', backupRetentionDays: 0, budgets };
   if (project !== 'default') await mutate('projects.create', toCreateInput(project, spec));
   const token = await createMemberToken(replica, `${name} ${project}`, { [project]: 'developer' });

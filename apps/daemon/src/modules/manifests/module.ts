@@ -23,15 +23,11 @@ export const startManifestsModule = (
   };
   const manifests: ManifestsService = {
     plan: async (input, request) => {
-      parsing.admit(request.actor);
       context.failpoint('manifest-before-plan');
       const { items, problems } = await planManifest(toContext(request), input, request.projects);
       return { resources: items.map(toPlannedResource), problems };
     },
-    apply: async (input, request) => {
-      parsing.admit(request.actor);
-      return applyRound(toContext(request), input, request.projects);
-    },
+    apply: async (input, request) => applyRound(toContext(request), input, request.projects),
     export: (input, request) => exportManifest(toContext(request), input, request.projects),
   };
   return { services: { manifests } };

@@ -38,7 +38,7 @@ export const getStage = ({ kind, desired }: PlanItem): number => {
 /**
  * Returns the plan for a manifest, with all problems that can be found without changing anything.
  *
- * @throws AppError `INVALID_INPUT` for contradictory options, `QUOTA_EXCEEDED` or `RATE_LIMITED` if a parsing budget
+ * @throws AppError `INVALID_INPUT` for contradictory options, `RATE_LIMITED` if the caller's budget for CPU time
  *   is used up, and the errors of a read.
  */
 export const planManifest = async (
@@ -67,7 +67,7 @@ export const planManifest = async (
   const setNames = prune && set && problems.length === 0 ? setProjects.map((project) => toFullName(set, project)) : [];
   const report = (error: unknown, document: number | null, path?: FieldPath): void => {
     if (!isAppError(error) || getErrorDefinition(error.code).http >= 500) throw error;
-    if (String(error.data.budget).startsWith('parsing')) throw error;
+    if (error.data.budget === 'cpuSecondsPerMinute') throw error;
     problems.push(toProblem(error, document, path));
   };
 

@@ -37,8 +37,8 @@ export type Slot = keyof typeof SLOTS;
 const GUARANTEED_SLOTS = 2;
 const MINUTE_MS = 60_000;
 /** The share of a minute's requests that may arrive together. */
-const BURST_SHARE = 0.5;
-const USER_SHARE = 0.5;
+export const BURST_SHARE = 0.5;
+export const USER_SHARE = 0.5;
 /** The listener admits more than the procedures do, so that clients normally get their error from a procedure. */
 const LISTENER_SHARE = 2 * USER_SHARE;
 
@@ -56,7 +56,7 @@ type Scope = {
 export type Admission = {
   /** Counts the request for a project too. Throws `RATE_LIMITED`, after which the caller must still call `leave`. */
   readonly enterProject: (name: string) => void;
-  /** Counts the request as this many further requests, for example for a long response. */
+  /** Counts the request as this many further requests, for work that it causes on other replicas. */
   readonly addCost: (requests: number) => void;
   /** Frees the request's slots. Further calls have no effect. */
   readonly leave: () => void;
@@ -68,6 +68,17 @@ type LimiterDeps = {
   readonly getProject: (name: string) => BudgetedProject;
 };
 
+/** Returns the caller's project with the largest value of a budget, or `default` for a caller without projects. */
+export const findLargest = (
+  { projectRoles }: Pick<BudgetCaller, 'projectRoles'>,
+  budget: BudgetName,
+  getProject: LimiterDeps['getProject'],
+): BudgetedProject => {
+  const [first = DEFAULT_PROJECT, ...others] = Object.keys(projectRoles);
+  const pickLarger = (a: BudgetedProject, b: BudgetedProject) => (getBudget(b, budget) > getBudget(a, budget) ? b : a);
+  return others.map(getProject).reduce(pickLarger, getProject(first));
+};
+
 /** Creates the limiter of one replica. It keeps one small entry for each user and project that has sent a request. */
 export const createRequestLimiter = ({ clock, getProject }: LimiterDeps) => {
   const accounts = new Map<string, Account>();
@@ -76,16 +87,10 @@ export const createRequestLimiter = ({ clock, getProject }: LimiterDeps) => {
     accounts.set(key, account);
     return account;
   };
-  const findLargest = ({ projectRoles }: BudgetCaller, budget: BudgetName): BudgetedProject => {
-    const [first = DEFAULT_PROJECT, ...others] = Object.keys(projectRoles);
-    const pickLarger = (a: BudgetedProject, b: BudgetedProject) =>
-      getBudget(b, budget) > getBudget(a, budget) ? b : a;
-    return others.map(getProject).reduce(pickLarger, getProject(first));
-  };
   const toUserScope = (caller: BudgetCaller, key: string, share: number): Scope => ({
     account: getAccount(key),
     share,
-    getProject: (budget) => findLargest(caller, budget),
+    getProject: (budget) => findLargest(caller, budget, getProject),
     user: caller.name,
   });
   const toProjectScope = (name: string): Scope => ({
@@ -96,8 +101,7 @@ export const createRequestLimiter = ({ clock, getProject }: LimiterDeps) => {
   const allMembers = getAccount('all');
 
   return {
-    /** Returns the caller's project with the largest value of a budget, or `default` for a caller without projects. */
-    findLargest,
+    findLargest: (caller: BudgetCaller, budget: BudgetName) => findLargest(caller, budget, getProject),
     /** Counts an HTTP request before its body is read, even if it reaches no procedure. Throws `RATE_LIMITED`. */
     admitHttpRequest: (caller: BudgetCaller): void => {
       if (caller.budgetOwner === undefined) return;

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import type { BudgetOverrides } from '@quorate/core/compute/budgets';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { createCpuLimiter } from '../budgets/cpu-limiter';
 import { createParsing } from './service';
 import { testParser } from './testing/test-parser';
 
@@ -12,14 +13,16 @@ const start = (budgets: BudgetOverrides = {}, timeoutMs = 60_000) => {
   const stop = new AbortController();
   onTestFinished(() => stop.abort());
   const time = { ms: 0 };
+  const clock = { monotonic: () => time.ms, sleep: async () => undefined };
+  const cpu = createCpuLimiter({ clock, getProject: (name) => ({ name, spec: { budgets } }) });
   const parsing = createParsing({
-    clock: { monotonic: () => time.ms },
+    clock,
+    cpu,
     signal: stop.signal,
     loadProgram: async () => (await import('./testing/test-program.ts?program')).program,
-    getProject: (name) => ({ name, spec: { budgets } }),
     limits: { processes: 1, timeoutMs, heapMiB: 64 },
   });
-  return { parsing, time, open: (caller = ADA) => parsing.open(caller, stop.signal) };
+  return { cpu, time, open: (caller = ADA) => parsing.open(caller, stop.signal) };
 };
 
 describe('a parser process', () => {
@@ -56,18 +59,17 @@ describe('a parser process', () => {
   });
 });
 
-describe('the parsing budgets', () => {
-  it('end a request that has used its time in a parser', async () => {
-    const { parse } = start({ parsingSecondsPerRequest: 0 }).open();
+describe('a parsing session', () => {
+  it("charges the parser's time, and ends at the overdraft", async () => {
+    const { cpu, open } = start({ cpuSecondsPerMinute: 1 });
+    cpu.find(ADA)?.charge(990);
+    const { parse } = open();
     await parse(testParser, 'slow');
-    await expect(parse(testParser, 'a')).rejects.toMatchObject({
-      code: 'QUOTA_EXCEEDED',
-      data: { budget: 'parsingSecondsPerRequest', project: 'shop' },
-    });
+    await expect(parse(testParser, 'a')).rejects.toMatchObject({ data: { budget: 'cpuSecondsPerMinute' } });
   });
 
-  it('let other work run during a computation, and count its time', async () => {
-    const { open, time } = start({ parsingSecondsPerRequest: 0 });
+  it('lets other work run during a computation, and ends it at the overdraft', async () => {
+    const { cpu, open, time } = start({ cpuSecondsPerMinute: 1 });
     const { pause } = open();
     let hasOtherWorkRun = false;
     setImmediate(() => {
@@ -75,22 +77,9 @@ describe('the parsing budgets', () => {
     });
     await pause();
     expect(hasOtherWorkRun).toBe(false);
-    testParser.parse('slow');
+    cpu.find(ADA)?.charge(2_000);
     time.ms += 20;
-    await expect(pause()).rejects.toMatchObject({ code: 'QUOTA_EXCEEDED' });
+    await expect(pause()).rejects.toMatchObject({ code: 'RATE_LIMITED' });
     expect(hasOtherWorkRun).toBe(true);
-  });
-
-  it("admit no new request of a project's members until its time has drained, but let a request finish", () => {
-    const { parsing, time } = start({ parsingSecondsPerMinute: 6, parsingSecondsPerRequest: 5 });
-    const limited = expect.objectContaining({ code: 'RATE_LIMITED' });
-    parsing.charge(ADA, 10_000);
-    expect(() => parsing.admit(member('token', 'shop'))).toThrow(limited);
-    parsing.check(ADA);
-    parsing.admit(BOB);
-    parsing.charge(ADA, 2_000);
-    expect(() => parsing.check(ADA)).toThrow(limited);
-    time.ms += 60_000;
-    parsing.admit(ADA);
   });
 });

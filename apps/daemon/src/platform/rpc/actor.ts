@@ -25,6 +25,8 @@ export type Actor = {
    * project member, and absent for a caller to whom no request budget applies.
    */
   readonly budgetOwner?: string | undefined;
+  /** The user or token that pays for the CPU time of an API token. The default is `id`. */
+  readonly cpuOwner?: string | undefined;
   /** The manifest set that the caller is applying. A new resource stores the value as `createdBySet`. */
   readonly manifestSet?: string | undefined;
 };

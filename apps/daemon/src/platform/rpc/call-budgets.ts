@@ -1,12 +1,10 @@
-/** Applies the request budgets of project members to a procedure call. See `platform/budgets/DESIGN.md`. */
+/** Applies the limits on requests to a procedure call. See `platform/budgets/DESIGN.md`. */
+import type { CpuAccount } from '../budgets/cpu-limiter';
 import type { Admission } from '../budgets/request-limiter';
 import type { ChangeKind } from '../budgets/service';
 import type { Actor } from './actor';
 import type { ProcedureMeta } from './init';
 import type { ProjectScope } from './project-scope';
-
-/** A response counts as one more request for this many items, because the work grows with the length of a list. */
-const ITEMS_PER_REQUEST = 50;
 
 /** Returns the project that a request concerns, or null if it concerns none of the caller's projects. */
 export const findOwnProject = (actor: Actor, meta: ProcedureMeta | undefined, { current }: ProjectScope) =>
@@ -17,26 +15,39 @@ export const getChangeKind = (meta: ProcedureMeta | undefined): ChangeKind =>
   meta?.countsAs ?? (meta?.rest?.method === 'DELETE' ? 'release' : 'change');
 
 /**
- * Counts an authorized call for its project, or else for the caller's first project. Releases, and calls on the
- * caller's own session and account, count for no project, so that the other members of a project cannot block them.
- *
- * @throws AppError `RATE_LIMITED`.
+ * Returns the project for which a member's authorized call counts: its own, or else the caller's first project. Releases
+ * and calls on the caller's account count for none, so that the other members of a project cannot block them.
  */
-export const enterProject = (
-  admission: Admission,
-  { actor, projects }: { readonly actor: Actor; readonly projects: ProjectScope },
-  meta: ProcedureMeta | undefined,
-): void => {
-  const project = findOwnProject(actor, meta, projects) ?? Object.keys(actor.projectRoles).sort()[0];
-  if (project === undefined || meta?.access === 'self' || getChangeKind(meta) === 'release') return;
-  admission.enterProject(project);
-};
+export const findChargedProject = (actor: Actor, meta: ProcedureMeta | undefined, projects: ProjectScope) =>
+  meta?.access === 'self' || getChangeKind(meta) === 'release'
+    ? undefined
+    : (findOwnProject(actor, meta, projects) ?? Object.keys(actor.projectRoles).sort()[0]);
 
-/** Returns the number of further requests that a response counts as. */
-export const getResponseCost = (data: unknown): number => {
-  const lists = typeof data === 'object' && data !== null ? Object.values(data).filter(Array.isArray) : [];
-  return Math.floor(lists.reduce((sum, { length }) => sum + length, 0) / ITEMS_PER_REQUEST);
-};
+/** Returns true for the calls of queue and key-value clients, whose throughput depends on sharing commits. */
+export const isBulkCall = ({ role }: Actor, path: string, meta: ProcedureMeta | undefined): boolean =>
+  (role === 'operator' || role === 'admin') &&
+  ['jobs', 'kv'].includes(meta?.scope ?? meta?.rest?.tag ?? '') &&
+  !path.startsWith('schedules.');
+
+/** Charges for each event of a subscription, and applies the caller's limits between the events. */
+export async function* measureEvents(
+  cpu: CpuAccount,
+  stream: AsyncGenerator<unknown, void>,
+  closing: AbortSignal,
+): AsyncGenerator<unknown, void, unknown> {
+  const { run, close } = cpu.measure();
+  try {
+    for (;;) {
+      const event = await run(() => stream.next());
+      if (event.done) return;
+      yield event.value;
+      await cpu.pause(closing);
+    }
+  } finally {
+    close();
+    await stream.return();
+  }
+}
 
 /** Frees the slot of a subscription when its stream ends or its client disconnects, even if it was never read. */
 export const leaveAfterStream = (

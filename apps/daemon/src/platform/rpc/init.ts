@@ -176,8 +176,6 @@ export type ProcedureMeta = {
   readonly record?: 'idempotent' | 'audit-only' | 'never';
   /** How the budgets of a project member apply to a mutation. Default: `release` for DELETE, and else `change`. */
   readonly countsAs?: ChangeKind;
-  /** The further requests that a member's call counts as, if it reads much more than it returns. */
-  readonly extraCost?: number;
   /**
    * Set if the mutation makes all its changes in one transaction, whose first write is a value that no other writer
    * produces. The mutation passes that transaction to `idempotency.deferTxn`, if present. The audit entry and the

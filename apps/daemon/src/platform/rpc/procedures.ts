@@ -6,21 +6,28 @@
 import { type AccessRule, type Role, scopeAllows } from '@quorate/core/access/role';
 import { roleAllows } from '@quorate/core/access/role-allows';
 import type { Consistency } from '@quorate/core/api/consistency';
-import { createTooDeepError, isTooDeep } from '@quorate/core/api/depth';
+import { countValues, createTooDeepError, isTooDeep } from '@quorate/core/api/depth';
 import { AppError } from '@quorate/core/errors/app-error';
 import { RELEASE, requireFeature } from '@quorate/core/versions/features';
 import { TRPCError } from '@trpc/server';
 import type { Admission, Slot } from '../budgets/request-limiter';
 import type { AuditNotes, Idempotency } from '../store/txn';
 import type { Actor } from './actor';
-import { enterProject, getResponseCost, leaveAfterStream } from './call-budgets';
+import { findChargedProject, isBulkCall, leaveAfterStream, measureEvents } from './call-budgets';
 import { createStreamGuard } from './guard-stream';
 import { type ApiContext, type ProcedureMeta, restTags, t } from './init';
-import { limitInputCost } from './input-cost';
 import { auditAccessDenied, type MiddlewareOptions, mutationMiddleware, requireServices } from './mutation-middleware';
 import { getRequiredProjectRole, listProjectsWithRole, type ProjectRequest, resolveProjects } from './project-access';
 import type { ApiServices } from './services';
 import { toTrpcError } from './trpc-error';
+
+/**
+ * Bounds one validation, which cannot be interrupted. The largest valid input is a round of a manifest that lists 20,000
+ * submitted resources.
+ */
+const MAX_VALUES = 200_000;
+/** No input schema reads these fields. The planner limits the documents of a manifest itself. */
+const OPAQUE_FIELDS = ['documents', 'payload', 'result'];
 
 /** Returns the services, and rejects a `localOnly` procedure that was not called on the admin socket. */
 const requireAvailable = ({ ctx, meta }: MiddlewareOptions): ApiServices => {
@@ -36,12 +43,14 @@ const requireAvailable = ({ ctx, meta }: MiddlewareOptions): ApiServices => {
 };
 
 /**
- * Rejects input that is nested too deeply or has a `__proto__` key. This check runs for every transport, before a
- * schema or any other recursive code sees the input.
+ * Rejects input that is too large, is nested too deeply or has a `__proto__` key. This check runs for every transport,
+ * before a schema or any other recursive code sees the input.
  */
 const requireSafeInput = async ({ getRawInput }: MiddlewareOptions): Promise<void> => {
   const rawInput = await getRawInput().catch((error: unknown) => Promise.reject(withStatus(error)));
   if (isTooDeep(rawInput)) throw toTrpcError(createTooDeepError());
+  if (countValues(rawInput, MAX_VALUES, OPAQUE_FIELDS) > MAX_VALUES)
+    throw toTrpcError(new AppError('PAYLOAD_TOO_LARGE', { message: `the request has more than ${MAX_VALUES} values` }));
   if (hasProtoKey(rawInput))
     throw toTrpcError(new AppError('INVALID_INPUT', { message: 'the field name "__proto__" is not allowed' }));
 };
@@ -109,15 +118,21 @@ const authenticatedProcedure = t.procedure
     const actor = ctx.actor ?? (meta?.acceptsCookie === true ? ctx.cookie.actor() : null);
     if (actor === null) throw toTrpcError(unauthenticatedError(ctx, services));
     const admission = admit(options, actor, type === 'subscription' ? 'watches' : 'concurrentRequests');
+    // An inner call is measured as a part of the call that makes it.
+    const cpu = ctx.isInnerCall === true ? null : services.cpu.find(actor);
     let isStreaming = false;
-    try {
+    const run = async () => {
       const { input, projects } = await authorize(options, actor).catch(async (error: unknown) => {
         if (type === 'mutation' && error instanceof AppError && DENIAL_CODES.includes(error.code))
           await auditAccessDenied(ctx, { path, rawInput: getRawInput, error });
         throw error;
       });
-      if (admission !== null) enterProject(admission, { actor, projects }, meta);
-      admission?.addCost(meta?.extraCost ?? 0);
+      const project = findChargedProject(actor, meta, projects);
+      if (admission !== null && project !== undefined) {
+        admission.enterProject(project);
+        cpu?.addProject(project);
+        cpu?.admit();
+      }
       const guard = type === 'subscription' ? createStreamGuard({ ...ctx, ...services.authenticate }) : null;
       const result = await options.next({
         ctx: {
@@ -130,11 +145,15 @@ const authenticatedProcedure = t.procedure
         },
       });
       if (!result.ok) throw result.error;
-      admission?.addCost(getResponseCost(result.data));
       if (guard === null) return result;
-      const stream = guard.watch(result.data);
+      const guarded = guard.watch(result.data);
+      const stream = cpu === null ? guarded : measureEvents(cpu, guarded, guard.closing);
       isStreaming = true;
       return { ...result, data: admission === null ? stream : leaveAfterStream(admission, stream, options.signal) };
+    };
+    try {
+      const signal = options.signal ?? ctx.closing;
+      return await (cpu?.call({ isConcurrent: isBulkCall(actor, path, meta), signal }, run) ?? run());
     } catch (error) {
       throw withStatus(error);
     } finally {
@@ -143,18 +162,22 @@ const authenticatedProcedure = t.procedure
   })
   // The input schemas and the audit entry get the input with full names.
   .use(({ ctx, next }) => next({ getRawInput: async () => ctx.resolvedInput }))
-  .use(mutationMiddleware)
-  .use(({ ctx, next }) => limitInputCost(ctx, () => next()));
+  .use(mutationMiddleware);
 
 /** The base for procedures that need no authentication, such as sign-in and setup. */
 export const publicProcedure = t.procedure
   .meta({ access: 'open' })
   .use(async (options) => {
     const services = requireAvailable(options);
-    await requireSafeInput(options);
-    const result = await options.next({ ctx: { services } });
-    if (!result.ok) throw withStatus(result.error);
-    return result;
+    const { ctx, signal = ctx.closing } = options;
+    const run = async () => {
+      await requireSafeInput(options);
+      const result = await options.next({ ctx: { services } });
+      if (!result.ok) throw result.error;
+      return result;
+    };
+    const result = services.cpu.find(ctx.actor ?? ctx.from)?.call({ isConcurrent: false, signal }, run) ?? run();
+    return result.catch((error: unknown) => Promise.reject(withStatus(error)));
   })
   .use(mutationMiddleware);
 /**

@@ -6,10 +6,10 @@ import type { ClusterStatus } from '@quorate/core/api/cluster';
 import type { AppError } from '@quorate/core/errors/app-error';
 import type { AuditService } from '../audit/service';
 import type { WriteWindow } from '../backpressure/write-window';
+import type { CpuLimiter } from '../budgets/cpu-limiter';
 import type { BudgetsService } from '../budgets/service';
 import type { KeyBudget } from '../idempotency/budget';
 import type { IdempotencyService } from '../idempotency/service';
-import type { Parsing } from '../parsing/service';
 import type { Fence } from '../store/lock';
 
 /**
@@ -28,8 +28,7 @@ export interface ApiServices extends MiddlewareHooks {
   /** Returns the maximum staleness of a local read, in milliseconds, or null if it is unknown. */
   readonly maxAgeMs: () => number | null;
   readonly mutations: MutationService;
-  /** Limits the time that a caller's large inputs may take. */
-  readonly parsing: Pick<Parsing, 'admit' | 'charge' | 'check'>;
+  readonly cpu: CpuLimiter;
   /** Limits the number of pending writes on this replica. */
   readonly writes: Pick<WriteWindow, 'enter'>;
 }

@@ -12,7 +12,7 @@ import { type Actor, LOCAL_ADMINISTRATOR, type Origin } from '../../../platform/
 import type { ApiTokenRecord } from '../definitions/api-token';
 import type { SessionRecord, SessionsStore } from '../definitions/session';
 import type { AccessView } from './access-view';
-import { findBudgetOwner, getTokenRoles, getUserRoles, isProjectMember } from './effective-roles';
+import { findBudgetOwner, findCpuOwner, getTokenRoles, getUserRoles, isProjectMember } from './effective-roles';
 import type { LastUsedTracker } from './last-used';
 import { type AccessKeyGetter, verifySecret } from './signed-secrets';
 import { signTicket, TICKET_MS, type Ticket, ticketId, verifyTicket } from './tickets';
@@ -93,6 +93,7 @@ export const createAuthenticator = (deps: AuthenticatorDeps) => {
       from: origin.from,
       ...getTokenRoles(view, record, ancestors),
       budgetOwner: findBudgetOwner(view, record, ancestors),
+      cpuOwner: findCpuOwner(view, record, ancestors),
       scopes: record.scopes,
       id: record.id,
       sessionId: null,

@@ -51,6 +51,20 @@ export const findBudgetOwner = (
   return chain.findLast((token, index) => isProjectMember(getTokenRoles(view, token, chain.slice(index + 1))))?.id;
 };
 
+/**
+ * Returns the value of `Actor.cpuOwner`: the token's user or the first token in its chain that is restricted, either by
+ * scopes or by a role below operator. A restricted caller therefore gains no CPU time by creating tokens.
+ */
+export const findCpuOwner = (
+  view: RolesView,
+  record: ApiTokenRecord,
+  ancestors: readonly ApiTokenRecord[],
+): string | undefined => {
+  const isBelowOperator = ({ role }: Pick<Roles, 'role'>): boolean => role === 'member' || role === 'viewer';
+  if (isBelowOperator(getOwnerRoles(view, record))) return record.ownerId ?? undefined;
+  return [record, ...ancestors].findLast((token) => token.scopes !== null || isBelowOperator(token))?.id;
+};
+
 const getOwnerRoles = (view: RolesView, { ownerId }: ApiTokenRecord): Roles => {
   if (ownerId === null) return LOCAL_ADMINISTRATOR;
   const owner = view.users().get(ownerId)?.value;

@@ -92,3 +92,13 @@ it('does not let a scoped token create a developer or reset the password of one'
     'FORBIDDEN',
   );
 });
+
+it.each<NonNullable<Parameters<typeof createToken>[1]>>([
+  DEVELOPER,
+  { role: 'viewer', projectRoles: {} },
+  { role: 'admin', projectRoles: {}, scopes: ['access'] },
+])('charges a token with %j for the CPU time of the tokens that it creates', async (input) => {
+  const parent = await createToken(ada, input);
+  const child = await createToken(parent.actor(), { ...input, role: 'member' });
+  expect([parent.actor().cpuOwner, child.actor().cpuOwner]).toEqual([parent.id, parent.id]);
+});

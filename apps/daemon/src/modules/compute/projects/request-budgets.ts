@@ -5,13 +5,8 @@ import type { ServiceContext } from '../../../platform/context';
 import { getCachedProject, getRecordTotals } from '../admission/record-budgets';
 import { createProjectsStore } from '../definitions/project';
 
-/** Creates the service. It reads no project until the first request of a member. */
-export const createRequestBudgets = ({
-  clock,
-  etcd,
-  resources,
-  signal,
-}: Pick<ServiceContext, 'clock' | 'etcd' | 'resources' | 'signal'>) => {
+/** Returns a function that gives a project's budgets from memory. No project is read until its first call. */
+export const createProjectFinder = ({ resources, signal }: Pick<ServiceContext, 'resources' | 'signal'>) => {
   let isLoadStarted = false;
   const load = (): void => {
     isLoadStarted = true;
@@ -21,11 +16,16 @@ export const createRequestBudgets = ({
         isLoadStarted = false;
       });
   };
-  const getProject = (name: string) => {
+  return (name: string) => {
     // The defaults apply until the projects are loaded, so that a request never waits for a quorum here.
     if (!isLoadStarted) load();
     return getCachedProject(resources, name);
   };
+};
+
+export const createRequestBudgets = (context: Pick<ServiceContext, 'clock' | 'etcd' | 'resources' | 'signal'>) => {
+  const { clock, etcd, resources } = context;
+  const getProject = createProjectFinder(context);
   return createBudgetsService({
     clock,
     etcd,

@@ -86,6 +86,7 @@ const open = (options: Options = {}) => {
       };
       const services = {
         items: service,
+        cpu: { find: () => null },
         cluster: { status: () => ({ members: [] }) },
         authenticate: { changes: () => [], accessTokenMs: 600_000 },
       };

@@ -11,8 +11,6 @@ import { withVmNames } from './describe-request';
 import { type ActivitySources, getSearchEndMs, listActivity } from './list-activity';
 
 const PAGE_SIZE = 200;
-/** A request searches three logs, so it counts as this many further requests in a member's budget. */
-const SEARCH_COST = 20;
 /** The clocks of replicas differ, so the first entry of a VM can be older than the VM. */
 const CLOCK_SLACK_MS = 3_600_000;
 /** An event's ID starts with its time in this many hexadecimal digits. */
@@ -24,7 +22,6 @@ const toEventCursor = (atMs: number): string => atMs.toString(16).padStart(EVENT
 export const vmActivity = viewerProcedure
   .meta({
     project: BY_NAME,
-    extraCost: SEARCH_COST,
     rest: {
       method: 'GET',
       path: '/v1/vms/{name}/activity',
