@@ -230,14 +230,14 @@ describe.skipIf(installedQemu === null || installedRestic === null)('a project',
   });
 
   it("cannot use up the cluster's limit on security groups", async () => {
-    await run('project create greedy --budget securityGroups=2');
+    await run('project create greedy --budget resourcesPerKind=2');
     const spec = { selector: '', inbound: [], outbound: null };
     const create = (name: string) => mutate('securityGroups.create', { metadata: { name }, spec });
     for (let index = 0; index < 2; index += 1) await create(`group${index}.greedy`);
-    await expect(create('last.greedy')).rejects.toThrow('budget for security groups');
+    await expect(create('last.greedy')).rejects.toThrow('budget for resources of each kind');
     await create('last');
-    expect(await run('project show greedy')).toMatch(/securityGroups +2 of 2 \(changed\)/);
-    expect(await run('project set greedy --budget securityGroups=default')).toMatch(/securityGroups +2 of 50\n/);
+    expect(await run('project show greedy')).toMatch(/resourcesPerKind +2 of 2 \(changed\)/);
+    expect(await run('project set greedy --budget resourcesPerKind=default')).toMatch(/resourcesPerKind +2 of 25\n/);
     await create('last.greedy');
   });
 

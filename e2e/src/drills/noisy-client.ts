@@ -16,6 +16,7 @@ export type Reply = Pick<HttpResponse, 'status' | 'text'>;
 export const NOISY = 'noisy';
 export const SHARED_POOL = 'shared';
 export const FIRST_PORT = 22_000;
+export const PORT_FORWARDS = 500;
 /** The default budgets of a project. */
 export const LIMITS = Object.fromEntries(
   BUDGET_NAMES.map((budget) => [budget, getBudget({ name: NOISY, spec: { budgets: {} } }, budget)]),
@@ -68,13 +69,13 @@ export const createDeveloper = async (replica: Replica, project: string): Promis
 };
 
 /**
- * Creates the project with its default budgets, except for `writeBytesPerHour`. With that default, it would take
+ * Creates the project with its default budgets, except for `changeBytes`. With that default, it would take
  * several hours to use up the other budgets, so the drill restores it afterward.
  */
 export const createNoisyProject = async (cluster: Cluster) => {
   const replica = cluster.replica(0);
-  const publishedPorts = `${FIRST_PORT}-${FIRST_PORT + LIMITS.portForwards}`;
-  const spec = { publishedPorts, pools: ['local', SHARED_POOL], budgets: { writeBytesPerHour: '1GiB' } };
+  const publishedPorts = `${FIRST_PORT}-${FIRST_PORT + PORT_FORWARDS}`;
+  const spec = { publishedPorts, pools: ['local', SHARED_POOL], budgets: { changeBytes: '1GiB' } };
   await replica.mutate('projects.create', { metadata: { name: NOISY }, spec });
   const developers = await Promise.all(range(DEVELOPERS).map(() => createDeveloper(replica, NOISY)));
   const exceeded = new Set<BudgetName>();

@@ -7,7 +7,7 @@ import { mkdirSync } from 'node:fs';
 import path from 'node:path';
 import { projectKind } from '@quorate/core/api/projects';
 import { VmTaskSchema } from '@quorate/core/api/vms';
-import { BUDGET_NAMES, type BudgetName } from '@quorate/core/compute/budgets';
+import { BUDGET_NAMES } from '@quorate/core/compute/budgets';
 import { afterAll, describe, expect, it } from 'vitest';
 import { runInGuest } from '../harness/guest-shell';
 import { addLinuxImage, hasLinuxImage, LINUX_GUEST } from '../harness/linux-guests';
@@ -30,19 +30,6 @@ import {
   toVmName,
 } from './noisy-records';
 import { fillCpuTime, fillOpenRequests, fillWrites, startFlood } from './noisy-requests';
-
-/** The drill fails if it does not exceed a budget that is missing here. */
-const NOT_EXCEEDED = {
-  vmBackups: 'Each backup runs restic, so the budget takes about an hour to use up. Backups count toward recordBytes.',
-  deletedUploads: 'It takes 1,000 consecutive requests, and leaves only small markers. See upload-budgets.test.ts.',
-  tunnels: 'A tunnel needs a guest with a server. Tunnels use the same limiter and route as consoles.',
-  fileRestores: 'It needs libguestfs, and a node enforces it. See sessions.test.ts of the agent.',
-  allowedAddresses: 'They count toward selectorMatches, which this drill uses up. See allowed-addresses.int.test.ts.',
-  events: 'It rejects nothing. Old events are deleted every five minutes.',
-  finishedJobs: 'It rejects nothing. Old jobs are deleted every five minutes.',
-  runningJobs: 'It rejects nothing. Further jobs wait, as those that create the VMs of this drill do.',
-  runningLongJobs: 'It rejects nothing. Further jobs wait, as those that create the images of this drill do.',
-} satisfies Partial<Record<BudgetName, string>>;
 
 const VM = 'web.shop';
 const POLL = { timeout: 90_000, interval: 500 };
@@ -122,7 +109,7 @@ describe.runIf(hasQemu() && hasLinuxImage() && canRunOverlay())('a noisy project
     await fillRecordBytes(noisy);
     await fillOpenRequests(noisy, await fillWaitingJobs(noisy), noise.signal);
     const { status } = projectKind.resourceSchema.parse(await replica().query('projects.get', { name: NOISY }));
-    for (const budget of ['vms', 'nics', 'portForwards', 'securityRules', 'selectors', 'uploads'] as const)
+    for (const budget of ['vms', 'resourcesPerKind', 'networkEntries'] as const)
       expect(status.budgets[budget]?.used, budget).toBe(status.budgets[budget]?.limit);
   });
 
@@ -132,9 +119,9 @@ describe.runIf(hasQemu() && hasLinuxImage() && canRunOverlay())('a noisy project
     await startFlood(noisy, noise.signal);
   });
 
-  it('has exceeded every budget that is not listed with a reason', () => {
+  it('has exceeded every budget', () => {
     getCluster();
-    expect([...noisy.exceeded, ...Object.keys(NOT_EXCEEDED)].sort()).toEqual([...BUDGET_NAMES].sort());
+    expect([...noisy.exceeded].sort()).toEqual([...BUDGET_NAMES].sort());
   });
 
   it('does not keep the rule changes of another project from being enforced', async () => {

@@ -2,12 +2,12 @@
  * Uses up the budgets on what a project stores, for the drill `noisy-project`. These budgets also bind administrators,
  * who have no limit on their request rate. An administrator therefore fills each budget, and a developer exceeds it.
  */
+
 import { createHash, randomBytes } from 'node:crypto';
 import { EnqueuedJobsSchema } from '@quorate/core/api/jobs';
-import type { BudgetName } from '@quorate/core/compute/budgets';
 import { MAX_LABELS } from '@quorate/core/resources/metadata';
+import { expect } from 'vitest';
 import { z } from 'zod';
-import { expectSuccess } from '../harness/run-command';
 import { type NewVmSpec, TINY_GUEST, toNewVm, waitForJob } from '../harness/vm-requests';
 import {
   FIRST_PORT,
@@ -15,6 +15,7 @@ import {
   mutate,
   NOISY,
   type NoisyProject,
+  PORT_FORWARDS,
   range,
   repeatUntilRejected,
   SHARED_POOL,
@@ -28,8 +29,11 @@ const FIRST_IMAGE_SOURCE = 10;
 const RULES_PER_GROUP = 128;
 const JOBS_PER_REQUEST = 500;
 const CONCURRENCY = 6;
-/** Each selector matches one shard of the VMs, so that all selectors together have the allowed number of matches. */
-const SHARDS = Math.ceil((LIMITS.nics * LIMITS.selectors) / LIMITS.selectorMatches);
+const USED_NETWORKS = 10;
+const NICS = 2 * LIMITS.vms;
+const SELECTORS = 20;
+/** The rules take the rest of the budget. Each selector matches all VMs, and counts once for every five NICs. */
+const RULES = LIMITS.networkEntries - NICS - PORT_FORWARDS - (SELECTORS * NICS) / 5;
 /** The size in a record of the longest label that `toPadding` creates. */
 const LABEL_BYTES = 384;
 /** The share of `recordBytes` that the labels of the VMs take. */
@@ -38,8 +42,8 @@ const VM_LABELS_SHARE = 0.6;
 const TaskSchema = z.object({ jobId: z.string() });
 
 export const toVmName = (index: number): string => `vm-${index}.${NOISY}`;
-const toNetworkName = (index: number): string => `network-${index % LIMITS.networks}.${NOISY}`;
-const toSelector = (index: number): string => `shard=s${index % SHARDS},!unused-${index % LIMITS.selectors}`;
+const toNetworkName = (index: number): string => `network-${index % USED_NETWORKS}.${NOISY}`;
+const toSelector = (index: number): string => `app=noise,!unused-${index % SELECTORS}`;
 
 const toPadding = (count: number): Record<string, string> =>
   Object.fromEntries(
@@ -49,26 +53,23 @@ const toPadding = (count: number): Record<string, string> =>
 /** Returns the indexes of the items that one of the VMs gets if `total` items are dealt to all VMs. */
 const listShare = (total: number, vm: number): number[] => range(total).filter((item) => item % LIMITS.vms === vm);
 
-const toVm = (index: number, excess: { readonly nics?: number; readonly portForwards?: number } = {}) => {
-  const ports = [
-    ...listShare(LIMITS.portForwards, index),
-    ...range(excess.portForwards ?? 0).map(() => LIMITS.portForwards),
-  ];
+const toVm = (index: number) => {
+  const ports = listShare(PORT_FORWARDS, index);
   const forwards = ports.map((port) => ({ hostPort: FIRST_PORT + port, guestPort: 1_000 + port }));
-  const nics = range(listShare(LIMITS.nics, index).length + (excess.nics ?? 0)).map((slot) => ({
+  const nics = range(NICS / LIMITS.vms).map((slot) => ({
     network: toNetworkName(index + slot),
     forwards: slot === 0 ? forwards : [],
   }));
   const isRunning = index < RUNNING_VMS;
   const node = NODES[isRunning ? 0 : index % NODES.length];
   const labelCount = Math.floor((VM_LABELS_SHARE * LIMITS.recordBytes) / LIMITS.vms / LABEL_BYTES);
-  const labels = { shard: `s${index % SHARDS}`, ...toPadding(Math.min(labelCount, MAX_LABELS - 1)) };
+  const labels = { app: 'noise', ...toPadding(Math.min(labelCount, MAX_LABELS - 1)) };
   return toNewVm(toVmName(index), { ...TINY_GUEST, node, nics, powerState: isRunning ? 'running' : 'stopped' }, labels);
 };
 
 /** The first groups have the most rules that a group can have. Each call returns new descriptions of the same size. */
 export const toGroupSpec = (group: number) => {
-  const rules = range(LIMITS.securityRules)
+  const rules = range(RULES)
     .slice(group * RULES_PER_GROUP, (group + 1) * RULES_PER_GROUP)
     .map((rule) => ({
       protocol: 'tcp',
@@ -86,7 +87,7 @@ const toBalancerSpec = (index: number) => ({ network: toNetworkName(index), port
 export const toUpload = (index: number) => ({
   name: `upload-${index}.image`,
   sha256: createHash('sha256').update(String(index)).digest('hex'),
-  sizeBytes: Math.floor(LIMITS.uploadBytes / LIMITS.uploads),
+  sizeBytes: 100 * 2 ** 20,
 });
 
 /** The kinds whose number has a budget, with the prefix of their names. */
@@ -99,7 +100,7 @@ const KINDS = {
     prefix: 'policy',
     toSpec: () => ({ selector: '', schedule: { cron: '0 3 * * *' }, destination: { node: NODES[0] }, isPaused: true }),
   },
-} satisfies Partial<Record<BudgetName, { prefix: string; toSpec: (index: number) => object }>>;
+} satisfies Record<string, { prefix: string; toSpec: (index: number) => object }>;
 type Kind = keyof typeof KINDS;
 
 const toRouter = (kind: Kind): string => (kind === 'backupPolicies' ? 'vmBackupPolicies' : kind);
@@ -123,82 +124,64 @@ const fillKind = async ({ admin, developer, expectExceeded }: NoisyProject, kind
   const { prefix, toSpec } = KINDS[kind];
   const procedure = `${toRouter(kind)}.create`;
   const toInput = (index: number) => ({ metadata: { name: `${prefix}-${index}` }, spec: toSpec(index) });
-  const created = await mapConcurrently(LIMITS[kind], (index) => mutate(admin, procedure, toInput(index)));
-  await expectExceeded(kind, send(developer(), procedure, toInput(LIMITS[kind])));
+  const created = await mapConcurrently(LIMITS.resourcesPerKind, (index) => mutate(admin, procedure, toInput(index)));
+  await expectExceeded('resourcesPerKind', send(developer(), procedure, toInput(LIMITS.resourcesPerKind)));
   return created;
 };
 
-/**
- * Exceeds the budgets on space in pools, and creates nothing. On a large file system, `diskBytes` is lower than the
- * shares of the pools, so it is raised in the meantime.
- */
-export const exceedPoolSpace = async ({ admin, developer, expectExceeded }: NoisyProject): Promise<void> => {
+/** Exceeds the budgets on space in pools, and creates nothing. */
+export const exceedPoolSpace = async ({ developer, expectExceeded }: NoisyProject): Promise<void> => {
   const size = '64TiB';
   const create = (spec: NewVmSpec) =>
     send(developer(), 'vms.create', toNewVm(`large.${NOISY}`, { ...TINY_GUEST, node: NODES[0], nics: [], ...spec }));
-  const setDiskBytes = async (limit: string): Promise<void> => {
-    const command = `project set ${NOISY} --budget diskBytes=${limit}`;
-    expectSuccess(command, await admin.replica.quorate(command.split(' '), { timeoutMs: 90_000 }));
-  };
-  await expectExceeded('diskBytes', create({ diskSize: size }));
-  await setDiskBytes('512T');
   await expectExceeded('poolPercent', create({ diskSize: size, pool: SHARED_POOL }));
   await expectExceeded('localPoolPercent', create({ disks: range(4).map(() => ({ size })) }));
-  await setDiskBytes('default');
 };
 
-/** Uses up the budgets on networks, VMs, NICs, port forwards and images. */
+/** Uses up the budgets on networks, VMs and images. */
 export const fillVms = async (noisy: NoisyProject): Promise<void> => {
   const { admin, developer, expectExceeded } = noisy;
   await fillKind(noisy, 'networks');
   const last = LIMITS.vms - 1;
   const tasks = await mapConcurrently(last, (index) => mutate(admin, 'vms.create', toVm(index)));
-  for (const budget of ['nics', 'portForwards'] as const)
-    await expectExceeded(budget, send(developer(), 'vms.create', toVm(last, { [budget]: 1 })));
   tasks.push(await mutate(developer(), 'vms.create', toVm(last)));
   await expectExceeded('vms', send(developer(), 'vms.create', toVm(LIMITS.vms)));
   await waitForTasks(noisy, tasks);
   await waitForTasks(noisy, await fillKind(noisy, 'images'));
 };
 
-/** Uses up the budgets on security groups, their rules and selectors, and load balancers. */
+/** Uses up the budgets on security groups, load balancers and network entries. */
 export const fillNetworkState = async (noisy: NoisyProject): Promise<void> => {
   const { developer, expectExceeded } = noisy;
   await fillKind(noisy, 'securityGroups');
   await fillKind(noisy, 'loadBalancers');
-  const last = LIMITS.securityGroups - 1;
+  const last = LIMITS.resourcesPerKind - 1;
   const spec = toGroupSpec(last);
   const update = (fields: object) =>
     send(developer(), 'securityGroups.update', { name: `group-${last}`, spec: { ...spec, ...fields } });
   await expectExceeded(
-    'securityRules',
+    'networkEntries',
     update({ inbound: [...spec.inbound, { protocol: 'any', peer: { type: 'any' } }] }),
   );
-  await expectExceeded('selectors', update({ selector: 'app=other' }));
-  const balancer = { name: 'balancer-0', spec: { ...toBalancerSpec(0), selector: 'shard' } };
-  await expectExceeded('selectorMatches', send(developer(), 'loadBalancers.update', balancer));
+  await expectExceeded('networkEntries', update({ selector: 'app=other' }));
 };
 
 /** Uses up the budgets on uploads, backup policies and API tokens. */
 export const fillOtherRecords = async (noisy: NoisyProject): Promise<void> => {
   const { admin, developer, expectExceeded } = noisy;
-  const last = LIMITS.uploads - 1;
-  for (const index of range(last)) await mutate(admin, 'files.upload', toUpload(index));
-  const tooLarge = { ...toUpload(last), sizeBytes: 2 * toUpload(last).sizeBytes };
-  await expectExceeded('uploadBytes', send(developer(), 'files.upload', tooLarge));
-  await mutate(admin, 'files.upload', toUpload(last));
-  await expectExceeded('uploads', send(developer(), 'files.upload', toUpload(LIMITS.uploads)));
+  for (const index of range(LIMITS.resourcesPerKind)) await mutate(admin, 'files.upload', toUpload(index));
+  await expectExceeded('resourcesPerKind', send(developer(), 'files.upload', toUpload(LIMITS.resourcesPerKind)));
   await fillKind(noisy, 'backupPolicies');
   const toToken = (index: number) => ({ name: `token ${index}`, role: 'member', projectRoles: { [NOISY]: 'viewer' } });
   const createToken = (index: number) => send(developer(), 'access.tokens.create', toToken(index));
-  await expectExceeded('apiTokens', repeatUntilRejected(createToken));
+  expect((await repeatUntilRejected(createToken)).text).toContain('at most 100 API tokens');
 };
 
 /** Adds labels to one resource after another, until the records of the project cannot grow any more. */
 export const fillRecordBytes = async ({ admin, developer, expectExceeded }: NoisyProject): Promise<void> => {
   const labels = toPadding(MAX_LABELS);
   for (const kind of Object.keys(KINDS) as Kind[])
-    for (const index of range(LIMITS[kind])) {
+    for (const index of range(LIMITS.resourcesPerKind)) {
       const request = [`${toRouter(kind)}.setMetadata`, { name: `${KINDS[kind].prefix}-${index}`, labels }] as const;
       if ((await send(admin, ...request)).status !== 200)
         return expectExceeded('recordBytes', send(developer(), ...request));

@@ -5,7 +5,6 @@ import { text as readText } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { gzipSync } from 'node:zlib';
 import { API_VERSION } from '@quorate/core/api/resources';
-import type { BudgetName } from '@quorate/core/compute/budgets';
 import { PROJECT_HEADER } from '@quorate/core/resources/names';
 import type { HttpRequest } from '../harness/http';
 import type { Replica } from '../harness/replica';
@@ -55,12 +54,12 @@ const createManifest = () => {
 
 const toGroupUpdate = (group: number) => ({ name: `group-${group}`, spec: toGroupSpec(group) });
 
-/** Opens one more request than a budget allows, and expects a rejection. The others stay open until `signal` aborts. */
-const fillSlots = (
-  { developer, expectExceeded }: NoisyProject,
-  { budget, signal }: { readonly budget: BudgetName; readonly signal: AbortSignal },
+/** Opens requests that stay open until `signal` aborts. Resolves with the first response that rejects one of them. */
+const hold = (
+  { developer }: NoisyProject,
+  { count, signal }: { readonly count: number; readonly signal: AbortSignal },
   toRequest: (index: number) => HeldRequest,
-): Promise<void> => {
+): Promise<Reply> => {
   const open = (index: number) =>
     new Promise<Reply>((resolve, reject) => {
       const { replica, token } = developer(index);
@@ -78,32 +77,35 @@ const fillSlots = (
       if (firstChunk === undefined) held.end(body);
       else held.write(firstChunk);
     });
-  return expectExceeded(budget, Promise.race(range(LIMITS[budget] + 1).map(open)));
+  return Promise.race(range(count).map(open));
 };
 
 /**
- * Uses up the budgets on open requests of the first replica. Watches, consoles and uploads stay open until `signal`
+ * Uses up the budget on open requests of the first replica. Watches, consoles and uploads stay open until `signal`
  * aborts. The long polls for the job end earlier, because they would keep all further requests from the replica.
  */
 export const fillOpenRequests = async (noisy: NoisyProject, jobId: string, signal: AbortSignal): Promise<void> => {
-  await fillSlots(noisy, { budget: 'watches', signal }, () => ({ path: '/v1/events/watch' }));
-  await fillSlots(noisy, { budget: 'consoles', signal }, (index) => ({
+  const watches = hold(noisy, { count: 24, signal }, () => ({ path: '/v1/events/watch' }));
+  const consoles = hold(noisy, { count: 24, signal }, (index) => ({
     path: `/v1/vms/${toVmName(index % RUNNING_VMS)}/console/socket?kind=serial`,
     headers: WEBSOCKET_HEADERS,
   }));
-  await fillSlots(noisy, { budget: 'transfers', signal }, (index) => {
+  const uploads = hold(noisy, { count: 8, signal }, (index) => {
     const { name, sha256, sizeBytes } = toUpload(index);
     const headers = { 'content-type': 'application/octet-stream', 'content-length': String(sizeBytes) };
     return { method: 'PUT', path: `/v1/files/${name}/content?sha256=${sha256}`, headers, firstChunk: 'x' };
   });
   const polls = new AbortController();
   setMaxListeners(0, polls.signal);
-  await fillSlots(noisy, { budget: 'concurrentRequests', signal: polls.signal }, () => ({
+  const calls = hold(noisy, { count: LIMITS.openRequests, signal: polls.signal }, () => ({
     method: 'POST',
     path: '/v1/jobs/wait',
     headers: { 'content-type': 'application/json' },
     body: JSON.stringify({ ids: [jobId], wait: 60 }),
-  })).finally(() => polls.abort());
+  }));
+  await noisy
+    .expectExceeded('openRequests', Promise.race([watches, consoles, uploads, calls]))
+    .finally(() => polls.abort());
   const { replica, token } = noisy.developer();
   await waitFor(async () => (await replica.call({ path: '/v1/projects', token })).status === 200, {
     timeoutMs: 30_000,
@@ -115,17 +117,16 @@ export const fillOpenRequests = async (noisy: NoisyProject, jobId: string, signa
 export const fillWrites = async ({ admin, developer, expectExceeded, replicas }: NoisyProject): Promise<void> => {
   const update = (index: number) =>
     send(developer(index, replicas[index]), 'securityGroups.update', toGroupUpdate(index));
+  const command = `project set ${NOISY} --budget changeBytes=default`;
+  expectSuccess(command, await admin.replica.quorate(command.split(' '), { timeoutMs: 90_000 }));
   await Promise.all(
     replicas.map((_, index) =>
       expectExceeded(
-        'historyBytesPerDay',
+        'changeBytes',
         repeatUntilRejected(() => update(index)),
       ),
     ),
   );
-  const command = `project set ${NOISY} --budget writeBytesPerHour=default`;
-  expectSuccess(command, await admin.replica.quorate(command.split(' '), { timeoutMs: 90_000 }));
-  await expectExceeded('writeBytesPerHour', update(0));
 };
 
 /** Sends a manifest that is expensive to parse, until the first replica rejects it. */

@@ -23,7 +23,7 @@ const mutate = async (data: object, count: number) => {
 it.each([
   ['waits for a budget', { budget: 'requestsPerMinute', retryAfterSeconds: 10 }, 2, ['done', 3]],
   ['gives up after 30 seconds', { budget: 'requestsPerMinute', retryAfterSeconds: 10 }, 9, ['RATE_LIMITED', 4]],
-  ['reports a long delay', { budget: 'historyBytesPerDay', retryAfterSeconds: 900 }, 1, ['RATE_LIMITED', 1]],
+  ['reports a long delay', { budget: 'changeBytes', retryAfterSeconds: 900 }, 1, ['RATE_LIMITED', 1]],
   ['reports other rate limits', { retryAfterSeconds: 10 }, 1, ['RATE_LIMITED', 1]],
 ])('a call %s', async (_, data, count, expected) => {
   expect(await mutate(data, count)).toEqual(expected);

@@ -51,7 +51,7 @@ const withProjectOptions = (command: Command): Command =>
     .option('--backup-retention-days <n>', 'days for which only an administrator can delete a new VM backup')
     .option(
       '--budget <name=limit>',
-      'budget to change, such as securityGroups=100, recordBytes=32M or images=default; can be repeated',
+      'budget to change, such as resourcesPerKind=100, recordBytes=32M or vms=default; can be repeated',
       (value: string, before: readonly string[] = []) => [...before, value],
     )
     .option(...LABEL_CHANGE_OPTION)
@@ -131,7 +131,11 @@ const setCommand: CommandFactory = (run) =>
     defineNamedCommand(
       'set',
       'Change a project. A list replaces the current list. Existing resources keep what they use. Requires the admin role.',
-      ['shop --memory 128G --vms unlimited', 'shop --pools local,nas --bridges office', 'shop --budget images=50'],
+      [
+        'shop --memory 128G --vms unlimited',
+        'shop --pools local,nas --bridges office',
+        'shop --budget resourcesPerKind=50',
+      ],
     ),
   ).action(
     run(async (session, options: ProjectOptions, [name = '']) => {

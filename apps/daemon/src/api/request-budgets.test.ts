@@ -53,7 +53,7 @@ it.each(['/openapi.json', '/v1/unknown'])('counts a request for %s, which reache
 });
 
 it.each(['/v1/cluster/watch', '/trpc/cluster.watch'])('holds a slot until a watch of %s is closed', async (path) => {
-  const url = await serve({ watches: 2 });
+  const url = await serve({ openRequests: 2 });
   const closed = new AbortController();
   await fetch(`${url}${path}`, { headers, signal: closed.signal });
   const tryWatch = async () => {
@@ -67,7 +67,7 @@ it.each(['/v1/cluster/watch', '/trpc/cluster.watch'])('holds a slot until a watc
 });
 
 it('frees the slot of a pipelined watch whose response never started', async () => {
-  const url = await serve({ watches: 4 });
+  const url = await serve({ openRequests: 4 });
   const { hostname, port } = new URL(url);
   const socket = connect(Number(port), hostname);
   const request = `GET /v1/cluster/watch HTTP/1.1\r\nhost: ${hostname}\r\nauthorization: ${headers.authorization}\r\n\r\n`;
@@ -83,7 +83,7 @@ it('frees the slot of a pipelined watch whose response never started', async () 
 });
 
 it('holds a slot until a console is closed', async () => {
-  const url = await serve({ consoles: 2 });
+  const url = await serve({ openRequests: 4 });
   const socket = new WebSocket(`${url.replace('http', 'ws')}/v1/vms/web/console/socket?kind=serial`, { headers });
   await once(socket, 'open');
   const requestTicket = async () => {

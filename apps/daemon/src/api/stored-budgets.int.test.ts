@@ -84,7 +84,7 @@ describe('the write budgets of a project', () => {
   it('count the stored responses of all members on all replicas, for a day', async () => {
     const first = openReplica();
     const second = openReplica();
-    await first.putProject('shop', { historyBytesPerDay: '100KiB' });
+    await first.putProject('shop', { changeBytes: '200KiB' });
     await first.putProject('blog');
     await first.as(developer('ada')).create(emptyGroup('db'));
     const update = (replica: typeof first, caller: Actor) =>
@@ -92,9 +92,12 @@ describe('the write budgets of a project', () => {
     const { count, error } = await repeat((index) => update(index % 2 ? first : second, developer(`user${index}`)));
     expect(count).toBeGreaterThan(1);
     expect(count).toBeLessThan(6);
-    expect(error).toMatchObject({ code: 'RATE_LIMITED', data: { budget: 'historyBytesPerDay', project: 'shop' } });
-    expect(error.data.retryAfterSeconds).toBeGreaterThan(23 * 3_600);
-    expect(await findError(update(openReplica(), developer('ada')))).toMatchObject({ code: 'RATE_LIMITED' });
+    expect(error).toMatchObject({ code: 'RATE_LIMITED', data: { budget: 'changeBytes', project: 'shop' } });
+    expect(error.data.retryAfterSeconds).toBeGreaterThan(3_000);
+    await first.putProject('shop', { changeBytes: '30KiB' });
+    expect(await findError(update(openReplica(23 * HOUR_MS), developer('ada')))).toMatchObject({
+      code: 'RATE_LIMITED',
+    });
 
     await first.as(developer('joe', 'blog')).create(emptyGroup('db'));
     await update(first, actor());
@@ -103,18 +106,18 @@ describe('the write budgets of a project', () => {
 
   it('count the whole record that a small change rewrites', async () => {
     const { as, putProject } = openReplica();
-    await putProject('shop', { writeBytesPerHour: '200KiB' });
+    await putProject('shop', { changeBytes: '200KiB' });
     await as(actor()).create({ metadata: { name: 'db.shop' }, spec: largeSpec() });
     const label = (index: number) => ({ name: 'db', labels: { step: `s${index}` } });
     const { count, error } = await repeat((index) => as(developer('ada'), null).setMetadata(label(index)));
     // Without the record, a change would count about 25 KB.
     expect(count).toBeLessThan(6);
-    expect(error.data.budget).toBe('writeBytesPerHour');
+    expect(error.data.budget).toBe('changeBytes');
   });
 
   it('count invalid requests, and keep separate accounts for backups and connections', async () => {
     const { as, budgets, putProject, signal } = openReplica();
-    await putProject('shop', { writeBytesPerHour: '4KiB' });
+    await putProject('shop', { changeBytes: '4KiB' });
     const sendInvalid = () => findError(as(developer('ada')).create({ metadata: { name: 'db' }, spec: 1 } as never));
     expect((await sendInvalid())?.code).toBe('INVALID_INPUT');
     await expect.poll(async () => (await sendInvalid())?.code).toBe('RATE_LIMITED');
@@ -128,7 +131,7 @@ describe('the write budgets of a project', () => {
 
   it("admit a retry and a deletion when they are used up, until the user's reserve is used up too", async () => {
     const { as, putProject } = openReplica();
-    await putProject('shop', { writeBytesPerHour: '4KiB' });
+    await putProject('shop', { changeBytes: '4KiB' });
     const created = await as(developer('ada'), 'key').create(emptyGroup('db'));
     expect(await findError(as(developer('ada')).create(emptyGroup('web')))).toMatchObject({ code: 'RATE_LIMITED' });
     expect(await openReplica().as(developer('ada'), 'key').create(emptyGroup('db'))).toEqual(created);
@@ -151,12 +154,12 @@ describe('the write budgets of a project', () => {
 describe('the record budgets of a project', () => {
   it('admit exactly the allowed number of concurrent creations', async () => {
     const replicas = [openReplica(), openReplica(), openReplica()] as const;
-    await replicas[0].putProject('shop', { securityGroups: 4 });
+    await replicas[0].putProject('shop', { resourcesPerKind: 4 });
     const calls = replicas.flatMap(({ as }, replica) =>
       [1, 2, 3].map((index) => findError(as(actor()).create(emptyGroup(`g${replica}${index}.shop`)))),
     );
     const budgets = (await Promise.all(calls)).flatMap((error) => (error === null ? [] : [error.data.budget]));
-    expect(budgets).toEqual(Array(5).fill('securityGroups'));
+    expect(budgets).toEqual(Array(5).fill('resourcesPerKind'));
   });
 
   it('reject a new or larger record, until another one has shrunk', async () => {
@@ -182,7 +185,7 @@ describe('the record budgets of a project', () => {
     };
     const trim = createTrimmer(toEventHistory(events), (name) => ({
       name,
-      spec: { budgets: name === 'shop' ? { events: 2 } : {} },
+      spec: { budgets: name === 'shop' ? { recordBytes: '4KiB' } : {} },
     }));
     for (const atMs of [1, 2, 3]) for (const project of ['shop', 'default', null]) await append(project, atMs);
     await trim(4, signal);

@@ -32,7 +32,7 @@ describe.runIf(installedQemu)('allowed addresses', { timeout: 120_000 }, () => {
     await replica.serve({ node: { enabled: true, accel: 'tcg' } });
     await waitForReadyNodes(1);
     await seedBridge(replica);
-    await mutate('projects.create', toCreateInput('shop', { bridges: ['lan'], budgets: { allowedAddresses: 20 } }));
+    await mutate('projects.create', toCreateInput('shop', { bridges: ['lan'], budgets: { networkEntries: 30 } }));
     token = await createMemberToken(replica, 'developer', { shop: 'developer' });
   }, 120_000);
   afterAll(async () => {

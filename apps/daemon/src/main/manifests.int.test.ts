@@ -124,14 +124,13 @@ describe.skipIf(installedQemu === null)('manifests', () => {
     const documents = [...groups, vm({ name: 'a', project }), vm({ name: 'b', project })];
     const findProblems = async (budgets: object) =>
       (await admin.plan([...documents, toDocument('Project', project, { budgets })])).problems;
-    const exceeding = (document: number, budget: string) => [
-      { document, code: 'QUOTA_EXCEEDED', message: expect.stringContaining(`(${budget}): 2 required`) },
+    const exceeding = (document: number, required: number) => [
+      { document, code: 'QUOTA_EXCEEDED', message: expect.stringContaining(`(networkEntries): ${required} required`) },
     ];
 
-    expect(await findProblems({ securityRules: 1 })).toMatchObject(exceeding(1, 'securityRules'));
-    expect(await findProblems({ nics: 1 })).toMatchObject(exceeding(3, 'nics'));
-    expect(await findProblems({ selectorMatches: 1 })).toMatchObject(exceeding(3, 'selectorMatches'));
-    expect(await findProblems({ securityRules: 2, nics: 2, selectorMatches: 2 })).toEqual([]);
+    expect(await findProblems({ networkEntries: 21 })).toMatchObject(exceeding(1, 22));
+    expect(await findProblems({ networkEntries: 23 })).toMatchObject(exceeding(3, 24));
+    expect(await findProblems({ networkEntries: 24, nics: 1 })).toEqual([]);
   });
 
   it('prunes only what the same set created in the same project', async () => {

@@ -154,7 +154,7 @@ export const INFRASTRUCTURE_FORMS: readonly FormCase[] = [
     prepare: (replica) => mutateAndWait(replica, 'projects.create', { metadata: { name: 'lab' } }),
     path: '/projects',
     open: byMenu('lab', 'Budgets…'),
-    fields: { 'Security groups': '5' },
+    fields: { 'Resources of each kind': '5' },
     submit: 'Save',
     procedure: 'projects.update',
   },

@@ -20,55 +20,15 @@ type BudgetDefinition = {
 };
 
 export const BUDGETS = {
-  // Records
   vms: { label: 'VMs', unit: 'count', default: 250, inDefaultProject: null },
-  images: { label: 'images', unit: 'count', default: 25, inDefaultProject: null },
-  networks: { label: 'networks', unit: 'count', default: 10, inDefaultProject: null },
-  securityGroups: { label: 'security groups', unit: 'count', default: 50, inDefaultProject: null },
-  loadBalancers: { label: 'load balancers', unit: 'count', default: 20, inDefaultProject: null },
-  backupPolicies: { label: 'backup policies', unit: 'count', default: 10, inDefaultProject: null },
-  vmBackups: { label: 'VM backups', unit: 'count', default: 2_500, inDefaultProject: null },
+  resourcesPerKind: { label: 'resources of each kind', unit: 'count', default: 25, inDefaultProject: null },
   recordBytes: { label: 'stored records', unit: 'bytes', default: 8 * 2 ** 20, inDefaultProject: null },
-  uploads: { label: 'uploaded files', unit: 'count', default: 25, inDefaultProject: null },
-  uploadBytes: { label: 'uploaded data', unit: 'bytes', default: 8 * 2 ** 30, inDefaultProject: null },
-  deletedUploads: { label: 'files deleted in 90 days', unit: 'count', default: 500, inDefaultProject: null },
-  apiTokens: { label: 'API tokens per user', unit: 'count', default: 100, inDefaultProject: 100 },
-  events: { label: 'retained events', unit: 'count', default: 5_000, inDefaultProject: null },
-  finishedJobs: { label: 'retained finished jobs', unit: 'count', default: 1_000, inDefaultProject: null },
-
-  // Requests
-  requestsPerMinute: { label: 'requests per minute', unit: 'count', default: 2_400, inDefaultProject: 2_400 },
-  concurrentRequests: { label: 'concurrent requests', unit: 'count', default: 64, inDefaultProject: 64 },
-  watches: { label: 'open watches', unit: 'count', default: 64, inDefaultProject: 64 },
-  consoles: { label: 'open consoles', unit: 'count', default: 32, inDefaultProject: 32 },
-  tunnels: { label: 'open tunnels', unit: 'count', default: 128, inDefaultProject: 128 },
-  transfers: { label: 'concurrent file transfers', unit: 'count', default: 8, inDefaultProject: 8 },
-  fileRestores: { label: 'file restores on each node', unit: 'count', default: 2, inDefaultProject: 4 },
-  writeBytesPerHour: { label: 'writes per hour', unit: 'bytes', default: 12 * 2 ** 20, inDefaultProject: 12 * 2 ** 20 },
-  historyBytesPerDay: {
-    label: 'audit entries and stored responses per day',
-    unit: 'bytes',
-    default: 12 * 2 ** 20,
-    inDefaultProject: 12 * 2 ** 20,
-  },
-
-  // Network state
-  nics: { label: 'NICs', unit: 'count', default: 1_000, inDefaultProject: null },
-  portForwards: { label: 'port forwards', unit: 'count', default: 500, inDefaultProject: null },
-  allowedAddresses: { label: 'allowed addresses', unit: 'count', default: 2_500, inDefaultProject: null },
-  securityRules: { label: 'security group rules', unit: 'count', default: 2_500, inDefaultProject: null },
-  selectors: { label: 'distinct selectors', unit: 'count', default: 200, inDefaultProject: null },
-  selectorMatches: { label: 'selector matches', unit: 'count', default: 20_000, inDefaultProject: null },
-
-  // Jobs
+  networkEntries: { label: 'network entries', unit: 'count', default: 5_000, inDefaultProject: null },
   waitingJobs: { label: 'waiting jobs', unit: 'count', default: 2_000, inDefaultProject: null },
-  runningJobs: { label: 'running jobs on each replica', unit: 'count', default: 25, inDefaultProject: null },
-  runningLongJobs: { label: 'running long jobs on each replica', unit: 'count', default: 16, inDefaultProject: null },
-
+  requestsPerMinute: { label: 'requests per minute', unit: 'count', default: 2_400, inDefaultProject: 2_400 },
+  openRequests: { label: 'open requests', unit: 'count', default: 128, inDefaultProject: 128 },
   cpuSecondsPerMinute: { label: 'CPU seconds per minute', unit: 'count', default: 30, inDefaultProject: 30 },
-
-  // Storage pools
-  diskBytes: { label: 'disks, snapshots and images', unit: 'bytes', default: 8 * 2 ** 40, inDefaultProject: null },
+  changeBytes: { label: 'recent changes', unit: 'bytes', default: 24 * 2 ** 20, inDefaultProject: 24 * 2 ** 20 },
   poolPercent: { label: 'percent of a storage pool', unit: 'count', default: 50, inDefaultProject: null },
   // The pool `local` can be overcommitted, because a node pauses only the project that is about to fill it.
   localPoolPercent: { label: 'percent of the pool local', unit: 'count', default: 2_000, inDefaultProject: null },
@@ -87,21 +47,13 @@ export type BudgetedProject = {
   readonly name: string;
   readonly spec: {
     readonly budgets: BudgetOverrides;
-    readonly quota?: { readonly vms: number | null; readonly disk?: string | null };
+    readonly quota?: { readonly vms: number | null };
   };
 };
 
-/** The budget that counts the resources of each kind. VMs are missing, because they are checked with the quota. */
-const COUNT_BUDGETS: Readonly<Record<string, BudgetName>> = {
-  Image: 'images',
-  Network: 'networks',
-  SecurityGroup: 'securityGroups',
-  LoadBalancer: 'loadBalancers',
-  BackupPolicy: 'backupPolicies',
-};
-
-/** Returns the budget on the number of a project's resources of a kind, such as `SecurityGroup`, if there is one. */
-export const findCountBudget = (kind: string): BudgetName | undefined => COUNT_BUDGETS[kind];
+/** Returns true if `resourcesPerKind` limits a kind. VMs are checked with the quota. */
+export const isCountedKind = ({ kind, scope }: { readonly kind: string; readonly scope: string }): boolean =>
+  scope === 'project' && kind !== 'VM';
 
 const toOverrideSchema = ({ label, unit, default: limit }: BudgetDefinition) => {
   const amount = z.number().int().min(0);
@@ -110,7 +62,10 @@ const toOverrideSchema = ({ label, unit, default: limit }: BudgetDefinition) => 
 };
 
 /** Records and manifests of 0.5.0 can have these budgets, which are ignored. */
-export const RETIRED_BUDGETS: readonly string[] = 'parsingSecondsPerRequest parsingSecondsPerMinute'.split(' ');
+export const RETIRED_BUDGETS: readonly string[] = `images networks securityGroups loadBalancers backupPolicies vmBackups
+  uploads uploadBytes deletedUploads apiTokens events finishedJobs concurrentRequests watches consoles tunnels transfers
+  fileRestores writeBytesPerHour historyBytesPerDay nics portForwards allowedAddresses securityRules selectors
+  selectorMatches runningJobs runningLongJobs parsingSecondsPerRequest parsingSecondsPerMinute diskBytes`.split(/\s+/);
 
 /** Ignores unknown budgets, as a reader of records and responses must. */
 export const StoredBudgetsSchema = z.object(
@@ -137,7 +92,6 @@ export const getBudget = ({ name, spec }: BudgetedProject, budget: BudgetName): 
   const limit =
     (name === DEFAULT_PROJECT ? definition.inDefaultProject : definition.default) ?? Number.POSITIVE_INFINITY;
   // An administrator who grants more with the quota does not have to raise the budget too.
-  if (budget === 'diskBytes') return Math.max(limit, toBytes(spec.quota?.disk ?? null) ?? 0);
   return budget === 'vms' ? Math.max(limit, spec.quota?.vms ?? 0) : limit;
 };
 

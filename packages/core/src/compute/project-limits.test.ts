@@ -43,13 +43,11 @@ it('limits VMs by their budget, unless the quota grants more', () => {
   expect(check({ budgets: { vms: 251 } })).toEqual([]);
 });
 
-it('limits disk space by its budget, unless the quota grants more', () => {
-  const check = (input: object) =>
-    findProjectViolations({ name: 'shop', spec: projectKind.spec.parse(input), used: NO_USAGE }, [
-      { after: { diskBytes: 9 * 2 ** 40 } },
-    ]);
-  expect(check({})).toMatchObject([{ hint: expect.stringContaining('--budget diskBytes=LIMIT') }]);
-  expect(check({ quota: { disk: '9TiB' } })).toEqual([]);
+it('ignores the retired budgets of 0.5.0 in manifests and records, and rejects a misspelled budget', () => {
+  const spec = { quota: {}, budgets: { vms: 3, securityGroups: 100, diskBytes: '1TiB' } };
+  for (const schema of [projectKind.spec, projectKind.responseSpec])
+    expect(schema.parse(spec).budgets).toEqual({ vms: 3 });
+  expect(projectKind.spec.safeParse({ budgets: { vm: 3 } }).success).toBe(false);
 });
 
 it('counts each snapshot with the full size of its disks and with its memory', () => {

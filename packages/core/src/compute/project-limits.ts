@@ -96,13 +96,10 @@ export const getVmDemand = (spec: VmSpec): Required<ProjectDemand> => ({
 export const getGrowth = ({ before, after }: DemandChange, field: keyof ProjectUsage): number =>
   (after?.[field] ?? 0) - (before?.[field] ?? 0);
 
-const isBudgeted = (field: keyof ProjectUsage): field is 'vms' | 'diskBytes' =>
-  field === 'vms' || field === 'diskBytes';
-
 /** Returns the most that a project may use under its quota and its budget, or infinity. */
 export const getGrowthLimit = (project: Pick<LimitedProject, 'name' | 'spec'>, field: keyof ProjectUsage): number => {
   const quota = toQuotaLimits(project.spec.quota)[field] ?? Number.POSITIVE_INFINITY;
-  return isBudgeted(field) ? Math.min(quota, getBudget(project, field)) : quota;
+  return field === 'vms' ? Math.min(quota, getBudget(project, field)) : quota;
 };
 
 /** Lists the values that occur more often after the change, such as the pool of an added disk. */
@@ -160,7 +157,7 @@ const findExceededQuota = (
     if (growth <= 0) continue;
     total += growth;
     if (total <= limit) continue;
-    if (limit !== quota && isBudgeted(field)) {
+    if (limit !== quota && field === 'vms') {
       const { message, hint } = createBudgetError({ name, spec }, field, { required });
       return { index, field, code: 'QUOTA_EXCEEDED', message, hint };
     }

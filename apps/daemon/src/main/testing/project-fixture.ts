@@ -119,8 +119,8 @@ export const seedProject = async (replica: LocalReplica, project: string, name: 
   const budgets = {
     requestsPerMinute: 1_000_000,
     cpuSecondsPerMinute: 600,
-    writeBytesPerHour: '1GiB',
-    historyBytesPerDay: '1GiB',
+
+    changeBytes: '1GiB',
   };
   const spec = { bridges: ['lan'], publishedPorts: '23000-23009', backupRetentionDays: 0, budgets };
   if (project !== 'default') await mutate('projects.create', toCreateInput(project, spec));

@@ -7,11 +7,11 @@ import type { ClusterModule } from '../cluster/module';
 import type { DataModule } from '../data/module';
 import type { JobsModule } from '../jobs/module';
 import { createPoolShareReader } from './admission/pool-shares';
+import { getCachedProject } from './admission/record-budgets';
 import { startVmBackupPoliciesService } from './backup-policies/service';
 import { createVmBackupsService } from './backups/service';
 import { createCatalogsService } from './catalogs/service';
 import { createConsolesService } from './consoles/service';
-import { createProjectsStore } from './definitions/project';
 import { startHaSuspensionService } from './ha-suspension/service';
 import { startReadinessChecks } from './health/readiness';
 import { startComputeHealth } from './health/service';
@@ -284,10 +284,7 @@ const guardUndoneRecoveries = (context: ComputeContext, links: NodesService['lin
 const startProjects = (context: ComputeContext, queue: JobsModule['queue'], links: NodesService['links']) => {
   const budgets = createRequestBudgets(context);
   startHistoryTrimming(context, queue.jobs);
-  const { cache, subscribe } = createProjectsStore(context.resources);
-  const findProject = (name: string) => ({ name, spec: cache.get(name)?.value.spec ?? { budgets: {} } });
-  queue.setProjects(findProject);
-  subscribe(() => queue.setProjects(findProject));
+  queue.setProjects((name) => getCachedProject(context.resources, name));
   const projects = createProjectsService(context, [
     (_, signal) => budgets.readUsage(signal),
     createPoolShareReader(links),

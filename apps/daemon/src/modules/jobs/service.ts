@@ -143,12 +143,9 @@ export const startJobQueue = (context: JobQueueContext) => {
     /** Creates jobs for schedules and VM tasks, which add their own operations to the transaction. */
     jobFactory,
     requireReplica,
-    /**
-     * Sets the source of the projects' budgets. Call it again after a budget has changed, so that waiting jobs start.
-     */
+    /** Sets the source of the projects' budgets. */
     setProjects: (find: JobsEngine['findProject']): void => {
       findProject = find;
-      engine.queueCache.changed();
     },
     /** Registers the job kinds of all modules and lets the worker begin. Call it once, before the API is served. */
     start: (kinds: readonly DeclaredJobKind[]): void => {

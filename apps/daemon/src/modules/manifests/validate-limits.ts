@@ -3,7 +3,7 @@
 import type { ManifestKind } from '@quorate/core/api/manifest-kinds';
 import type { FieldPath, ManifestProblem } from '@quorate/core/api/manifests';
 import { RESOURCE_KINDS } from '@quorate/core/api/resource-kinds';
-import { createBudgetError, findCountBudget, getBudget } from '@quorate/core/compute/budgets';
+import { createBudgetError, getBudget, isCountedKind } from '@quorate/core/compute/budgets';
 import {
   addUsage,
   findProjectViolations,
@@ -162,16 +162,17 @@ const DELETED_FIRST: readonly string[] = ['BackupPolicy', 'LoadBalancer'];
 
 /** Reports, for each project and kind, the first new resource that exceeds the budget on their number. */
 const findCountProblems = async (items: readonly PlanItem[], context: PlanContext): Promise<ManifestProblem[]> => {
-  const created = items.filter(({ action, kind }) => action === 'create' && findCountBudget(kind) !== undefined);
+  const budget = 'resourcesPerKind';
+  const kinds = Object.values(RESOURCE_KINDS).filter(isCountedKind);
+  const created = items.filter((item) => item.action === 'create' && kinds.some(({ kind }) => kind === item.kind));
   if (created.length === 0) return [];
   const totals = getRecordTotals(context.resources);
   await totals.sync(context.signal);
   const projects = [...new Set(created.flatMap((item) => findProject(item) ?? []))];
   return projects.flatMap((name) =>
-    Object.values(RESOURCE_KINDS).flatMap(({ kind, plural }) => {
-      const budget = findCountBudget(kind);
+    kinds.flatMap(({ kind, plural }) => {
       const spec = findSpec(context, 'Project', name);
-      if (budget === undefined || spec === undefined) return [];
+      if (spec === undefined) return [];
       const isOwn = (item: PlanItem) => item.kind === kind && findProject(item) === name;
       const added = created.filter(isOwn);
       const freed = DELETED_FIRST.includes(kind) ? items.filter((item) => item.action === 'delete' && isOwn(item)) : [];

@@ -1,32 +1,29 @@
-/** Checks a plan against the budgets on the network state of each project, in the order in which it is applied. */
+/** Checks a plan against the budget `networkEntries` of each project, in the order in which it is applied. */
+
 import type { ManifestProblem } from '@quorate/core/api/manifests';
+import { getBudget } from '@quorate/core/compute/budgets';
 import {
   applyChanges,
   findExceededBudget,
-  hasNetworkBudgets,
   type ProjectState,
   readNetworkStates,
-  type StateChanges,
 } from '../compute/admission/network-budgets';
 import { toProblem } from './documents';
 import type { PlanContext } from './kind-handler';
 import { findSpec } from './kinds/references';
 import { listChanged, type PlanItem } from './plan-resource';
 
-type Stage = { readonly items: readonly PlanItem[]; readonly changes: StateChanges };
+type Stage = { readonly items: readonly PlanItem[]; readonly changes: ProjectState };
 
-const KINDS: readonly string[] = ['SecurityGroup', 'VM', 'LoadBalancer'];
+const KINDS: readonly string[] = ['SecurityGroup', 'VM'];
 
-/** Security groups are saved before VMs and load balancers. They are deleted last, too late to free a budget. */
+/** Security groups are saved before VMs. They are deleted last, too late to free a budget. */
 const listStages = (saved: readonly PlanItem[], context: PlanContext): Stage[] => {
   const groups = listChanged(saved, 'SecurityGroup').flatMap(({ desired }) => desired ?? []);
-  const balancers = listChanged(saved, 'LoadBalancer').flatMap(({ desired }) => desired ?? []);
   const vms = listChanged(saved, 'VM')
     .flatMap(({ desired }) => desired ?? [])
-    .map(({ name, project, labels, spec: { nics = [] } }) => ({
+    .map(({ name, spec: { nics = [] } }) => ({
       name,
-      project,
-      labels,
       nics: nics.map(({ network, forwards = [], allowedAddresses }) => ({
         network: { name: network, cidr: findSpec(context, 'Network', network)?.cidr },
         forwards,
@@ -34,8 +31,8 @@ const listStages = (saved: readonly PlanItem[], context: PlanContext): Stage[] =
       })),
     }));
   return [
-    { items: saved.filter(({ kind }) => kind === 'SecurityGroup'), changes: { groups } },
-    { items: saved.filter(({ kind }) => kind !== 'SecurityGroup'), changes: { vms, balancers } },
+    { items: saved.filter(({ kind }) => kind === 'SecurityGroup'), changes: { groups, vms: [] } },
+    { items: saved.filter(({ kind }) => kind !== 'SecurityGroup'), changes: { vms, groups: [] } },
   ];
 };
 
@@ -44,11 +41,10 @@ const withoutDeleted = (state: ProjectState, items: readonly PlanItem[]): Projec
   return {
     groups: state.groups,
     vms: state.vms.filter(({ name }) => !deleted.has(`VM/${name}`)),
-    balancers: state.balancers.filter(({ name }) => !deleted.has(`LoadBalancer/${name}`)),
   };
 };
 
-/** Reports the first budget that each project would exceed. A project in the manifest counts with its new budgets. */
+/** Reports each project that would exceed its budget. A project in the manifest counts with its new budgets. */
 export const findNetworkProblems = async (
   items: readonly PlanItem[],
   context: PlanContext,
@@ -58,7 +54,7 @@ export const findNetworkProblems = async (
   const names = new Set(changed.flatMap(({ desired, project }) => (desired === undefined ? [] : project)));
   const projects = [...names].flatMap((name) => {
     const spec = findSpec(context, 'Project', name);
-    return spec !== undefined && hasNetworkBudgets({ name, spec }) ? [{ name, spec }] : [];
+    return spec !== undefined && Number.isFinite(getBudget({ name, spec }, 'networkEntries')) ? [{ name, spec }] : [];
   });
   if (projects.length === 0) return [];
   // The apply waits for a replacement, which then deletes the old VM.
@@ -75,7 +71,7 @@ export const findNetworkProblems = async (
       const last = stage.items.at(-1);
       if (last === undefined) continue;
       const after = applyChanges(before, stage.changes);
-      const error = await findExceededBudget(project, { before, after }, pause);
+      const error = findExceededBudget(project, before, after);
       if (error !== null) {
         problems.push(toProblem(error, last.document, ['spec']));
         break;

@@ -19,9 +19,9 @@ export const ChargeSchema = z.object({
   /** The account of a project or of a user. See `write-budgets.ts`. */
   account: z.string(),
   atMs: z.number(),
-  /** What counts toward `writeBytesPerHour`. */
+  /** What counts toward `changeBytes` for an hour. */
   writtenBytes: z.number(),
-  /** What counts toward `historyBytesPerDay`. */
+  /** The part of `writtenBytes` that counts for a day. */
   historyBytes: z.number(),
 });
 export type Charge = Omit<z.infer<typeof ChargeSchema>, 'v'>;

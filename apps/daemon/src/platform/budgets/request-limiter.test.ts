@@ -62,9 +62,9 @@ describe('the request rate', () => {
 
 describe('open requests', () => {
   it('free their slot once', () => {
-    const { open, countAdmitted } = setUp({ shop: { consoles: 4 } });
+    const { open, countAdmitted } = setUp({ shop: { openRequests: 4 } });
     const ada = member('ada', 'shop');
-    const { admission } = open(ada, 'consoles');
+    const { admission } = open(ada, 'watches');
     expect(countAdmitted(ada, 'consoles')).toBe(1);
     admission?.leave();
     admission?.leave();
@@ -73,10 +73,8 @@ describe('open requests', () => {
 
   it('of many projects cannot lock out another project', () => {
     const { countAdmitted } = setUp({});
-    const counts = Array.from({ length: 13 }, (_, index) =>
-      countAdmitted(member(`u${index}`, `p${index}`), 'consoles'),
-    );
-    expect(counts).toEqual([...Array(12).fill(16), 2]);
+    const counts = Array.from({ length: 9 }, (_, index) => countAdmitted(member(`u${index}`, `p${index}`), 'consoles'));
+    expect(counts).toEqual([64, 64, 32, 16, 8, 4, 2, 2, 2]);
   });
 });
 

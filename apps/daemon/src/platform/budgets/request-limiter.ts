@@ -2,13 +2,7 @@
  * Limits the request rate and the open requests of project members on one replica. Each request counts for its user and
  * for one project. A user may use half of the largest budget among their projects. See DESIGN.md.
  */
-import {
-  BUDGETS,
-  type BudgetedProject,
-  type BudgetName,
-  createBudgetError,
-  getBudget,
-} from '@quorate/core/compute/budgets';
+import { type BudgetedProject, type BudgetName, createBudgetError, getBudget } from '@quorate/core/compute/budgets';
 import { AppError } from '@quorate/core/errors/app-error';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import type { Clock } from '@quorate/kit/clock';
@@ -21,20 +15,15 @@ export type BudgetCaller = {
 };
 
 /**
- * For each kind of open request, the most that all members together may have on one replica, and the time after which a
- * client should retry. The totals leave connections, consoles and tunnels for operators and administrators.
+ * For each kind of open request, the most that all members together may have on one replica. The totals leave
+ * connections, consoles and tunnels for operators and administrators.
  */
-const SLOTS = {
-  concurrentRequests: { total: 512, retryAfterMs: 1_000 },
-  watches: { total: 512, retryAfterMs: 5_000 },
-  consoles: { total: 192, retryAfterMs: 60_000 },
-  tunnels: { total: 384, retryAfterMs: 60_000 },
-  transfers: { total: 64, retryAfterMs: 10_000 },
-} as const satisfies Partial<Record<BudgetName, object>>;
+const SLOTS = { calls: 512, watches: 512, consoles: 192, tunnels: 384, transfers: 64 } as const;
 export type Slot = keyof typeof SLOTS;
 
 /** A project can always have this many open requests of each kind, so that other projects cannot lock it out. */
 const GUARANTEED_SLOTS = 2;
+const SLOT_RETRY_MS = 2_000;
 const MINUTE_MS = 60_000;
 /** The share of a minute's requests that may arrive together. */
 export const BURST_SHARE = 0.5;
@@ -101,7 +90,6 @@ export const createRequestLimiter = ({ clock, getProject }: LimiterDeps) => {
   const allMembers = getAccount('all');
 
   return {
-    findLargest: (caller: BudgetCaller, budget: BudgetName) => findLargest(caller, budget, getProject),
     /** Counts an HTTP request before its body is read, even if it reaches no procedure. Throws `RATE_LIMITED`. */
     admitHttpRequest: (caller: BudgetCaller): void => {
       if (caller.budgetOwner === undefined) return;
@@ -124,7 +112,7 @@ export const createRequestLimiter = ({ clock, getProject }: LimiterDeps) => {
         occupied.push(account);
       };
       const enterScope = (scope: Scope): void => {
-        if (slot !== null) requireFreeSlot(scope, slot);
+        if (slot !== null) requireFreeSlot(scope);
         countRequest(scope, clock.monotonic());
         counted.push(scope.account);
         occupy(scope.account);
@@ -133,7 +121,7 @@ export const createRequestLimiter = ({ clock, getProject }: LimiterDeps) => {
       return {
         enterProject: (name) => {
           const scope = toProjectScope(name);
-          if (slot !== null && countOpen(scope.account, slot) >= GUARANTEED_SLOTS) requireSharedSlot(allMembers, slot);
+          if (slot !== null) requireSharedSlot(allMembers, scope.account, slot);
           enterScope(scope);
           occupy(allMembers);
         },
@@ -147,10 +135,7 @@ export const createRequestLimiter = ({ clock, getProject }: LimiterDeps) => {
       };
     },
     /** Returns the open requests of a project on this replica. */
-    countOpen: (project: string): Partial<Record<BudgetName, number>> => {
-      const account = accounts.get(`project/${project}`);
-      return Object.fromEntries((Object.keys(SLOTS) as Slot[]).map((slot) => [slot, account?.open.get(slot) ?? 0]));
-    },
+    countOpen: (project: string): number => countAllOpen(getAccount(`project/${project}`)),
   };
 };
 
@@ -175,16 +160,19 @@ const countRequest = (scope: Scope, nowMs: number): void => {
   account.level += 1;
 };
 
-const requireFreeSlot = (scope: Scope, slot: Slot): void => {
-  if (countOpen(scope.account, slot) >= getLimit(scope, slot)) throw toError(scope, slot, SLOTS[slot].retryAfterMs);
+const countAllOpen = ({ open }: Account): number => [...open.values()].reduce((sum, count) => sum + count, 0);
+
+const requireFreeSlot = (scope: Scope): void => {
+  if (countAllOpen(scope.account) >= getLimit(scope, 'openRequests'))
+    throw toError(scope, 'openRequests', SLOT_RETRY_MS);
 };
 
-const requireSharedSlot = (allMembers: Account, slot: Slot): void => {
-  const { total, retryAfterMs } = SLOTS[slot];
-  if (countOpen(allMembers, slot) < total) return;
+/** As with job slots, a project never holds more slots than all projects leave free. */
+const requireSharedSlot = (allMembers: Account, project: Account, slot: Slot): void => {
+  if (countOpen(project, slot) < Math.max(GUARANTEED_SLOTS, SLOTS[slot] - countOpen(allMembers, slot))) return;
   throw new AppError('RATE_LIMITED', {
-    message: `this replica has reached the limit of ${total} ${BUDGETS[slot].label} for all projects together`,
+    message: `the project has used its share of the ${SLOTS[slot]} open ${slot} that this replica allows for all projects`,
     hint: 'Retry later, or connect through another replica. This limit cannot be raised, but an administrator can add replicas.',
-    data: { budget: slot, limit: total, retryAfterSeconds: retryAfterMs / 1_000 },
+    data: { budget: 'openRequests', limit: SLOTS[slot], retryAfterSeconds: SLOT_RETRY_MS / 1_000 },
   });
 };

@@ -5,8 +5,14 @@ import type { Clock } from '@quorate/kit/clock';
 import { createSharedLease } from '../store/records';
 import { commit } from '../store/txn';
 import { JOB_BYTES, putCharge } from './charges';
-import { type BudgetCaller, createRequestLimiter } from './request-limiter';
-import { type Activity, createWriteBudgets, type Reservation, type WriteBudgetsDeps } from './write-budgets';
+import { type BudgetCaller, createRequestLimiter, findLargest } from './request-limiter';
+import {
+  type Activity,
+  createWriteBudgets,
+  type Reservation,
+  toProjectAccount,
+  type WriteBudgetsDeps,
+} from './write-budgets';
 
 type BudgetsDeps = WriteBudgetsDeps & {
   readonly clock: Pick<Clock, 'now' | 'monotonic'>;
@@ -24,6 +30,11 @@ type Change = { readonly project: string | null; readonly kind: ChangeKind };
 type Jobs = { readonly project: string; readonly activity: Activity; readonly count: number };
 
 const HOUR_SECONDS = 3_600;
+/**
+ * A user's shares of `changeBytes`: for changes that concern no project, such as a new API token, and for stopping and
+ * deleting when the budget is used up.
+ */
+const USER_SHARES = { user: 1 / 16, reserve: 1 / 8 };
 
 /** Creates the service of one replica. The compute module supplies the projects. */
 export const createBudgetsService = (deps: BudgetsDeps) => {
@@ -31,6 +42,8 @@ export const createBudgetsService = (deps: BudgetsDeps) => {
   const { countOpen, ...limiter } = createRequestLimiter(deps);
   const writes = createWriteBudgets(deps);
   const hourLease = createSharedLease(etcd, HOUR_SECONDS, clock);
+  const admitForProject = (name: string, activity: Activity, signal: AbortSignal) =>
+    writes.admit({ account: toProjectAccount(name, activity), project: getProject(name) }, signal);
   return {
     ...limiter,
     /**
@@ -46,22 +59,25 @@ export const createBudgetsService = (deps: BudgetsDeps) => {
     ): Promise<Reservation | null> => {
       if (caller.budgetOwner === undefined) return null;
       await sync(signal);
-      const findLargest = (budget: BudgetName) => limiter.findLargest(caller, budget);
-      const admitForUser = (usesReserve: boolean) =>
-        writes.admitUserChange(caller, { getProject: findLargest, usesReserve }, signal);
+      const admitForUser = (purpose: keyof typeof USER_SHARES) => {
+        // Sessions and API tokens have separate accounts, so that a leaked token cannot prevent its own revocation.
+        const account = `${purpose}/${caller.kind}/${caller.budgetOwner}`;
+        const user = { name: caller.name, share: USER_SHARES[purpose] };
+        return writes.admit({ account, user, project: findLargest(caller, 'changeBytes', getProject) }, signal);
+      };
       try {
-        if (project === null) return await admitForUser(false);
+        if (project === null) return await admitForUser('user');
         const activity = kind === 'connection' ? 'connections' : 'changes';
-        return await writes.admitProjectChange(getProject(project), activity, signal);
+        return await admitForProject(project, activity, signal);
       } catch (error) {
         if (kind !== 'release' || !isAppError(error, 'RATE_LIMITED')) throw error;
-        return admitForUser(true);
+        return admitForUser('reserve');
       }
     },
     /** Charges a project for jobs that no request pays for. Throws like `admitChange`. */
     chargeJobs: async ({ project, activity, count }: Jobs, signal: AbortSignal): Promise<void> => {
       await sync(signal);
-      const { account, release } = await writes.admitProjectWork(getProject(project), activity, signal);
+      const { account, release } = await admitForProject(project, activity, signal);
       try {
         const charge = { account, atMs: clock.now(), writtenBytes: count * JOB_BYTES, historyBytes: 0 };
         const put = putCharge(charge, await hourLease.now({ signal }));
@@ -78,8 +94,8 @@ export const createBudgetsService = (deps: BudgetsDeps) => {
     readUsage: async (signal: AbortSignal) => {
       const getWrites = await writes.readUsage(signal);
       return (project: string): Partial<Record<BudgetName, number>> => ({
-        ...getWrites(project),
-        ...countOpen(project),
+        changeBytes: getWrites(project),
+        openRequests: countOpen(project),
       });
     },
   };

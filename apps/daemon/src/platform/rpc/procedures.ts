@@ -117,7 +117,7 @@ const authenticatedProcedure = t.procedure
     const services = requireAvailable(options);
     const actor = ctx.actor ?? (meta?.acceptsCookie === true ? ctx.cookie.actor() : null);
     if (actor === null) throw toTrpcError(unauthenticatedError(ctx, services));
-    const admission = admit(options, actor, type === 'subscription' ? 'watches' : 'concurrentRequests');
+    const admission = admit(options, actor, type === 'subscription' ? 'watches' : 'calls');
     // An inner call is measured as a part of the call that makes it.
     const cpu = ctx.isInnerCall === true ? null : services.cpu.find(actor);
     let isStreaming = false;

@@ -24,7 +24,7 @@ import type { Fence } from '../store/lock';
  * ```
  */
 export interface ApiServices extends MiddlewareHooks {
-  readonly budgets: Pick<BudgetsService, 'admitChange' | 'admitHttpRequest' | 'enter' | 'findLargest'>;
+  readonly budgets: Pick<BudgetsService, 'admitChange' | 'admitHttpRequest' | 'enter'>;
   /** Returns the maximum staleness of a local read, in milliseconds, or null if it is unknown. */
   readonly maxAgeMs: () => number | null;
   readonly mutations: MutationService;

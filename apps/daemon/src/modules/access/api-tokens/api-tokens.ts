@@ -7,7 +7,6 @@ import { hasProjectRole, includesRoles } from '@quorate/core/access/project-acce
 import { ROLES, scopeAllows } from '@quorate/core/access/role';
 import { formatStoredSecret } from '@quorate/core/access/secret';
 import { API_TOKEN_TTL_MS, type ApiToken, type CreateApiTokenInput } from '@quorate/core/api/access';
-import { type BudgetedProject, createBudgetError, getBudget } from '@quorate/core/compute/budgets';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatTokenId, TOKEN_ID_BYTES } from '@quorate/core/join/token';
 import type { Clock } from '@quorate/kit/clock';
@@ -20,6 +19,8 @@ import { newestFirst } from '../authentication/ordered-table';
 import type { ApiTokenRecord, ApiTokensStore } from '../definitions/api-token';
 import type { CheckRoles } from '../project-members/role-check';
 import { createListing, describeApiToken, type PageInfo, type PageRequest, paginate } from '../users/describe';
+
+const MAX_MEMBER_TOKENS = 100;
 
 type ApiTokensDeps = {
   readonly view: AccessView;
@@ -69,14 +70,12 @@ export const createApiTokensService = (deps: ApiTokensDeps) => {
      * Creates a token, which expires no later than its parent token. A retry with the same idempotency key returns the
      * same token and plaintext.
      *
-     * @param project - The project whose budget `apiTokens` applies if the caller is a project member.
      * @throws AppError `FORBIDDEN` if the token would have a higher role or more scopes than the caller,
      *   `INVALID_INPUT` for a reserved name, `QUOTA_EXCEEDED`, and the errors of `CheckRoles`.
      */
     create: async (
       input: CreateApiTokenInput,
       mutation: ActorMutationContext,
-      project?: BudgetedProject,
     ): Promise<{ token: ApiToken; plaintext: string }> => {
       const { actor, idempotency, signal } = mutation;
       requireUnreservedName(input.name);
@@ -86,7 +85,7 @@ export const createApiTokensService = (deps: ApiTokensDeps) => {
       const id = formatTokenId(idempotency.seed('api-token id').subarray(0, TOKEN_ID_BYTES));
       const plaintext = formatStoredSecret('api', { id, secret: idempotency.seed('api-token secret') });
       const nowMs = deps.clock.now();
-      if (project !== undefined && !view.apiTokens().has(id)) requireTokenBudget(view, { actor, nowMs }, project);
+      if (!view.apiTokens().has(id)) requireTokenBudget(view, actor, nowMs);
       const ttlMs = input.ttl === undefined ? API_TOKEN_TTL_MS.default : input.ttl;
       const record: ApiTokenRecord = {
         v: 1,
@@ -146,11 +145,7 @@ export const createApiTokensService = (deps: ApiTokensDeps) => {
  * Throws `QUOTA_EXCEEDED` if a project member has too many tokens. A token whose parent was revoked still counts,
  * because its record is deleted only after its own revocation or expiry.
  */
-const requireTokenBudget = (
-  view: AccessView,
-  { actor, nowMs }: { readonly actor: Actor; readonly nowMs: number },
-  project: BudgetedProject,
-): void => {
+const requireTokenBudget = (view: AccessView, actor: Actor, nowMs: number): void => {
   if (actor.budgetOwner === undefined) return;
   const ownerId = getOwnerId(view, actor);
   const existing = [...view.apiTokens().values()].filter(
@@ -160,9 +155,11 @@ const requireTokenBudget = (
       (value.expiresAtMs === null || value.expiresAtMs > nowMs) &&
       findBudgetOwner(view, value, getAncestorTokens(view, value) ?? []) === actor.budgetOwner,
   );
-  if (existing.length < getBudget(project, 'apiTokens')) return;
-  const remedy = 'Revoke the tokens that you no longer need.';
-  throw createBudgetError(project, 'apiTokens', { required: existing.length + 1, remedy });
+  if (existing.length >= MAX_MEMBER_TOKENS)
+    throw new AppError('QUOTA_EXCEEDED', {
+      message: `a project member can have at most ${MAX_MEMBER_TOKENS} API tokens`,
+      hint: 'Revoke the tokens that you no longer need.',
+    });
 };
 
 /** Returns the ID of the user who owns the caller's tokens, or null if they originate from the admin socket. */

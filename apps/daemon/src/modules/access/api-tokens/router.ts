@@ -51,9 +51,7 @@ const create = memberProcedure
     // A token without an expiry outlives the session, so the user must reauthenticate to create one.
     if (input.ttl === null && ctx.actor.kind === 'session')
       await ctx.services.account.confirm({ password: input.password }, mutation);
-    const project =
-      ctx.actor.budgetOwner === undefined ? undefined : ctx.services.budgets.findLargest(ctx.actor, 'apiTokens');
-    const created = await ctx.services.apiTokens.create(input, mutation, project);
+    const created = await ctx.services.apiTokens.create(input, mutation);
     ctx.audit.change({ target: created.token.id, after: created.token });
     return created;
   });

@@ -58,9 +58,9 @@ it('counts the tokens that a member creates toward the budgets of that member', 
   const owners = [team, child, otherTeam].map(({ actor }) => actor().budgetOwner);
   expect(owners).toEqual([team.id, team.id, otherTeam.id]);
   expect((await createToken(ada, { role: 'operator' })).actor().budgetOwner).toBeUndefined();
-  const project = { name: 'default', spec: { budgets: { apiTokens: 2 } } };
   const create = ({ actor }: typeof team) =>
-    replica.service.apiTokens.create({ name: 'more', ...DEVELOPER }, requestBy(actor()), project);
+    replica.service.apiTokens.create({ name: 'more', ...DEVELOPER }, requestBy(actor()));
+  await Promise.all(Array.from({ length: 98 }, () => create(team)));
   expect(await errorCodeOf(() => create(child))).toBe('QUOTA_EXCEEDED');
   await create(otherTeam);
   await replica.service.apiTokens.revoke(child.id, requestBy(ada));

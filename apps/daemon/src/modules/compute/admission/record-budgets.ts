@@ -3,7 +3,7 @@
  * they cannot drift, and they include the writes of jobs and of other replicas.
  */
 import type { ResourceKind } from '@quorate/core/api/resources';
-import { type BudgetedProject, createBudgetError, findCountBudget, getBudget } from '@quorate/core/compute/budgets';
+import { type BudgetedProject, createBudgetError, getBudget, isCountedKind } from '@quorate/core/compute/budgets';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import type { Compare } from '@quorate/etcd/api';
 import { systemClock } from '@quorate/kit/clock';
@@ -22,7 +22,7 @@ type Totals = { readonly counts: Map<string, number>; bytes: number; readonly wr
 
 const BACKUPS = 'vm-backups';
 const MINUTE_MS = 60_000;
-/** Writes are remembered for as long as `writeBytesPerHour` counts them. */
+/** Writes are remembered for as long as `changeBytes` counts them. */
 const REMEMBERED_MINUTES = 60;
 /** A record may always grow by this much, so that a full project can still change a number or turn off a setting. */
 const FREE_GROWTH_BYTES = 64;
@@ -96,7 +96,6 @@ export const getRecordTotals = memoizeByObject((resources: Resources) => {
     },
     /** Counts a project's records of one kind, such as `security-groups`, without its default network. */
     count: (project: string, plural: string): number => byProject.get(project)?.counts.get(plural) ?? 0,
-    countBackups: (project: string): number => byProject.get(project)?.counts.get(BACKUPS) ?? 0,
     getBytes: (project: string): number => byProject.get(project)?.bytes ?? 0,
     /** Returns the writes that this replica has seen in about the last hour, summed by minute. */
     listWrites: (project: string): WrittenBytes[] =>
@@ -138,14 +137,15 @@ export const requireRecordCount = async (
   { project: name, kind }: { readonly project: string; readonly kind: ResourceKind },
   signal: AbortSignal,
 ): Promise<Compare[]> => {
-  const budget = findCountBudget(kind.kind);
-  if (budget === undefined) return [];
+  const budget = 'resourcesPerKind';
+  if (!isCountedKind(kind)) return [];
   const project = await readBudgetedProject(resources, name, signal);
   if (!Number.isFinite(getBudget(project, budget))) return [];
   const revision = createProjectsStore(resources).cache.revision();
   const totals = getRecordTotals(resources);
   await totals.sync(signal);
   const required = totals.count(name, kind.plural) + 1;
-  if (required > getBudget(project, budget)) throw createBudgetError(project, budget, { required });
+  if (required > getBudget(project, budget))
+    throw createBudgetError(project, budget, { required, remedy: `Delete an unused ${kind.noun}.` });
   return [{ kind: 'none-created-after', prefix: keysForResource(kind.plural).prefix, revision }];
 };

@@ -48,18 +48,15 @@ const createRecord = (day: number, overrides: Partial<VmBackupRecord> = {}): VmB
   return { ...record, vm: { ...record.vm, name: 'web.shop', project } };
 };
 
-it.each<[string, BudgetOverrides]>([
-  ['vmBackups', { vmBackups: 4 }],
-  ['recordBytes', { recordBytes: '2KiB' }],
-])('counts only scheduled backups toward the budget %s of a scheduled backup', async (budget, budgets) => {
-  const resources = await createProject(budgets);
+it('counts only scheduled backups toward the budget of a scheduled backup', async () => {
+  const resources = await createProject({ recordBytes: '2KiB' });
   const deps = { resources, vms: createVmsStore(resources), index: getVmBackupIndex(resources) } as BackupsDeps;
   const store = (record: VmBackupRecord) => write(createVmBackupsStore(server.client).put(record.id, record));
   const check = (overrides: Partial<VmBackupRecord>, newest = 100) => {
     const retention = { newest, hourly: 0, daily: 0, weekly: 0, monthly: 0 };
     return requireBackupBudgets(deps, { record: createRecord(9, overrides), retention }, signal);
   };
-  const exceeded = { code: 'QUOTA_EXCEEDED', data: { budget } };
+  const exceeded = { code: 'QUOTA_EXCEEDED', data: { budget: 'recordBytes' } };
 
   for (const day of [1, 2, 3, 4]) await store(createRecord(day));
   for (const takenBy of ['ada', 'schedule:nightly/manual'])
@@ -74,12 +71,12 @@ it.each<[string, BudgetOverrides]>([
 });
 
 it('counts deleted manual backups, and only slows a schedule down because of deleted scheduled backups', async () => {
-  const resources = await createProject({ vmBackups: 2 });
+  const resources = await createProject({ recordBytes: `${2 * JSON.stringify(createRecord(1)).length}B` });
   const deps = { resources, vms: createVmsStore(resources), index: getVmBackupIndex(resources) } as BackupsDeps;
   const store = (record: VmBackupRecord) => write(createVmBackupsStore(server.client).put(record.id, record));
   const retention = { newest: 1, hourly: 0, daily: 0, weekly: 0, monthly: 0 };
   const check = (record: VmBackupRecord) => requireBackupBudgets(deps, { record, retention }, signal);
-  const exceeded = { code: 'QUOTA_EXCEEDED', data: { budget: 'vmBackups' } };
+  const exceeded = { code: 'QUOTA_EXCEEDED', data: { budget: 'recordBytes' } };
 
   for (const day of [1, 2, 3]) await store(createRecord(day, { ...SCHEDULED, phase: 'deleted' }));
   await check(createRecord(9));

@@ -1,4 +1,4 @@
-/** Checks a new VM backup against the budgets `vmBackups` and `recordBytes`. See "Budgets" in DESIGN.md. */
+/** Checks a new VM backup against the budget `recordBytes`. See "Budgets" in DESIGN.md. */
 import type { Retention } from '@quorate/core/backup/retention';
 import { createBudgetError, getBudget } from '@quorate/core/compute/budgets';
 import { isAppError } from '@quorate/core/errors/app-error';
@@ -8,10 +8,8 @@ import { toSeries } from '../definitions/vm-backup-index';
 import type { BackupsDeps } from './deps';
 import { willExpireAnother } from './retention';
 
-/**
- * The limit in a project without the budget `vmBackups` grows with its VMs, so that a typical retention always fits.
- */
-const BACKUP_LIMIT = { atLeast: 5_000, perVm: 50 };
+/** In a project without the budget, the limit for backups grows with its VMs, so that a typical retention always fits. */
+const BACKUP_BYTES = { atLeast: 32 * 2 ** 20, perVm: 256 * 2 ** 10 };
 /** Somewhat less than an hour, so that an hourly schedule always passes. */
 const THROTTLED_INTERVAL_MS = 45 * 60_000;
 
@@ -25,23 +23,38 @@ export const requireBackupBudgets = async (
   { record, retention }: { readonly record: VmBackupRecord; readonly retention: Retention | null },
   signal: AbortSignal,
 ): Promise<void> => {
-  const limits = await readLimits(deps, record.vm.project, signal);
+  const { project } = record.vm;
+  const limit = await readLimit(deps, project, signal);
+  const toError = (required: number, remedy: string) =>
+    createBudgetError({ name: project, spec: { budgets: { recordBytes: `${limit}B` } } }, 'recordBytes', {
+      required,
+      remedy,
+    });
+  const growthBytes = measureBytes(record);
   const isScheduled = isScheduledBackup(record);
   const entries = await deps.index.listInProject(record.vm.project, signal);
   const deleted = entries.filter((other) => other.phase === 'deleted' && other.isScheduled === isScheduled);
-  const hasManyDeleted = deleted.length >= limits.limit;
+  const hasManyDeleted = sumBytes(deleted) >= limit;
   const isRecent = (other: (typeof entries)[number]): boolean =>
     other.isScheduled &&
     other.vmId === record.vm.id &&
     other.policy === (record.policy ?? null) &&
     Math.abs(record.takenAtMs - other.takenAtMs) < THROTTLED_INTERVAL_MS;
   if (isScheduled && hasManyDeleted && retention !== null && entries.some(isRecent))
-    throw createLimitError(limits, {
-      required: deleted.length + 1,
-      remedy: 'While this many deleted backups are in their recovery period, a schedule backs up a VM at most hourly.',
-    });
+    throw toError(
+      sumBytes(deleted) + growthBytes,
+      'While this many deleted backups are in their recovery period, a schedule backs up a VM at most hourly.',
+    );
+  // A scheduled backup competes only with other scheduled backups, so that no other request can prevent it.
+  const counted = entries.filter((other) => other.isBudgeted && (other.isScheduled || !isScheduled));
+  const required = sumBytes(counted) + growthBytes;
   try {
-    await requireWithinLimits(deps, { record, limits }, signal);
+    if (required > limit)
+      throw toError(
+        required,
+        'Lower the retention, or delete old backups with "quorate vm backup delete". A deleted manual backup or copy counts until its recovery period ends.',
+      );
+    if (!isScheduled) await requireRecordBytes(deps.resources, { project, growthBytes }, signal);
   } catch (error) {
     if (retention === null || !isAppError(error, 'QUOTA_EXCEEDED') || (hasManyDeleted && !isScheduled)) throw error;
     const backups = await deps.index.readSeries(toSeries(record.vm), signal);
@@ -49,36 +62,12 @@ export const requireBackupBudgets = async (
   }
 };
 
-const readLimits = async (deps: BackupsDeps, name: string, signal: AbortSignal) => {
-  const project = await readBudgetedProject(deps.resources, name, signal);
+const sumBytes = (entries: readonly { readonly bytes: number }[]): number =>
+  entries.reduce((sum, { bytes }) => sum + bytes, 0);
+
+const readLimit = async (deps: BackupsDeps, name: string, signal: AbortSignal): Promise<number> => {
+  const budget = getBudget(await readBudgetedProject(deps.resources, name, signal), 'recordBytes');
+  if (Number.isFinite(budget)) return budget;
   const vmCount = (await deps.vms.read(signal)).all().filter(({ metadata }) => metadata.project === name).length;
-  const budget = getBudget(project, 'vmBackups');
-  const limit = Number.isFinite(budget) ? budget : Math.max(BACKUP_LIMIT.atLeast, BACKUP_LIMIT.perVm * vmCount);
-  return { name, project, limit };
-};
-type Limits = Awaited<ReturnType<typeof readLimits>>;
-
-const createLimitError = ({ name, limit }: Limits, details: { readonly required: number; readonly remedy: string }) =>
-  createBudgetError({ name, spec: { budgets: { vmBackups: limit } } }, 'vmBackups', details);
-
-/** A scheduled backup competes only with other scheduled backups, so that no other request can prevent it. */
-const requireWithinLimits = async (
-  deps: BackupsDeps,
-  { record, limits }: { readonly record: VmBackupRecord; readonly limits: Limits },
-  signal: AbortSignal,
-): Promise<void> => {
-  const { name, project, limit } = limits;
-  const isScheduled = isScheduledBackup(record);
-  const counted = (await deps.index.listInProject(name, signal)).filter(
-    (other) => other.isBudgeted && (other.isScheduled || !isScheduled),
-  );
-  const required = counted.length + 1;
-  const remedy =
-    'Lower the retention, or delete old backups with "quorate vm backup delete". A deleted manual backup or copy counts until its recovery period ends.';
-  if (required > limit) throw createLimitError(limits, { required, remedy });
-  const growthBytes = measureBytes(record);
-  if (!isScheduled) return requireRecordBytes(deps.resources, { project: name, growthBytes }, signal);
-  const requiredBytes = counted.reduce((sum, { bytes }) => sum + bytes, growthBytes);
-  if (requiredBytes > getBudget(project, 'recordBytes'))
-    throw createBudgetError(project, 'recordBytes', { required: requiredBytes, remedy });
+  return Math.max(BACKUP_BYTES.atLeast, BACKUP_BYTES.perVm * vmCount);
 };

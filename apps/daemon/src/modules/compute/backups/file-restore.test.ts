@@ -5,7 +5,6 @@ import { fileRestoreCalls } from '@quorate/core/compute/file-restore-calls';
 import { AppError } from '@quorate/core/errors/app-error';
 import { createLatch } from '@quorate/kit/abort';
 import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
-import * as budgets from '../admission/record-budgets';
 import * as corruption from './corruption';
 import type { BackupsDeps } from './deps';
 import { createVmBackupFiles } from './file-restore';
@@ -16,7 +15,6 @@ import { createFakeCaches, type FakeCluster } from './testing/fake-caches';
 // Test files share their modules, so `vi.mock` would depend on the order of the files.
 beforeEach(() => {
   const spies = [
-    vi.spyOn(budgets, 'readBudgetedProject').mockResolvedValue({ name: 'default', spec: { budgets: {} } } as never),
     vi.spyOn(corruption, 'recordFailedRestore').mockResolvedValue(undefined as never),
     vi.spyOn(repositories, 'openRepository').mockResolvedValue(REPOSITORY as never),
   ];

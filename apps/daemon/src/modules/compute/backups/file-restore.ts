@@ -6,15 +6,14 @@ import { randomUUID } from 'node:crypto';
 import type { Duplex } from 'node:stream';
 import { finished } from 'node:stream/promises';
 import type { BrowseVmBackupInput, VmBackupFile } from '@quorate/core/api/vm-backup-files';
-import { createBudgetError, getBudget } from '@quorate/core/compute/budgets';
 import { findMissingCapabilities } from '@quorate/core/compute/capabilities';
 import { fileRestoreCalls } from '@quorate/core/compute/file-restore-calls';
 import type { GuestListing } from '@quorate/core/compute/guest-files';
 import { isTrustedNode } from '@quorate/core/compute/node-trust';
 import { isDataLoss } from '@quorate/core/compute/repository-calls';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
+import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
-import { readBudgetedProject } from '../admission/record-budgets';
 import type { StoredVmBackup } from '../definitions/vm-backup';
 import { recordFailedRestore } from './corruption';
 import type { BackupsDeps } from './deps';
@@ -86,11 +85,12 @@ const listNodes = async (deps: BackupsDeps, record: StoredVmBackup, { directNode
 const runSession = async (deps: BackupsDeps, record: StoredVmBackup, onReady: (session: Session) => void) => {
   const { signal } = deps;
   const repository = await openRepository(deps, { id: record.repository }, signal);
-  const project = await readBudgetedProject(deps.resources, record.vm.project, signal);
+  const { project } = record.vm;
   const { snapshotId, treeId, files } = record.content;
   const disks = files.slice(0, record.vm.devices.disks.length);
-  const maxProjectSessions = getBudget(project, 'fileRestores');
-  const request = { project: project.name, maxProjectSessions, snapshotId, treeId, disks };
+  // A node has four sessions, of which a project leaves half to the others.
+  const maxProjectSessions = project === DEFAULT_PROJECT ? 4 : 2;
+  const request = { project, maxProjectSessions, snapshotId, treeId, disks };
   const run = { signal, log: (line: string) => deps.logger.debug({ backup: record.id, line }, 'file restore') };
   const errors: unknown[] = [];
   for (const node of await listNodes(deps, record, repository)) {
@@ -112,9 +112,14 @@ const runSession = async (deps: BackupsDeps, record: StoredVmBackup, onReady: (s
           revocation.abort(new AppError('FILE_RESTORE_ENDED', { message: toAppError(accessSignal.reason).message }));
       });
     } catch (error) {
-      const remedy = 'Wait for the downloads from other backups to finish.';
       if (isAppError(error, 'QUOTA_EXCEEDED'))
-        errors.push(createBudgetError(project, 'fileRestores', { remedy, retryAfterMs: 5_000 }));
+        errors.push(
+          new AppError('RATE_LIMITED', {
+            message: `project ${project} already has ${maxProjectSessions} open backups on node ${node}`,
+            hint: 'Wait for the downloads from other backups to finish.',
+            data: { budget: 'openRequests', retryAfterSeconds: 5 },
+          }),
+        );
       else if (isAppError(error) && NODE_ERRORS.includes(error.code)) errors.push(error);
       else throw error;
     } finally {

@@ -15,7 +15,6 @@ import type { ServiceContext } from '../../../platform/context';
 import type { Resource } from '../../../platform/resources/resource-store';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
 import { admitToProject } from '../admission/admission';
-import { admitNetworkState } from '../admission/network-budgets';
 import { createHoldStore } from '../definitions/hold';
 import {
   createLoadBalancersStore,
@@ -146,7 +145,6 @@ const createSavePlanner = ({ clock, config, resources }: Context, deps: Deps) =>
     const guard = await admitToProject(resources, { project, ...change, allocationGuard }, signal);
     const network = requireOverlay(networks, fields.spec.network, project);
     const spec = { ...fields.spec, network: network.name };
-    await admitNetworkState(resources, { project, balancer: { name, spec }, allocationGuard }, signal);
     const reserved = withHeldBalancers(balancers, hold, name);
     const cluster = { network, balancers: reserved, vms: records.map(({ value }) => value.spec) };
     requireFreeNameAndPort({ name, project, spec }, cluster);

@@ -561,7 +561,7 @@ it("keeps a network on the old VM's node until the replacement on another node i
   await write(...vms.remove(vm.spec.name));
 });
 
-it('rejects rules, labels and NICs that exceed the budgets of a project', async () => {
+it('rejects rules and NICs that exceed the budget of a project', async () => {
   const resources = getResources();
   const network = getDefaultNetwork('big');
   const rules = Array.from({ length: 50 }, (_, index) => `tcp from a=x,n!=${index}`);
@@ -576,19 +576,17 @@ it('rejects rules, labels and NICs that exceed the budgets of a project', async 
     const vm = buildVm(number, { metadata: { labels }, node: 'none' }, network);
     return { ...vm, spec: { ...vm.spec, nics: Array.from({ length: 8 }, () => vm.spec.nics).flat() } };
   };
-  const vms = Array.from({ length: 16 }, (_, index) => toVm(10 + index, { a: 'x' }));
+  const vms = Array.from({ length: 18 }, (_, index) => toVm(10 + index, { a: 'x' }));
   const unlabeled = toVm(30, {});
   await write(...groups.map((group) => putGroup(group)), ...[...vms, unlabeled].map(createVmsStore(resources).put));
-  const exceeding = (budget: string) => ({ code: 'QUOTA_EXCEEDED', data: { project: 'big', budget } });
+  const exceeding = { code: 'QUOTA_EXCEEDED', data: { project: 'big', budget: 'networkEntries' } };
   const admitVm = (before: VmRecord | undefined, after: VmRecord) =>
     admitVmNetworks(resources, { before, after }, signal);
-  await expect(admitVm(unlabeled, toVm(30, { a: 'x' }))).rejects.toMatchObject(exceeding('selectorMatches'));
-  await expect(admitVm(undefined, toVm(31, { a: 'x' }))).rejects.toMatchObject(exceeding('selectorMatches'));
-  expect(await admitVm(undefined, toVm(31, {}))).toMatchObject({ compares: [{ kind: 'mod-revision' }] });
+  await expect(admitVm(undefined, toVm(31, {}))).rejects.toMatchObject(exceeding);
+  const smaller = { ...unlabeled, spec: { ...unlabeled.spec, nics: unlabeled.spec.nics.slice(1) } };
+  expect(await admitVm(unlabeled, smaller)).toMatchObject({ compares: [{ kind: 'mod-revision' }] });
   const group = buildGroup('d', 'big', rules);
-  await expect(admitNetworkState(resources, { project: 'big', group }, signal)).rejects.toMatchObject(
-    exceeding('selectors'),
-  );
+  await expect(admitNetworkState(resources, { project: 'big', group }, signal)).rejects.toMatchObject(exceeding);
 });
 
 it("does not register a node with another node's key", async () => {

@@ -18,7 +18,8 @@ type Item = { readonly id: string; readonly project: string | null; readonly atM
 
 /** The events or the finished jobs of all projects. */
 export type History = {
-  readonly budget: 'events' | 'finishedJobs';
+  /** A project keeps one item for this many bytes of its budget `recordBytes`. */
+  readonly bytesPerItem: number;
   /** Yields at least the items that were created since a time in Unix milliseconds, in any order. */
   readonly scan: (sinceMs: number, signal: AbortSignal) => AsyncIterable<Item>;
   /** Deletes items, and ignores those that are already gone. */
@@ -36,7 +37,11 @@ const PAGE_SIZE = 200;
  * Returns a function that trims one history. It remembers the IDs of the retained items, so that a later call reads
  * only the new items.
  */
-export const createTrimmer = ({ budget, scan, remove }: History, getProject: (name: string) => BudgetedProject) => {
+export const createTrimmer = (
+  { bytesPerItem, scan, remove }: History,
+  getProject: (name: string) => BudgetedProject,
+) => {
+  const getLimit = (project: string): number => Math.ceil(getBudget(getProject(project), 'recordBytes') / bytesPerItem);
   /** The creation times of the known items, by project and ID. */
   const known = new Map<string, Map<string, number>>();
   let scannedAtMs = Number.NEGATIVE_INFINITY;
@@ -45,13 +50,13 @@ export const createTrimmer = ({ budget, scan, remove }: History, getProject: (na
     const isFullScan = nowMs - fullyScannedAtMs >= FULL_SCAN_INTERVAL_MS;
     if (isFullScan) known.clear();
     for await (const { id, project, atMs } of scan(isFullScan ? 0 : scannedAtMs - OVERLAP_MS, signal))
-      if (project !== null && Number.isFinite(getBudget(getProject(project), budget)))
+      if (project !== null && Number.isFinite(getLimit(project)))
         known.set(project, (known.get(project) ?? new Map<string, number>()).set(id, atMs));
     scannedAtMs = nowMs;
     if (isFullScan) fullyScannedAtMs = nowMs;
     for (const [project, items] of known) {
       const newestFirst = [...items].sort(([, a], [, b]) => b - a).map(([id]) => id);
-      const excess = newestFirst.slice(getBudget(getProject(project), budget));
+      const excess = newestFirst.slice(getLimit(project));
       if (excess.length > 0) await remove(excess, signal);
       for (const id of excess) items.delete(id);
     }
@@ -59,7 +64,7 @@ export const createTrimmer = ({ budget, scan, remove }: History, getProject: (na
 };
 
 export const toEventHistory = (events: Pick<HistoryContext['stores']['events'], 'page' | 'remove'>): History => ({
-  budget: 'events',
+  bytesPerItem: 2_048,
   scan: async function* (sinceMs, signal) {
     for (let before: string | undefined; ; ) {
       const page = await events.page({ limit: PAGE_SIZE, before }, signal);
@@ -73,7 +78,7 @@ export const toEventHistory = (events: Pick<HistoryContext['stores']['events'], 
 });
 
 const toJobHistory = (jobs: JobQueue['jobs']): History => ({
-  budget: 'finishedJobs',
+  bytesPerItem: 8_192,
   scan: async function* (sinceMs, signal) {
     for (const phase of ['succeeded', 'failed', 'cancelled'] as const)
       for (let cursor: string | undefined; ; ) {

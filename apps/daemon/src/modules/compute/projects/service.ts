@@ -51,10 +51,7 @@ export const createProjectsService = (context: ProjectsContext, usageReaders: re
         ]);
         return ({ name, value: { spec } }) => {
           const used = getUsage(name);
-          const budgetUse = Object.assign(
-            { vms: used.vms, diskBytes: used.diskBytes },
-            ...getters.map((get) => get(name)),
-          );
+          const budgetUse = Object.assign({ vms: used.vms }, ...getters.map((get) => get(name)));
           return { status: { used, budgets: toBudgetStatus({ name, spec }, budgetUse) } };
         };
       },

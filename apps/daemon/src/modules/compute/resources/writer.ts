@@ -41,7 +41,7 @@ export type RecordWrite<R> = ResourceWrite<R> & { readonly record: R };
 type MaybePromise<T> = T | Promise<T>;
 
 export type WriterOptions<R> = {
-  /** The most resources of the kind in a cluster. `findCountBudget` gives the limit of a project. */
+  /** The most resources of the kind in a cluster. The budget `resourcesPerKind` limits a project. */
   readonly maxCount?: number;
   /** Returns the resources that exist without a record. They cannot be deleted. */
   readonly listBuiltIn?: (signal: AbortSignal) => MaybePromise<readonly R[]>;

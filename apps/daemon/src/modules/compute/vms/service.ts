@@ -15,7 +15,6 @@ import { lazy } from '@quorate/kit/lazy';
 import { createRateLimit } from '@quorate/kit/rate-limit';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
 import type { CommittingRun } from '../../jobs/job-kind';
-import { admitVmNetworks } from '../admission/network-budgets';
 import { planVmRelease } from '../definitions/hold';
 import { createNodesStore } from '../definitions/node';
 import { createVmsStore, vmResource } from '../definitions/vm';
@@ -219,11 +218,10 @@ const createResourceOperations = (deps: VmsDeps) => {
   const queries = createVmQueries(deps);
   const writer = createResourceWriter(deps, vmResource, {
     getAuditedSpec: describeVm,
-    admitMetadata: async (change, signal) => {
-      const guard = await admitVmNetworks(deps.resources, change, signal);
-      const release = await planVmRelease(deps.resources, change, signal);
-      return { compares: guard?.compares ?? [], then: [...(guard?.then ?? []), ...release] };
-    },
+    admitMetadata: async (change, signal) => ({
+      compares: [],
+      then: await planVmRelease(deps.resources, change, signal),
+    }),
   });
   return {
     ...queries,

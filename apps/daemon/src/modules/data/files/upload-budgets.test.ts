@@ -3,17 +3,14 @@ import type { FileRecord } from './store';
 import { requireUploadBudgets } from './upload-budgets';
 
 const file = (project: string, sizeBytes: number) => ({ sizeBytes, record: { project } }) as FileRecord;
-const snapshot = { files: [file('shop', 600), file('blog', 9_000)], deletedByProject: new Map([['shop', 3]]) };
-const upload = { sizeBytes: 424, freeBytes: 0 };
-const ENOUGH = { uploads: 2, uploadBytes: '1KiB', deletedUploads: 4 };
+const snapshot = { files: [file('shop', 600), file('blog', 9_000)], deletedByProject: new Map([['shop', 99]]) };
+const upload = { sizeBytes: 424, freeBytes: 1_024 };
 
-it("admits an upload that uses up the project's budgets exactly", () => {
-  expect(() => requireUploadBudgets({ name: 'shop', spec: { budgets: ENOUGH } }, upload, snapshot)).not.toThrow();
-});
-
-it.each([{ uploads: 1 }, { uploadBytes: '1023B' }, { deletedUploads: 3 }])('rejects an upload above %j', (lower) => {
-  const project = { name: 'shop', spec: { budgets: { ...ENOUGH, ...lower } } };
-  expect(() => requireUploadBudgets(project, upload, snapshot)).toThrow(`(${Object.keys(lower)[0]})`);
+it("counts the project's files, and one more for every 50 deleted files", () => {
+  const admit = (resourcesPerKind: number) => () =>
+    requireUploadBudgets({ name: 'shop', spec: { budgets: { resourcesPerKind } } }, upload, snapshot);
+  expect(admit(3)).not.toThrow();
+  expect(admit(2)).toThrow('(resourcesPerKind)');
 });
 
 it('makes a project with the default budget leave as much of the file quota as it uses', () => {

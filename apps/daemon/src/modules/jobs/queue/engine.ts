@@ -57,7 +57,7 @@ export type EngineDeps = {
   readonly events?: WorkerDeps['events'];
   readonly generation?: WorkerDeps['generation'];
   /** Returns a project's budgets from memory. By default, every project has the default budgets. */
-  readonly findProject?: WorkerDeps['findProject'];
+  readonly findProject?: (name: string) => BudgetedProject;
   /** Stops the engine immediately when it aborts. */
   readonly signal: AbortSignal;
 };
@@ -70,7 +70,7 @@ export type JobsEngine = {
   readonly registerKinds: (kinds: readonly AnyJobKind[]) => void;
   readonly vault: PayloadVault;
   readonly generation?: WorkerDeps['generation'];
-  readonly findProject: WorkerDeps['findProject'];
+  readonly findProject: (name: string) => BudgetedProject;
   /** Returns the ID of a job class, and creates its record if needed. `only` holds the restrictions of the class. */
   readonly queueId: (queue: string, only?: Partial<Omit<JobClass, 'queue'>>) => Promise<string>;
   /** Runs the worker until `stop` aborts, then releases its jobs and resolves. Never rejects. */
@@ -154,7 +154,7 @@ export const createJobsEngine = (deps: EngineDeps, options: EngineOptions): Jobs
 
   const { findProject = withDefaultBudgets } = deps;
   const runSessions = createSessionRunner(
-    { ...deps, failureLease, dependents, vault, queueCache, writer, metrics, findProject },
+    { ...deps, failureLease, dependents, vault, queueCache, writer, metrics },
     options,
     (id) => {
       workerId = id;

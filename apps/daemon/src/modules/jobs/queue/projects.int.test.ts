@@ -42,14 +42,15 @@ const hang: JobKind['run'] = async (_, run) => {
 
 type ReplicaOptions = Pick<Partial<JobKind>, 'run' | 'onSettled'> & {
   readonly budgets?: BudgetOverrides;
+  readonly concurrency?: number;
   readonly ttlSeconds?: number;
   readonly generation?: number;
 };
 
-/** Starts a replica with eight slots. `kill` stops it without releasing its jobs or its leases. */
+/** Starts a replica with eight slots by default. `kill` stops it without releasing its jobs or its leases. */
 const startReplica = (
   replica: string,
-  { run = hang, onSettled, budgets = {}, ttlSeconds = 60, generation = 1 }: ReplicaOptions = {},
+  { run = hang, onSettled, budgets = {}, concurrency = 8, ttlSeconds = 60, generation = 1 }: ReplicaOptions = {},
 ) => {
   const etcd = server.client;
   const shutdown = new AbortController();
@@ -60,7 +61,7 @@ const startReplica = (
   const findProject = (name: string) => ({ name, spec: { budgets } });
   const engine = createJobsEngine(
     { ...background, etcd, random: Math.random, events, findProject, generation },
-    { replica, concurrency: 8, ttlSeconds, kinds },
+    { replica, concurrency, ttlSeconds, kinds },
   );
   const jobs = createJobsService({ etcd, clock, engine, replica });
   const factory = createJobFactory({ engine, service: jobs, etcd, clock });
@@ -118,7 +119,7 @@ describe('job slots', () => {
   });
 
   it("rejects jobs beyond a project's budget, even in a burst, but still accepts a repeated request", async () => {
-    const replica = startReplica('n1', { budgets: { runningJobs: 1, waitingJobs: 3 } });
+    const replica = startReplica('n1', { concurrency: 2, budgets: { waitingJobs: 3 } });
     const job = inProject('vm.snapshot', 'noisy');
     const first = await replica.enqueue(job, { key: 'first' });
     await replica.waitFor(first, { phase: 'running' });
@@ -153,7 +154,7 @@ describe('a slow replica', () => {
 
 describe('an unfinished job in restored data', () => {
   it('is canceled without an attempt or an event, unless its kind continues', async () => {
-    const before = startReplica('n1', { budgets: { runningLongJobs: 1 } });
+    const before = startReplica('n1', { concurrency: 2 });
     const start = async (job: object): Promise<string> => {
       const id = await before.enqueue(job);
       await before.waitFor(id, { phase: 'running' });
@@ -304,15 +305,16 @@ describe('the task list', () => {
 
   it("lists running and queued jobs with their progress, but no application's job", async () => {
     const replica = startReplica('n1', {
-      budgets: { runningJobs: 1 },
+      concurrency: 2,
       run: (payload, run) => {
         run.progress({ percent: 40, message: 'copying' });
         return hang(payload, run);
       },
     });
+    const shop = await enqueueMany(replica, 2, inProject('vm.snapshot', 'shop'));
+    await expect.poll(() => replica.readPhases(shop), POLL).toContain('running');
     await replica.enqueue({ kind: 'http.request' });
     await replica.enqueue({ kind: 'http.request', queue: 'vms' });
-    const shop = await enqueueMany(replica, 2, inProject('vm.snapshot', 'shop'));
     const others = [
       await replica.enqueue(inProject('vm.backup', 'blog')),
       await replica.enqueue({ kind: 'vm.backup-prune' }),

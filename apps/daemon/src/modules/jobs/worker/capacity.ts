@@ -58,14 +58,11 @@ export const createCapacity = (concurrency: number, kinds: ReadonlyMap<string, P
     usedBy: (queue: string): number => byQueue.get(queue) ?? 0,
     capacityOfKind,
     /** Returns how many more jobs a project may start, in total and of one kind. Neither is negative. */
-    ofProject: (project: string, budget: number) => {
-      const used = byProject.get(project) ?? 0;
-      return {
-        share: Math.max(0, Math.min(budget - used, getShare(concurrency - heldByProjects, used))),
-        shareOfKind: (kind: string): number =>
-          getShare(capacityOfKind(kind), byProjectAndKind.get(`${project} ${kind}`) ?? 0),
-      };
-    },
+    ofProject: (project: string) => ({
+      share: getShare(concurrency - heldByProjects, byProject.get(project) ?? 0),
+      shareOfKind: (kind: string): number =>
+        getShare(capacityOfKind(kind), byProjectAndKind.get(`${project} ${kind}`) ?? 0),
+    }),
     /** Reserves capacity for `count` jobs. A negative count releases the reservation. */
     reserve: (job: JobType, count: number): void => {
       getPool(job.queue).active += count;

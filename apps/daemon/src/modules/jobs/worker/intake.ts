@@ -2,7 +2,6 @@
  * Feeds jobs to a built-in worker. The intake claims queued jobs, and lets the writer claim new jobs in the transaction
  * that creates them.
  */
-import { getBudget } from '@quorate/core/compute/budgets';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { hasReservedCapacity } from '@quorate/core/jobs/built-in-kinds';
 import { isLocalClass } from '@quorate/core/jobs/job-class';
@@ -31,7 +30,7 @@ type IntakeHooks = {
 
 /** Returns the job classes that a session may run, each with its free capacity. */
 const listRunnableClasses = (
-  { queueCache, capacities, findProject }: WorkerDeps,
+  { queueCache, capacities }: WorkerDeps,
   { replica, concurrency, isLong }: WorkerSession['options'],
   capacity: WorkerCapacity,
 ): PickOptions['classes'] =>
@@ -49,8 +48,7 @@ const listRunnableClasses = (
       isShared: record.replica === undefined,
     };
     if (project === undefined) return [jobClass];
-    const budget = getBudget(findProject(project), isLong ? 'runningLongJobs' : 'runningJobs');
-    return [{ ...jobClass, ...capacity.ofProject(project, budget) }];
+    return [{ ...jobClass, ...capacity.ofProject(project) }];
   });
 
 /**

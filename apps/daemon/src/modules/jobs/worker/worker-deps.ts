@@ -1,5 +1,4 @@
 /** The types that the parts of a built-in worker share. */
-import type { BudgetedProject } from '@quorate/core/compute/budgets';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import type { EventLog } from '../../../platform/events/event-log';
@@ -27,12 +26,10 @@ export type WorkerDeps = {
   readonly queueCache: QueueCache;
   readonly metrics: JobMetricsSink;
   readonly writer: Pick<Writer, 'setWorker' | 'wake'>;
-  readonly findProject: (name: string) => BudgetedProject;
   /** The capacity trackers of this replica's current sessions, which share the per-replica limits of queues. */
   readonly capacities: Set<WorkerCapacity>;
   /** The generation of the cluster's data. Without it, jobs get no generation and never become obsolete. */
   readonly generation?: number | undefined;
-  /** The budget of the job history. Without it, only the retention of queues evicts jobs. */
   readonly space?: JobSpace | undefined;
   /** Returns whether log lines of users' jobs fit in the database, and never rejects. By default, all lines fit. */
   readonly admitOutput?: ((bytes: number, signal: AbortSignal) => Promise<boolean>) | undefined;
