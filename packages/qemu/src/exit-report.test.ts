@@ -3,16 +3,20 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { FILES } from './arguments';
-import { describeExit, formatExitRecord } from './exit-report';
+import { explainExit, formatExitRecord } from './exit-report';
 
 it.each([
   { result: 'signal', hasLeaseExpired: true, aliveAtBytes: 0, reason: /killed because the HA lease/ },
   { result: 'signal', hasLeaseExpired: true, aliveAtBytes: null, reason: /probably because the HA lease/ },
   { result: 'signal', hasLeaseExpired: false, aliveAtBytes: 0, reason: /check the kernel log/ },
+  { result: 'oom-kill', hasLeaseExpired: false, aliveAtBytes: 0, reason: /out-of-memory killer/ },
   { result: 'oom-kill', hasLeaseExpired: true, aliveAtBytes: 0, reason: /killed by the kernel's out-of-memory/ },
 ])("explains a SIGKILL without the watchdog's marker as $reason", async ({ result, reason, ...run }) => {
   const dir = await mkdtemp(join(tmpdir(), 'quorate-exit-'));
   onTestFinished(() => rm(dir, { recursive: true }));
   await writeFile(join(dir, FILES.log), `${formatExitRecord('run', { result, code: 'killed', status: 'KILL' })}\n`);
-  expect(await describeExit(dir, { run: 'run', ...run })).toMatch(reason);
+  expect(await explainExit(dir, { run: 'run', ...run })).toEqual({
+    detail: expect.stringMatching(reason),
+    isHostFault: run.hasLeaseExpired || result === 'oom-kill',
+  });
 });

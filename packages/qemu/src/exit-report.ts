@@ -69,18 +69,32 @@ export const addQemuOutput = async (error: unknown, dir: string, fromByte: numbe
  * @param hasLeaseExpired - True if the run's HA deadline has passed. The agent and the feeder of the watchdog device
  *   then also kill QEMU and write no marker, and the watchdog may not have written its marker yet.
  */
-export const describeExit = async (
-  dir: string,
-  { run, aliveAtBytes, hasLeaseExpired = false }: EndedRun,
-): Promise<string> => {
-  const exit = await waitForExit(dir, run);
+export const describeExit = async (dir: string, run: EndedRun): Promise<string> => (await explainExit(dir, run)).detail;
+
+/** Like `describeExit`. `isHostFault` is true if QEMU was killed for its HA lease or for a lack of memory. */
+export const explainExit = async (dir: string, ended: EndedRun) => {
+  const exit = await waitForExit(dir, ended.run);
   const tail = await readLines(dir, 0);
+  const hostFault = findHostFault(ended, { exit, tail });
+  return {
+    detail: hostFault ?? (await describeOwnExit(dir, ended, { exit, tail })),
+    isHostFault: hostFault !== null || ended.hasLeaseExpired === true,
+  };
+};
+
+type ExitEvidence = { readonly exit: Exit | null; readonly tail: readonly string[] };
+
+const findHostFault = ({ aliveAtBytes, hasLeaseExpired }: EndedRun, { exit, tail }: ExitEvidence): string | null => {
   if (tail.includes(WATCHDOG_KILL_MARKER)) return LEASE_EXPIRED;
   if (exit?.result === 'oom-kill') return "QEMU was killed by the kernel's out-of-memory killer.";
   if (hasLeaseExpired && aliveAtBytes !== null && (exit === null || exit.status === 'KILL')) return LEASE_EXPIRED;
   // The process may have been killed long before its deadline, because the agent was not running.
   if (hasLeaseExpired && exit?.status === 'KILL')
     return 'QEMU was killed by SIGKILL, probably because the HA lease of the VM was not renewed in time.';
+  return null;
+};
+
+const describeOwnExit = async (dir: string, { aliveAtBytes }: EndedRun, { exit, tail }: ExitEvidence) => {
   // SIGKILL gives QEMU no chance to write anything.
   if (exit?.status === 'KILL')
     return 'QEMU was killed by SIGKILL. If it was not killed manually, check the kernel log of the node for the out-of-memory killer.';

@@ -45,6 +45,7 @@ const SAVING_STATES = ['running', 'paused', 'finish-migrate', 'postmigrate'];
 export type ObservedState = {
   readonly state: ProcessState;
   readonly detail?: string | null;
+  readonly isHostFault?: boolean;
   readonly needsReport?: boolean;
 };
 

@@ -1,7 +1,7 @@
 /**
  * Delays the start of an HA VM until the file server has released its disks. An NFS 4 server keeps a failed node's
  * locks and delegations until that node's NFS lease expires (RFC 8881, section 8.4.1), which usually takes longer than
- * the VM's own lease. A start that failed instead of waiting would count toward the restart limit.
+ * the VM's own lease. A start that failed instead of waiting would be retried only after a delay.
  */
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -9,7 +9,7 @@ import type { DiskTool } from '@quorate/qemu/disk-tool';
 import type { CallContext } from '../context';
 import type { VmContext } from './deps';
 
-/** Starts that each wait this long never reach `RESTART_LIMIT`, so failover also outlasts a longer NFS lease. */
+/** Failover repeats a failed start, so it also outlasts a longer NFS lease. */
 const MAX_WAIT_MINUTES = 3;
 const RETRY_MS = 1_000;
 /** A delegation makes the check block instead of fail, so the wait is reported by a timer. */

@@ -91,7 +91,7 @@ const powerOff = async (vm: ManagedVm, activeRun: ActiveRun, pool: string): Prom
   vm.interrupt(reason);
   // A killed process may be unable to exit until the storage returns. Its guest no longer runs.
   await vm
-    .terminate({ state: 'crashed', detail: `the VM ${reason}`, needsReport: true })
+    .terminate({ state: 'crashed', detail: `the VM ${reason}`, isHostFault: true, needsReport: true })
     .catch(() => vm.handleExit(activeRun));
 };
 

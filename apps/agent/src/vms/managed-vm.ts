@@ -10,7 +10,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { createMutex } from '@quorate/kit/mutex';
 import { FILES } from '@quorate/qemu/arguments';
-import { describeExit, logSize } from '@quorate/qemu/exit-report';
+import { explainExit, logSize } from '@quorate/qemu/exit-report';
 import {
   connectMonitor,
   isAlive,
@@ -90,6 +90,7 @@ export class ManagedVm {
       since,
       pid: this.activeRun?.process.pid ?? null,
       detail: reportedState === state || (migration !== null && state === 'crashed') ? detail : null,
+      ...(this.record.isHostFault && { isHostFault: true }),
       ...compareWithRun(this.activeRun, spec, this.context),
       change: this.record.change,
       guestAgent: this.activeRun?.guestAgent?.getReport(),
@@ -201,8 +202,8 @@ export class ManagedVm {
   }
 
   /** Returns the record fields for a state that starts now. */
-  stateFields({ state, detail = null, needsReport = false }: ObservedState) {
-    return { state, detail, needsReport, since: new Date(this.context.clock.now()).toISOString() };
+  stateFields({ state, detail = null, isHostFault, needsReport = false }: ObservedState) {
+    return { state, detail, isHostFault, needsReport, since: new Date(this.context.clock.now()).toISOString() };
   }
 
   /** Records a new state, and reports it to a replica if `needsReport` is set. */
@@ -391,8 +392,8 @@ export class ManagedVm {
   /** Returns the `crashed` state, with the reason, for a process that exited unexpectedly. */
   async describeCrash(run: string, aliveAtBytes: number | null): Promise<ObservedState> {
     const hasLeaseExpired = this.context.claims?.hasExpired?.(this.record.spec.id, run);
-    const detail = await describeExit(this.dir, { run, aliveAtBytes, hasLeaseExpired });
-    return { state: 'crashed', detail, needsReport: true };
+    const exit = await explainExit(this.dir, { run, aliveAtBytes, hasLeaseExpired });
+    return { state: 'crashed', ...exit, needsReport: true };
   }
 
   /**

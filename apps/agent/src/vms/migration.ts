@@ -239,6 +239,7 @@ const keepOnThisNode = async (
     failure = error;
     return vm.setState({
       state: 'crashed',
+      isHostFault: true,
       detail: `the VM failed to start after the migration: ${errorChain(error)[0]}`,
       needsReport: true,
     });

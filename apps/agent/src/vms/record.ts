@@ -61,6 +61,7 @@ export const RecordSchema = z.object({
   state: z.enum(PROCESS_STATES),
   since: z.string(),
   detail: z.string().nullable(),
+  isHostFault: z.boolean().optional(),
   /** True if the state still has to be reported to a replica. */
   needsReport: z.boolean(),
   /**

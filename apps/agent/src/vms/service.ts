@@ -28,7 +28,7 @@ import { findPoolOutage, guardVmCalls, requireResponsivePools, startLostPoolFail
 import { ManagedVm } from './managed-vm';
 import { pollMigrationVerdict, registerMigrationCalls, settleMigration } from './migration';
 import { registerTransferCalls } from './migration-transfer';
-import { restartAfterPanic } from './panic';
+import { restartAfterPanic, startHaRetries } from './panic';
 import { interruptForForcedStop, pause, reset, resume, start, stop } from './power';
 import { reattach } from './reattach';
 import { openRecordStore } from './record';
@@ -136,6 +136,7 @@ export const startVmService = async (agent: ServiceContext, deps: VmDeps): Promi
   wakeRestarts = startRestartLoop(context, table.list);
   wakeShutdown = startShutdownBeforeFencing(context, table);
   startLostPoolFailover(context, table);
+  startHaRetries(context, table);
   const guarded = { ...agent, handle: guardVmCalls(agent, table) };
   registerChangeCalls(guarded, table);
   registerReadCalls(agent, table);

@@ -32,10 +32,21 @@ describe('decideRestart', () => {
     ],
     ['19 s after its second restart', { restartsMs: [0, 981_000] }, 'wait'],
     ['20 s after its second restart', { restartsMs: [0, 980_000] }, 'start'],
-    ['after five restarts', { restartsMs: [1, 2, 3, 4, 5] }, 'give-up'],
+    ['79 s after its sixth restart', { restartsMs: [1, 2, 3, 4, 5, 921_000] }, 'wait'],
+    ['80 s after its sixth restart', { restartsMs: [1, 2, 3, 4, 5, 920_000], crashes: 5 }, 'start'],
+    ['that was restarted while the clock was ahead', { restartsMs: [1_500_000] }, 'start'],
+    ['after its sixth crash', { restartsMs: [1, 2, 3, 4, 5], crashes: 6 }, 'give-up'],
   ])('decides for a VM %s', (_, overrides, decision) => {
     expect(
-      decideRestart({ task: null, state: 'lost', hasDisks: false, restartsMs: [], nowMs: 1_000_000, ...overrides }),
+      decideRestart({
+        task: null,
+        state: 'lost',
+        hasDisks: false,
+        restartsMs: [],
+        crashes: 0,
+        nowMs: 1_000_000,
+        ...overrides,
+      }),
     ).toBe(decision);
   });
 });

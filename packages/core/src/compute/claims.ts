@@ -66,13 +66,18 @@ export const claimTimes = (ttlSeconds: number): { readonly holdsMs: number; read
   return { holdsMs: ttlSeconds * 1_000 - Math.max(2_000, sixthMs), renewEveryMs: sixthMs };
 };
 
-/** The limit on automatic restarts: at most `maxRestarts` restarts of a VM within `withinMs`. */
+/** A VM is restarted after at most `maxRestarts` of its own crashes within `withinMs`. Other failures have no limit. */
 export const RESTART_LIMIT = { maxRestarts: 5, withinMs: 600_000 } as const;
 /**
- * The delay before a restart is this value times 1, 4, 9 and 16. In total, that is longer than a file server keeps the
- * locks of a dead client.
+ * The delay before a restart is this value times 1, 4, 9, and from then on 16. In total, that is longer than a file
+ * server keeps the locks of a dead client.
  */
 const RESTART_DELAY_MS = 5_000;
+const MAX_DELAY_FACTOR = 16;
+
+/** Returns the times within `RESTART_LIMIT.withinMs` of `nowMs`. Times far in the future come from a wrong clock. */
+export const listRecentRestarts = (timesMs: readonly number[] | undefined, nowMs: number): number[] =>
+  (timesMs ?? []).filter((atMs) => Math.abs(nowMs - atMs) < RESTART_LIMIT.withinMs);
 
 /** The state of an HA VM that should be running but has no claim. */
 export type UnclaimedVm = {
@@ -89,6 +94,8 @@ export type UnclaimedVm = {
    * The times of the automatic restarts within the last `RESTART_LIMIT.withinMs`, in Unix milliseconds, oldest first.
    */
   readonly restartsMs: readonly number[];
+  /** The number of the VM's own crashes in that time, including the current failure if it is one. */
+  readonly crashes: number;
   readonly nowMs: number;
 };
 
@@ -98,7 +105,7 @@ export type UnclaimedVm = {
  * - `leave`: do nothing until the VM's record changes.
  * - `wait`: check again later.
  * - `drop`: keep the VM stopped, because the guest powered off.
- * - `give-up`: keep the VM stopped, because it has reached the restart limit.
+ * - `give-up`: keep the VM stopped, because its own crashes have exceeded the restart limit.
  * - `start`: restart the VM.
  */
 export const decideRestart = ({
@@ -106,6 +113,7 @@ export const decideRestart = ({
   state,
   hasDisks,
   restartsMs,
+  crashes,
   nowMs,
 }: UnclaimedVm): 'leave' | 'wait' | 'drop' | 'give-up' | 'start' => {
   const isCreating = task !== null && hasTaskTrait(task.kind, 'createsVm');
@@ -116,6 +124,7 @@ export const decideRestart = ({
   if (task?.job === 'alive' && (state !== 'lost' || hasTaskTrait(task.kind, 'delaysFailover'))) return 'wait';
   if (state === 'powered-off') return 'drop';
   if (state === 'silent' || (state !== 'lost' && state !== 'absent' && hasProcess(state))) return 'wait';
-  if (restartsMs.length >= RESTART_LIMIT.maxRestarts) return 'give-up';
-  return nowMs < (restartsMs.at(-1) ?? 0) + RESTART_DELAY_MS * restartsMs.length ** 2 ? 'wait' : 'start';
+  if (crashes > RESTART_LIMIT.maxRestarts) return 'give-up';
+  const delayMs = RESTART_DELAY_MS * Math.min(restartsMs.length ** 2, MAX_DELAY_FACTOR);
+  return Math.abs(nowMs - (restartsMs.at(-1) ?? 0)) < delayMs ? 'wait' : 'start';
 };

@@ -401,6 +401,8 @@ export const VmStatusSchema = z.object({
   pid: z.number().int().nullable(),
   /** An explanation of the state for users, such as the pool that is full or QEMU's last line of output. */
   detail: z.string().nullable(),
+  /** True if the state is `crashed` because of the host, its storage or its HA lease, and not because of the VM. */
+  isHostFault: z.boolean().optional(),
   /** True if the spec has changed since the process started. The changes take effect after a stop and a start. */
   isRestartNeeded: z.boolean(),
   /** Present while `isRestartNeeded` is true. */

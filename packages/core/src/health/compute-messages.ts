@@ -193,9 +193,10 @@ export const computeMessages = {
   VM_HA_RESTART_FAILED: (vms) => ({
     severity: 'critical',
     title: `High availability cannot restart ${vms.length === 1 ? `VM ${vms[0]?.vm}` : `${vms.length} VMs`}.`,
-    impact: 'An HA VM is down, because no node can run it, it failed after every restart, or a revert was interrupted.',
+    impact:
+      'An HA VM is down, because no node can run it, its starts fail, it keeps crashing, or a revert was interrupted.',
     evidence: describeFirst(vms, ({ vm, reason }) => `${vm}: ${shorten(reason)}`),
-    remedy: `If no node can run the VM, repair or add a node, or stop other VMs. The VM then starts automatically. Otherwise, fix the cause that "quorate vm show ${toVmArgument(vms)}" reports, and run "quorate vm start ${toVmArgument(vms)}".`,
+    remedy: `If no node can run the VM, repair or add a node, or stop other VMs. Otherwise, fix the cause that "quorate vm show ${toVmArgument(vms)}" reports. The VM then starts automatically. After repeated crashes or an interrupted revert, run "quorate vm start ${toVmArgument(vms)}".`,
     subject: null,
   }),
   VM_HA_CAPACITY_LOW: (nodes) => ({

@@ -1,6 +1,6 @@
 /** Decides whether a VM has an outage now, which a prediction of future failures does not show. */
 import type { OutageReason } from '../api/safety';
-import { RESTART_LIMIT } from '../compute/claims';
+import { listRecentRestarts } from '../compute/claims';
 import type { VmState } from '../compute/vm';
 
 type OutageFacts = {
@@ -17,13 +17,13 @@ type OutageFacts = {
 
 /** Returns why a VM is not running normally, or null if it is, was stopped on purpose or is being created. */
 export const findOutage = (facts: OutageFacts, nowMs: number): OutageReason | null => {
-  const { isRunning, state, isNodeAlive, isGivenUp, restartsMs = [] } = facts;
+  const { isRunning, state, isNodeAlive, isGivenUp, restartsMs } = facts;
   if (!isRunning) {
     if (isGivenUp) return 'given-up';
     // A VM without HA is recorded as stopped after it has crashed.
     return state === 'crashed' || state === 'missing' ? state : null;
   }
   if (!isNodeAlive) return 'host-down';
-  if (restartsMs.filter((atMs) => nowMs - atMs < RESTART_LIMIT.withinMs).length > 1) return 'restart-loop';
+  if (listRecentRestarts(restartsMs, nowMs).length > 1) return 'restart-loop';
   return state === 'running' || state === 'migrating' || state === 'creating' ? null : state;
 };

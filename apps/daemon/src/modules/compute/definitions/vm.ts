@@ -173,6 +173,8 @@ export const VmRecordSchema = z.object({
   lastMigration: z.object({ attempt: z.string(), report: MigrationReportSchema }).optional(),
   /** For an HA VM, the times of recent automatic restarts, in Unix milliseconds, oldest first. */
   restartsMs: z.array(z.number()).optional(),
+  /** The restarts that followed a crash of the VM itself. Only those that are also in `restartsMs` count. */
+  crashesMs: z.array(z.number()).optional(),
   /** For an HA VM, the latest attempt to start it after a cluster shutdown, which does not count as a restart. */
   powerOn: z.object({ shutdownId: z.string(), atMs: z.number() }).optional(),
   /** True if the VM should be running, no node can take it, and an event has reported this. */

@@ -393,7 +393,7 @@ describe('failover', () => {
     isRepositoryUp = true;
     await untilRestartedOn('n2', spec);
     expect([...servedNodes]).toEqual(['n2']);
-    // The failed starts belong to one restart, so they do not count toward the restart limit.
+    // The failed starts belong to one restart.
     expect((await readRecord(spec))?.restartsMs).toHaveLength(1);
   });
 
@@ -550,8 +550,53 @@ describe('failover', () => {
     ]);
   });
 
+  const atCrashLimit = () => {
+    const restartsMs = Array.from({ length: RESTART_LIMIT.maxRestarts }, (_, index) => Date.now() - 100_000 + index);
+    return { restartsMs, crashesMs: restartsMs };
+  };
+
+  it.each([
+    ['the loss of its node', false, { state: 'running' }],
+    ['a reboot of its node', true, { state: 'stopped' }],
+    ['it was fenced', true, { state: 'crashed', isHostFault: true }],
+  ] as const)('restarts a VM at the restart limit after %s', async (_, isAlive, status) => {
+    const { spec } = await runVm({}, atCrashLimit());
+    n1.vms.set(spec.id, { spec, fence: '1', ...status });
+    n1.isAlive = isAlive;
+    await expireLease(spec);
+    await untilRestartedOn('n2', spec);
+  });
+
+  it('reports failing starts, and retries them beyond the restart limit', async () => {
+    n2.memoryBytes = 2 ** 29;
+    n1.registerHandlers = ({ handle }) =>
+      handle(vmCalls.start, async () => {
+        throw new AppError('QEMU_FAILED', { message: 'the storage is broken' });
+      });
+    const { restartsMs } = atCrashLimit();
+    const { spec, replica } = await runVm({}, { restartsMs, crashesMs: restartsMs.slice(1) });
+    n1.vms.set(spec.id, { spec, fence: '1', state: 'crashed' });
+    await expireLease(spec);
+    await expect
+      .poll(() => readScheduled(spec), POLL_OPTIONS)
+      .toMatchObject({ reason: 'StartFailing', message: expect.stringContaining('the storage is broken') });
+    n2.memoryBytes = 2 ** 32;
+    replica.skipTime(80_000);
+    await untilRestartedOn('n2', spec);
+    expect((await readRecord(spec))?.crashesMs).toHaveLength(RESTART_LIMIT.maxRestarts);
+    await expect.poll(() => readScheduled(spec), POLL_OPTIONS).toBeUndefined();
+  });
+
+  it('restarts a VM that version 0.5.0 has given up on', async () => {
+    const task = { jobId: 'gone', kind: 'vm.start', isDone: true, requestId: '', generation: 1 };
+    const spec = await recordVm({ desired: 'stopped', givenUpReason: 'RestartLimitReached', task });
+    n1.isAlive = false;
+    startReplica(server.client, { nodes });
+    await untilRestartedOn('n2', spec);
+  });
+
   it.each(['start', 'stop'] as const)('gives up on a VM that keeps crashing, until a user runs %s', async (action) => {
-    const { spec, replica } = await runVm({}, { restartsMs: Array(RESTART_LIMIT.maxRestarts).fill(Date.now()) });
+    const { spec, replica } = await runVm({}, atCrashLimit());
     n1.vms.set(spec.id, { spec, fence: '1', state: 'crashed' });
     await expireLease(spec);
     await expect.poll(() => readRecord(spec), POLL_OPTIONS).toMatchObject({ desired: 'stopped', task: null });

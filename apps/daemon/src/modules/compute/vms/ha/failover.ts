@@ -5,7 +5,7 @@
  */
 
 import type { Job } from '@quorate/core/api/jobs';
-import { decideRestart, RESTART_LIMIT, type UnclaimedVm } from '@quorate/core/compute/claims';
+import { decideRestart, listRecentRestarts, type UnclaimedVm } from '@quorate/core/compute/claims';
 import type { NodeInfo } from '@quorate/core/compute/node';
 import { createStartBarrier, sortInTurns } from '@quorate/core/compute/start-order';
 import { hasTaskTrait } from '@quorate/core/compute/task-kinds';
@@ -31,10 +31,12 @@ import { type Restart, restartVms, updateUnclaimedVm } from './restart-vms';
 import {
   GIVEN_UP_TEXTS,
   needsClaim,
+  reportFailingStart,
   reportFencedVms,
   reportStrandedVms,
   startUnclaimedVmTracker,
   type UnclaimedVms,
+  wasGivenUpWithoutCrashes,
 } from './unclaimed-vms';
 
 const SHORT_DELAY_MS = 300;
@@ -77,6 +79,8 @@ type NodeView = {
   /** Returns when the node's lease expired, in Unix milliseconds, or undefined if the node is alive or unknown. */
   readonly getLostAtMs: (node: string) => number | undefined;
   readonly fetchState: (record: VmRecord) => Promise<UnclaimedVm['state']>;
+  /** Returns true if `fetchState` has found a crash of the VM itself since its latest start. */
+  readonly hasCrashed: (record: VmRecord) => Promise<boolean>;
 };
 
 /** Starts the failover loop and the watch that wakes it. Both run until the replica stops. */
@@ -138,6 +142,7 @@ const checkUnclaimedVms = async (
   for (const vm of expiring) holdLaterVms(vm);
   const check = async (vm: VmResource): Promise<CheckResult> => {
     if (isSuspended(vm)) return { nextCheckMs: LONG_DELAY_MS };
+    if (wasGivenUpWithoutCrashes(vm.value)) return resumeFailover(deps, vm, signal);
     const waitMs = (retryAtMs.get(vm) ?? 0) - deps.clock.monotonic();
     if (waitMs > 0) return { nextCheckMs: waitMs };
     return checkVm(deps, { stored: vm, view, confirming, shutdownId: powerOn?.id }, signal);
@@ -202,6 +207,12 @@ const createNodeView = (deps: VmsDeps, nodes: readonly NodeInfo[], signal: Abort
       const statuses = (await query).get(node);
       return statuses === undefined ? 'silent' : (statuses.get(spec.id)?.state ?? 'absent');
     },
+    hasCrashed: async ({ node, spec, task }) => {
+      // After a failed start, the node can still report an earlier crash.
+      if (task?.kind === 'vm.start' && !task.isDone) return false;
+      const status = (await queries.get(node))?.get(node)?.get(spec.id);
+      return status?.state === 'crashed' && !status.isHostFault;
+    },
   };
 };
 
@@ -223,6 +234,7 @@ const checkVm = async (deps: VmsDeps, check: VmCheck, signal: AbortSignal): Prom
   const { value: record } = stored;
   if (isLeftToChange(deps, record, view)) return { nextCheckMs: SHORT_DELAY_MS };
   const job = await getPendingJob(deps, record, signal);
+  await reportFailingStart(deps, { vm: stored, job }, signal);
   if (isWaitingTask(deps, job) && (await isDownOnLiveNode(record, view))) {
     await cancelWaitingTask(deps, job, signal);
     return { nextCheckMs: SHORT_DELAY_MS };
@@ -234,7 +246,8 @@ const checkVm = async (deps: VmsDeps, check: VmCheck, signal: AbortSignal): Prom
   };
   const nowMs = deps.clock.now();
   // Later VMs wait only for a restart, and for at most one lease period.
-  const isRestarting = task?.kind === 'vm.start' && nowMs - (record.restartsMs?.at(-1) ?? 0) < deps.config.node.lease;
+  const isRestarting =
+    task?.kind === 'vm.start' && Math.abs(nowMs - (record.restartsMs?.at(-1) ?? 0)) < deps.config.node.lease;
   // The decision would be to wait, so the node does not have to be queried.
   if (view.isAlive(record.node) && task?.job === 'alive')
     return { nextCheckMs: SHORT_DELAY_MS, blocksLaterVms: isRestarting };
@@ -242,8 +255,15 @@ const checkVm = async (deps: VmsDeps, check: VmCheck, signal: AbortSignal): Prom
   const hasDisks = !(await isCreatingDisks(deps, record, signal));
   const powerOn = planPowerOn(check, state, nowMs);
   if (powerOn === 'wait') return { nextCheckMs: LONG_DELAY_MS };
-  const { earlier, restartsMs } = countRestarts(record, { powerOn, nowMs });
-  const decision = decideRestart({ task, state, hasDisks, restartsMs: earlier, nowMs });
+  const { earlier, ...counts } = countRestarts(record, { powerOn, nowMs, hasCrashed: await view.hasCrashed(record) });
+  const decision = decideRestart({
+    task,
+    state,
+    hasDisks,
+    restartsMs: earlier,
+    crashes: counts.crashesMs.length,
+    nowMs,
+  });
   if (decision === 'leave') return { nextCheckMs: IDLE_DELAY_MS };
   if (decision === 'wait') return { nextCheckMs: SHORT_DELAY_MS };
   // A start would define a VM that was deleted after the cluster backup, which would then look crashed, not missing.
@@ -254,16 +274,26 @@ const checkVm = async (deps: VmsDeps, check: VmCheck, signal: AbortSignal): Prom
   const committedJob = openTask?.isCommitted ? job : null;
   if (decision === 'start' && !isInterruptedRevert(deps, committedJob, view.getLostAtMs(record.node))) {
     const interrupted = openTask === null ? undefined : findInterruptedTask(openTask, job);
-    return { nextCheckMs: LONG_DELAY_MS, restart: { stored, state, restartsMs, interrupted, powerOn } };
+    return { nextCheckMs: LONG_DELAY_MS, restart: { stored, state, ...counts, interrupted, powerOn } };
   }
   return leaveStopped(deps, { stored, givenUpReason: GIVEN_UP_REASONS[decision] }, signal);
 };
 
-/** Returns the restarts that count toward the limit, before and after the next start. A power-on resets the count. */
-const countRestarts = (record: VmRecord, { powerOn, nowMs }: Pick<Restart, 'powerOn'> & { readonly nowMs: number }) => {
-  if (powerOn !== undefined) return { earlier: [], restartsMs: [] };
-  const earlier = (record.restartsMs ?? []).filter((atMs) => nowMs - atMs < RESTART_LIMIT.withinMs);
-  return { earlier, restartsMs: [...earlier, nowMs] };
+/** Returns the recent restarts before and after the next start, and the crashes among them. A power-on resets both. */
+const countRestarts = (
+  record: VmRecord,
+  { powerOn, nowMs, hasCrashed }: Pick<Restart, 'powerOn'> & { readonly nowMs: number; readonly hasCrashed: boolean },
+) => {
+  if (powerOn !== undefined) return { earlier: [], restartsMs: [], crashesMs: [] };
+  const earlier = listRecentRestarts(record.restartsMs, nowMs);
+  const crashesMs = earlier.filter((atMs) => record.crashesMs?.includes(atMs));
+  return { earlier, restartsMs: [...earlier, nowMs], crashesMs: hasCrashed ? [...crashesMs, nowMs] : crashesMs };
+};
+
+const resumeFailover = async (deps: VmsDeps, stored: VmResource, signal: AbortSignal): Promise<CheckResult> => {
+  const change: Partial<VmRecord> = { desired: 'running', restartsMs: [], givenUpReason: undefined };
+  await updateUnclaimedVm(deps, { stored, change, failure: null }, signal);
+  return { nextCheckMs: SHORT_DELAY_MS };
 };
 
 /** The first start after a cluster shutdown is not a restart, and neither is the repetition of a failed start. */

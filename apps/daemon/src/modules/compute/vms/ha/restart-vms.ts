@@ -27,6 +27,7 @@ export type Restart = {
   readonly stored: StoredVm;
   readonly state: UnclaimedVm['state'];
   readonly restartsMs: number[];
+  readonly crashesMs: number[];
   /** Set if the VM starts after a cluster shutdown. */
   readonly powerOn?: VmRecord['powerOn'];
   /** The task that gets the VM back after the restart. */
@@ -159,7 +160,7 @@ const planRestarts = async (
   };
   for (const restart of restarts) {
     for (const vm of restart.listAhead?.() ?? []) if (!reserved.has(vm)) await reserve(vm);
-    const { stored, restartsMs, powerOn } = restart;
+    const { stored, restartsMs, crashesMs, powerOn } = restart;
     const current = withNetworks(stored.value, networks);
     const { spec, node: previousNode } = current;
     const request = getRestartRequirements(spec);
@@ -176,6 +177,7 @@ const planRestarts = async (
       const record = {
         ...withFailoverNode(current, node),
         restartsMs,
+        crashesMs,
         powerOn: powerOn ?? stored.value.powerOn,
         isStranded: false,
         givenUpReason: undefined,

@@ -2,23 +2,29 @@
  * Tracks the HA VMs that should be running but have no claim, so that the failover loop never scans all VMs. This file
  * also maintains their `Scheduled` condition, and their state while their node is lost.
  */
+
+import type { Job } from '@quorate/core/api/jobs';
 import { RESTART_LIMIT } from '@quorate/core/compute/claims';
-import { hasProcess } from '@quorate/core/compute/vm';
+import { hasProcess, MAX_CHANGE_ERROR_LENGTH } from '@quorate/core/compute/vm';
 import { type Condition, withCondition } from '@quorate/core/resources/metadata';
 import { runLoop } from '@quorate/kit/loop';
 import { startReconciler } from '../../../../platform/resources/reconciler';
 import type { VmRecord, VmResource } from '../../definitions/vm';
 import type { VmsDeps } from '../state/deps';
 import { toStoppedStatus } from '../state/status';
+import { isJobActive } from '../state/tasks';
 
 const WATCH_BACKOFF = { baseMs: 300, maxMs: 3_000 };
 const SCHEDULED = 'Scheduled';
 const NO_SUITABLE_NODE = 'NoSuitableNode';
+const START_FAILING = 'StartFailing';
+/** The attempts of about half a minute. A start often has to wait for a shorter time. */
+const REPORT_AFTER_ATTEMPTS = 8;
 const FENCED_DETAIL = "the VM's HA lease has expired";
 
 /** Completes the sentence "VM NAME ..." for each reason why failover leaves a VM stopped. */
 export const GIVEN_UP_TEXTS = {
-  RestartLimitReached: `was restarted ${RESTART_LIMIT.maxRestarts} times within 10 minutes and will not be restarted again automatically`,
+  RestartLimitReached: `crashed ${RESTART_LIMIT.maxRestarts + 1} times within 10 minutes and will not be restarted again automatically`,
   RevertInterrupted:
     'was not restarted, because its node failed during a snapshot revert; start the VM and repeat the revert',
 };
@@ -30,6 +36,15 @@ const getGivenUpReason = ({ spec, desired, givenUpReason }: VmRecord): VmRecord[
 /** Returns true if the failover loop is responsible for keeping the VM running. */
 export const needsClaim = ({ spec, desired, lost }: VmRecord): boolean =>
   spec.ha && desired === 'running' && lost === undefined;
+
+/**
+ * Returns true if version 0.5.0, which counted every failure toward the restart limit, has left the VM stopped, and no
+ * other job has changed the VM since.
+ */
+export const wasGivenUpWithoutCrashes = (record: VmRecord): boolean =>
+  getGivenUpReason(record) === 'RestartLimitReached' &&
+  record.crashesMs === undefined &&
+  record.task?.kind === 'vm.start';
 
 /**
  * Starts tracking, and calls `onChange` whenever an unclaimed VM appears, changes or disappears. The tracker can lag
@@ -50,7 +65,8 @@ export const startUnclaimedVmTracker = (deps: VmsDeps, onChange: () => void) => 
     if (claimedIds === null) return;
     const vm = store.cache.get(name);
     const wasUnclaimed = unclaimedNames.delete(name);
-    if (vm !== undefined && needsClaim(vm.value) && !claimedIds.has(vm.value.spec.id)) unclaimedNames.add(name);
+    const shouldRun = vm !== undefined && (needsClaim(vm.value) || wasGivenUpWithoutCrashes(vm.value));
+    if (shouldRun && !claimedIds.has(vm.value.spec.id)) unclaimedNames.add(name);
     if (wasUnclaimed || unclaimedNames.has(name)) onChange();
     const { conditions } = store.cache.status(name);
     if (vm !== undefined && getConditions(conditions, vm) !== conditions) reconcileConditions(name);
@@ -91,6 +107,21 @@ export const reportStrandedVms = (deps: VmsDeps, messages: ReadonlyMap<string, s
     ];
   });
   return updateConditions(deps, new Map(updates), signal);
+};
+
+/** Sets `Scheduled` to false if `job` is a start of the VM that has failed or keeps failing. */
+export const reportFailingStart = async (
+  deps: VmsDeps,
+  { vm, job }: { readonly vm: VmResource; readonly job: Job | null },
+  signal: AbortSignal,
+): Promise<void> => {
+  if (job?.kind !== 'vm.start' || !job.error || vm.value.isStranded) return;
+  if (isJobActive(job) && job.attempts < REPORT_AFTER_ATTEMPTS) return;
+  const message = `HA keeps trying to start the VM. The last attempt on node ${vm.value.node} failed: ${job.error.message.slice(0, MAX_CHANGE_ERROR_LENGTH)}`;
+  if (deps.store.cache.status(vm.name).conditions.some((condition) => condition.message === message)) return;
+  const condition = { type: SCHEDULED, status: 'false', reason: START_FAILING, message } as const;
+  const update: ConditionsUpdate = (conditions) => withCondition(conditions, condition, deps.clock.now());
+  await updateConditions(deps, new Map([[vm.name, update]]), signal);
 };
 
 /**
@@ -152,6 +183,7 @@ const planConditions = (
     const message = `VM ${vm.name} ${GIVEN_UP_TEXTS[givenUpReason]}`;
     return withCondition(conditions, { type: SCHEDULED, status: 'false', reason: givenUpReason, message }, nowMs);
   }
-  const isOutdated = reason !== undefined && !(reason === NO_SUITABLE_NODE && vm.value.isStranded && isUnclaimed);
+  const isWaiting = reason === START_FAILING || (reason === NO_SUITABLE_NODE && vm.value.isStranded);
+  const isOutdated = reason !== undefined && !(isWaiting && isUnclaimed);
   return isOutdated ? conditions.filter(({ type }) => type !== SCHEDULED) : conditions;
 };

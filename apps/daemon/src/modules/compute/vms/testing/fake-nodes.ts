@@ -50,6 +50,7 @@ type FakeVm = {
   readonly fence: string;
   state: ProcessState;
   isBooting?: boolean;
+  isHostFault?: boolean;
   change?: ChangeResult;
   signed?: SignedVm | undefined;
 };
@@ -300,7 +301,8 @@ const linkNode = (node: FakeNode, replica: ReturnType<typeof createLinks>) => {
   const requireAlive = (): void => {
     if (!node.isAlive) throw new AppError('NODE_UNREACHABLE', { message: `${node.name} is down` });
   };
-  const toStatus = ({ spec, state, change, isBooting }: FakeVm) => ({
+  const toStatus = ({ spec, state, change, isBooting, isHostFault }: FakeVm) => ({
+    ...(isHostFault && { isHostFault }),
     ...(isBooting && { isBooting }),
     id: spec.id,
     change,
