@@ -8,6 +8,7 @@ import { basename, join } from 'node:path';
 import { getSegmentFolder, parseSegmentName } from '@quorate/core/backup/continuous';
 import type { Manifest } from '@quorate/core/backup/manifest';
 import { getLineageFolder } from '@quorate/core/backup/off-site-location';
+import { getSnapshotPosition, sortNewestFirst } from '@quorate/core/backup/order';
 import { manifestFileName } from '@quorate/core/backup/snapshot-name';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { maxRevision } from '@quorate/core/restore/revision-bump';
@@ -150,15 +151,17 @@ const isKeyMismatch = (error: unknown): boolean =>
  * @throws AppError `CONFLICT` if the choice is ambiguous.
  */
 export const requireUnambiguousLatest = (
-  candidates: readonly (Pick<Candidate, 'name' | 'generation'> & { readonly manifest: Pick<Manifest, 'takenAtMs'> })[],
+  candidates: readonly (Pick<Candidate, 'folder' | 'name' | 'generation'> & {
+    readonly manifest: Pick<Manifest, 'takenAtMs'>;
+  })[],
 ): void => {
   const [highestGeneration] = candidates;
   const [newest] = candidates.toSorted((a, b) => b.manifest.takenAtMs - a.manifest.takenAtMs);
-  if (highestGeneration === undefined || newest === undefined || newest.generation === highestGeneration.generation)
-    return;
+  if (highestGeneration === undefined || newest === undefined) return;
+  if (newest.generation === highestGeneration.generation && newest.folder === highestGeneration.folder) return;
   throw new AppError('CONFLICT', {
-    message: `cannot determine which backup to restore: ${newest.name} (generation ${newest.generation}) is the latest, but the older ${highestGeneration.name} has a higher generation (${highestGeneration.generation})`,
-    hint: 'Choose a backup with --from.',
+    message: `cannot determine which backup to restore: ${newest.name} (generation ${newest.generation}) has the latest date, but ${highestGeneration.name} (generation ${highestGeneration.generation}) has a higher generation or revision`,
+    hint: 'Either a clone of the cluster has written backups, or a clock was wrong. Choose a backup with --from.',
   });
 };
 
@@ -167,11 +170,10 @@ export const requireUnambiguousLatest = (
  * generation and revision of any snapshot or segment in the bucket.
  */
 const scanBucket = async (objects: ObjectStore, root: string, signal: AbortSignal) => {
-  const candidates = (await listBucketSnapshots(objects, root, signal))
-    .flatMap(({ manifest, ...snapshot }): Candidate[] =>
-      manifest?.cluster ? [{ ...snapshot, manifest, generation: manifest.cluster.generation }] : [],
-    )
-    .sort((a, b) => b.generation - a.generation || b.manifest.takenAtMs - a.manifest.takenAtMs);
+  const found = (await listBucketSnapshots(objects, root, signal)).flatMap(({ manifest, ...snapshot }): Candidate[] =>
+    manifest?.cluster ? [{ ...snapshot, manifest, generation: manifest.cluster.generation }] : [],
+  );
+  const candidates = sortNewestFirst(found, ({ manifest }) => getSnapshotPosition(manifest));
   const segments = (await objects.list(getSegmentFolder(root, root), signal)).flatMap(
     ({ key }) => parseSegmentName(basename(key)) ?? [],
   );

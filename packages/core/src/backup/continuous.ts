@@ -56,7 +56,7 @@ const MAX_HEALTHY_LAG_MS = 30_000;
  */
 export const toContinuousStatus = (record: ContinuousRecord, nowMs: number): ContinuousStatus => {
   const { replica, place, base } = record;
-  const isStale = nowMs - record.atMs > 2 * PROGRESS_REPORT_INTERVAL_MS;
+  const isStale = Math.abs(nowMs - record.atMs) > 2 * PROGRESS_REPORT_INTERVAL_MS;
   const problem =
     record.problem ??
     (base === null
@@ -64,9 +64,7 @@ export const toContinuousStatus = (record: ContinuousRecord, nowMs: number): Con
       : isStale
         ? 'no replica is uploading changes'
         : null);
-  const lagMs = Math.round(
-    problem === null ? record.lagMs : Math.max(0, nowMs - (record.completeAtMs ?? record.sinceMs)),
-  );
+  const lagMs = Math.round(problem === null ? record.lagMs : Math.abs(nowMs - (record.completeAtMs ?? record.sinceMs)));
   return { replica, place, base, lagMs, problem, isBehind: lagMs > MAX_HEALTHY_LAG_MS };
 };
 

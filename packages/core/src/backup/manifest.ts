@@ -34,6 +34,8 @@ export const ManifestSchema = z.object({
     .optional(),
   /** A lower bound for the snapshot's revision: the member's revision when the stream started. Null if imported. */
   revision: Uint64Schema.nullable(),
+  /** Replaces `revision` in the order of backups if the revision has not risen, as after a rollback of all disks. */
+  sequence: Uint64Schema.optional(),
   /**
    * Record counts by the first key segment below the root (`jobs`, `access`, `events`, …). Keys that do not belong to
    * Quorate count as `other`. Null if the records have not been counted.

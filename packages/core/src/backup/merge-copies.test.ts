@@ -2,6 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { BackupRulesSchema } from '../config/backup-schema';
 import type { BackupState, CatalogRecord } from './catalog';
 import { type CatalogEntry, computeBackupStatus, mergeCopies, summarizeBackupRedundancy } from './merge-copies';
+import { planOffSitePrune } from './off-site';
+import { getNextSnapshotSequence } from './order';
 import { toRulesText } from './rules-text';
 import { formatSnapshotName } from './snapshot-name';
 import type { Verification } from './verification';
@@ -168,7 +170,7 @@ describe('copies on removed replicas', () => {
       newestVerifiedAgeMs: 10 * HOUR,
       newestOffHostAgeMs: null,
     });
-    expect(summarizeBackupRedundancy([], snapshots)).toEqual({
+    expect(summarizeBackupRedundancy([], snapshots, T0 + 24 * HOUR)).toEqual({
       newestSafeAtMs: null,
       soleBackupHolder: 'n1',
       gone: ['old1'],
@@ -183,7 +185,7 @@ describe('copies on removed replicas', () => {
       ],
       now,
     );
-    expect(summarizeBackupRedundancy([], snapshots).gone).toEqual([]);
+    expect(summarizeBackupRedundancy([], snapshots, T0 + 24 * HOUR).gone).toEqual([]);
   });
 });
 
@@ -193,19 +195,22 @@ describe('summarizeBackupRedundancy', () => {
 
   it('treats a snapshot as safe if it is verified on two replicas, in an object store, or on a separate disk', () => {
     expect(
-      summarizeBackupRedundancy([], mergeEntries(makeEntry('n1', verified), makeEntry('n2', verified))).newestSafeAtMs,
+      summarizeBackupRedundancy([], mergeEntries(makeEntry('n1', verified), makeEntry('n2', verified)), T0)
+        .newestSafeAtMs,
     ).toBe(T0);
-    expect(summarizeBackupRedundancy([], mergeEntries(makeEntry('s3:b', verified))).newestSafeAtMs).toBe(T0);
+    expect(summarizeBackupRedundancy([], mergeEntries(makeEntry('s3:b', verified)), T0).newestSafeAtMs).toBe(T0);
     expect(
       summarizeBackupRedundancy(
         [{ ...state('n1', true, HOUR), isOnDataDisk: false }],
         mergeEntries(makeEntry('n1', verified)),
+        T0,
       ).newestSafeAtMs,
     ).toBe(T0);
     expect(
       summarizeBackupRedundancy(
         [{ ...state('n1', true, HOUR), isOnDataDisk: true }],
         mergeEntries(makeEntry('n1', verified), makeEntry('n2')),
+        T0,
       ),
     ).toMatchObject({
       newestSafeAtMs: null,
@@ -308,5 +313,31 @@ describe('computeBackupStatus', () => {
         now,
       ).newestVerifiedAgeMs,
     ).toBe(0);
+  });
+});
+
+describe('snapshots from a wrong clock', () => {
+  const take = (hours: number, fields: Partial<CatalogRecord['manifest']>): CatalogEntry => {
+    const takenAtMs = T0 + hours * HOUR;
+    const { replica, record } = makeEntry('n1', { takenAtMs, verification: verification(takenAtMs) });
+    return { replica, record: { ...record, manifest: { ...record.manifest, ...fields } } };
+  };
+  const entries = [take(480, { revision: '10' }), take(1, { revision: '11' }), take(2, { revision: '12' })];
+  const snapshots = mergeCopies(entries, view);
+
+  it.each([3, 481])('do not hide the age of the latest backup after %i hours', (hours) => {
+    expect(snapshots.map(({ revision }) => revision)).toEqual(['12', '11', '10']);
+    expect(computeBackupStatus([], snapshots, T0 + hours * HOUR).newestVerifiedAgeMs).toBe((hours - 2) * HOUR);
+  });
+
+  it('do not displace newer backups once their date has passed', () => {
+    const retention = { newest: 2, hourly: 0, daily: 0, weekly: 0, monthly: 0 };
+    const pruned = planOffSitePrune(snapshots, { place: 'n1', retention, nowMs: T0 + 481 * HOUR });
+    expect(pruned).toEqual([formatSnapshotName(T0 + 480 * HOUR)]);
+  });
+
+  it('are followed by a new backup even if the revision has decreased', () => {
+    const next = take(0, { revision: '5', sequence: String(getNextSnapshotSequence(entries, view)) });
+    expect(mergeCopies([...entries, next], view)[0]?.revision).toBe('5');
   });
 });

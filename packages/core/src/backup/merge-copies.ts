@@ -7,6 +7,7 @@ import { AppError } from '../errors/app-error';
 import type { BackupState, CatalogRecord } from './catalog';
 import { summarizeObjectLock } from './object-lock-status';
 import { isOffSite } from './off-site-location';
+import { dropMisdated, pastOrZero, sortCatalog } from './order';
 import { isFromEarlierGeneration, type Lineage } from './protected-snapshots';
 import type { BackupStatus, Snapshot } from './reports';
 import { isFromFuture } from './snapshot-name';
@@ -29,13 +30,27 @@ const STATES = ['verified', 'pending', 'failed'] as const satisfies readonly Sna
  * Groups catalog records into snapshots, newest first. Files with the same name but different checksums are different
  * snapshots, because two replicas may have created them in the same second.
  */
-export const mergeCopies = (entries: readonly CatalogEntry[], view: CatalogView): Snapshot[] =>
-  groupByFile(entries)
-    .map((copies) => toSnapshot(copies, view))
-    .toSorted(
-      (a, b) =>
+export const mergeCopies = (entries: readonly CatalogEntry[], view: CatalogView): Snapshot[] => {
+  const files = groupByFile(entries)
+    .map((copies) => ({ record: findOriginal(copies)?.record ?? null, snapshot: toSnapshot(copies, view) }))
+    .sort(
+      ({ snapshot: a }, { snapshot: b }) =>
         compare(b.name, a.name) || STATES.indexOf(a.state) - STATES.indexOf(b.state) || compare(a.sha256, b.sha256),
     );
+  return sortCatalog(files, view).map(({ snapshot }) => snapshot);
+};
+
+/** Prefers the record of the replica that created or imported the file. The other records were copied from it. */
+const findOriginal = (copies: readonly CatalogEntry[]) =>
+  copies.find(({ record }) => record.copiedFrom === null) ?? copies[0];
+
+/** Imported snapshots and snapshots from before a restore do not protect the current state. */
+const listCurrentAndDated = (snapshots: readonly Snapshot[], nowMs: number): Snapshot[] =>
+  dropMisdated(
+    snapshots.filter(({ isOfThisCluster }) => isOfThisCluster),
+    ({ takenAt }) => Date.parse(takenAt),
+    nowMs,
+  );
 
 const groupByFile = (entries: readonly CatalogEntry[]): readonly (readonly CatalogEntry[])[] => {
   const files = new Map<string, CatalogEntry[]>();
@@ -51,8 +66,7 @@ const compare = (a: string, b: string): number => (a < b ? -1 : Number(a > b));
 
 const toSnapshot = (entries: readonly CatalogEntry[], view: CatalogView): Snapshot => {
   const sorted = entries.toSorted((a, b) => compare(a.replica, b.replica));
-  // Prefer the record of the replica that created or imported the file. The other records were copied from it.
-  const first = sorted.find(({ record }) => record.copiedFrom === null) ?? sorted[0];
+  const first = findOriginal(sorted);
   if (first === undefined) throw new AppError('INTERNAL', { message: 'a cluster backup is listed without any copy' });
   const { manifest } = first.record;
   const copies = sorted.map(
@@ -114,7 +128,9 @@ export const selectStatusSnapshots = (
 ): { readonly snapshots: readonly Snapshot[]; readonly untilMs: number } => {
   const { verified, offHost, restored, hasFuture } = findNewestByCategory(snapshots, nowMs);
   return {
-    snapshots: [verified, offHost, restored].flatMap((candidate) => candidate?.snapshot ?? []),
+    snapshots: snapshots.filter((snapshot) =>
+      [verified, offHost, restored].some((found) => found?.snapshot === snapshot),
+    ),
     untilMs: hasFuture ? nowMs : Number.POSITIVE_INFINITY,
   };
 };
@@ -123,7 +139,7 @@ type Candidate = { readonly snapshot: Snapshot; readonly at: string; readonly re
 
 const findNewestByCategory = (snapshots: readonly Snapshot[], nowMs: number) => {
   const newest: Partial<Record<'verified' | 'offHost' | 'restored', Candidate>> & { hasFuture: boolean } = {
-    hasFuture: false,
+    hasFuture: snapshots.some(({ takenAt }) => isFromFuture(Date.parse(takenAt), nowMs)),
   };
   const offer = (category: 'verified' | 'offHost' | 'restored', candidate: Candidate): boolean => {
     if (candidate.at <= (newest[category]?.at ?? '')) return true;
@@ -132,9 +148,8 @@ const findNewestByCategory = (snapshots: readonly Snapshot[], nowMs: number) => 
     else newest.hasFuture = true;
     return isPast;
   };
-  for (const snapshot of snapshots) {
-    // Imported snapshots and snapshots from before a restore do not protect the current state.
-    const copies = snapshot.isOfThisCluster ? verifiedCopies(snapshot) : [];
+  for (const snapshot of listCurrentAndDated(snapshots, nowMs)) {
+    const copies = verifiedCopies(snapshot);
     // If a wrong clock put `currentAt` in the future, fall back to the creation time.
     const offerSnapshot = (category: 'verified' | 'offHost') =>
       offer(category, { snapshot, at: snapshot.currentAt }) || offer(category, { snapshot, at: snapshot.takenAt });
@@ -220,6 +235,7 @@ export type BackupRedundancy = {
 export const summarizeBackupRedundancy = (
   states: readonly BackupState[],
   snapshots: readonly Snapshot[],
+  nowMs: number,
 ): BackupRedundancy => {
   const currentSnapshots = snapshots.filter(({ isOfThisCluster }) => isOfThisCluster);
   const onSeparateDisk = new Set(
@@ -227,13 +243,13 @@ export const summarizeBackupRedundancy = (
   );
   const isSafe = (copies: readonly Copy[]): boolean =>
     copies.length > 1 || copies.some(({ replica }) => isOffSite(replica) || onSeparateDisk.has(replica));
-  const safe = currentSnapshots
+  const safe = listCurrentAndDated(snapshots, nowMs)
     .filter((snapshot) => isSafe(verifiedCopies(snapshot)))
-    .map(({ currentAt }) => Date.parse(currentAt));
+    .map(({ currentAt, takenAt }) => pastOrZero(Date.parse(currentAt), nowMs) || Date.parse(takenAt));
   const newest = currentSnapshots.find((snapshot) => verifiedCopies(snapshot).length > 0);
   const [lone, ...others] = newest === undefined ? [] : verifiedCopies(newest);
   const lost = currentSnapshots
-    .filter(({ name }) => newest === undefined || name > newest.name)
+    .slice(0, newest && currentSnapshots.indexOf(newest))
     .flatMap(({ copies }) => copies.filter(isLost));
   return {
     newestSafeAtMs: safe.length === 0 ? null : Math.max(...safe),

@@ -6,6 +6,7 @@
 import type { BackupState } from './catalog';
 import { findNewestVerified } from './newest-verified';
 import { isSameBucket } from './off-site-location';
+import { sortNamesNewestFirst } from './order';
 import type { Snapshot } from './reports';
 import { planPrune, type Retention, type RetentionTier } from './retention';
 
@@ -69,20 +70,13 @@ export const planUploads = (
     ({ name, isOfThisCluster }) => isOfThisCluster && !uploaded.has(name) && !unwanted.has(name),
   );
   const assigned = missing.filter((snapshot) => chooseUploader(snapshot, uploaders) === self);
-  const prunable = new Set(
-    planPrune(
-      [...uploaded, ...missing.filter(({ state }) => state === 'verified').map(({ name }) => name)],
-      retention,
-      {
-        nowMs,
-      },
-    ),
-  );
+  const counted = [...uploaded, ...missing.filter(({ state }) => state === 'verified').map(({ name }) => name)];
+  const prunable = new Set(planPrune(sortNamesNewestFirst(counted, snapshots), retention, { nowMs }));
   // If two files have the same name, keep the first, which has the better verification state.
   const uniqueByName = [...new Map(assigned.toReversed().map((upload) => [upload.name, upload])).values()];
   return uniqueByName
     .filter(({ name }) => !prunable.has(name))
-    .toSorted((a, b) => (a.name < b.name ? 1 : -1))
+    .reverse()
     .map(({ name, sha256, sizeBytes }) => ({ name, sha256, sizeBytes }));
 };
 
@@ -104,8 +98,8 @@ export const planOffSitePrune = (
   snapshots: readonly Snapshot[],
   { place: location, retention, nowMs }: Pick<UploadPlanInput, 'place' | 'retention' | 'nowMs'>,
 ): readonly string[] => {
-  const newest = findNewestVerified(snapshots, nowMs);
-  return planPrune([...new Set(listNamesInLocation(snapshots, location))], retention, {
+  const newest = findNewestVerified(snapshots);
+  return planPrune(sortNamesNewestFirst(listNamesInLocation(snapshots, location), snapshots), retention, {
     nowMs,
     held: new Set(newest === undefined ? [] : [newest.name]),
   });

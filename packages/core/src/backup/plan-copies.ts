@@ -1,6 +1,7 @@
 /** Plans which snapshots a replica copies from other replicas, so that losing one host does not lose a backup. */
 
 import { isOffSite } from './off-site-location';
+import { sortNamesNewestFirst } from './order';
 import type { Snapshot } from './reports';
 import { planPrune, type Retention } from './retention';
 
@@ -46,8 +47,8 @@ export const planCopies = (
   const uniqueByName = [...new Map(candidates.toReversed().map((candidate) => [candidate.name, candidate])).values()];
   const exempt = new Set(snapshots.filter((snapshot) => !isUnderRetention(snapshot)).map(({ name }) => name));
   const counted = [...present, ...uniqueByName.map(({ name }) => name)].filter((name) => !exempt.has(name));
-  const prunable = new Set(planPrune(counted, retention, { nowMs }));
-  return uniqueByName.filter(({ name }) => !prunable.has(name)).toSorted((a, b) => (a.name < b.name ? 1 : -1));
+  const prunable = new Set(planPrune(sortNamesNewestFirst(counted, snapshots), retention, { nowMs }));
+  return uniqueByName.filter(({ name }) => !prunable.has(name)).reverse();
 };
 
 /**

@@ -16,7 +16,7 @@ export type DeletionPlan = {
  */
 export const planDeletion = (
   snapshots: readonly Snapshot[],
-  request: { readonly name: string; readonly replica: string | null; readonly nowMs: number },
+  request: { readonly name: string; readonly replica: string | null },
 ): DeletionPlan => {
   const from = [
     ...new Set(
@@ -25,7 +25,7 @@ export const planDeletion = (
         .flatMap(({ copies }) => copies.map(({ replica }) => replica)),
     ),
   ].filter((replica) => request.replica === null || replica === request.replica);
-  const newest = findNewestVerified(snapshots, request.nowMs);
+  const newest = findNewestVerified(snapshots);
   if (newest?.name !== request.name) return { from, rejection: null };
   const remaining = newest.copies.filter(
     ({ replica, verification, isReplicaRemoved }) =>

@@ -3,6 +3,7 @@
 import type { BackupState } from './catalog';
 import { type CatalogEntry, type CatalogView, mergeCopies } from './merge-copies';
 import { planOffSitePrune, sharedRetention } from './off-site';
+import { listDatedEntries, sortNamesNewestFirst } from './order';
 import { type BackupPlanInput, planBackup } from './plan-backup';
 import { findProtectedSnapshots, isCreatedByCluster } from './protected-snapshots';
 import { planPrune } from './retention';
@@ -36,12 +37,13 @@ const previewDeletions = ({ nowMs, states, entries, view }: PreviewInput): Polic
     const names = local.filter(({ record }) => isCreatedByCluster(record.manifest, view)).map(({ name }) => name);
     return policy.dir === ''
       ? []
-      : planPrune(names, policy.retention, { nowMs, held: findProtectedSnapshots(local, { ...view, nowMs }) }).map(
-          (name) => ({
-            name,
-            place: replica,
-          }),
-        );
+      : planPrune(sortNamesNewestFirst(names, snapshots), policy.retention, {
+          nowMs,
+          held: findProtectedSnapshots(local, { ...view, nowMs }),
+        }).map((name) => ({
+          name,
+          place: replica,
+        }));
   });
   const locations = new Set(states.flatMap(({ offSite }) => (offSite === undefined ? [] : [offSite.place])));
   const offSite = [...locations].flatMap((location) =>
@@ -69,7 +71,7 @@ const previewNextBackups = ({ nowMs, states, entries, view, replicas }: PreviewI
     .flatMap((local) => {
       const counted = currentEntries.filter(({ replica }) => !local.policy.each || replica === local.replica);
       const takenAtMs = [
-        ...counted.map(({ record }) => record.currentAtMs),
+        ...listDatedEntries(counted, nowMs).map(({ record }) => record.currentAtMs),
         ...(local.lastSuccessAtMs === null ? [] : [local.lastSuccessAtMs]),
       ];
       const { nextAtMs } = planBackup({ nowMs, local, states, replicas, takenAtMs, sinceMs: nowMs });

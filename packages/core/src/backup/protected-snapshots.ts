@@ -1,6 +1,7 @@
 // Decides which snapshots are protected from retention, and which generation or cluster a snapshot belongs to.
 
 import type { CatalogRecord } from './catalog';
+import { sortCatalog } from './order';
 import { isFromFuture } from './snapshot-name';
 import { isVerified } from './verification';
 
@@ -57,8 +58,8 @@ export const findProtectedSnapshots = (
   snapshots: readonly { readonly name: string; readonly record: CatalogRecord | null }[],
   { nowMs, ...lineage }: Lineage & { readonly nowMs: number },
 ): ReadonlySet<string> => {
-  const verified = snapshots.flatMap(({ name, record }) =>
-    record?.verification != null && isVerified(record.verification) && !isFromFuture(record.manifest.takenAtMs, nowMs)
+  const verified = sortCatalog(snapshots, lineage).flatMap(({ name, record }) =>
+    record?.verification != null && isVerified(record.verification) && isCreatedByCluster(record.manifest, lineage)
       ? [name]
       : [],
   );
@@ -72,5 +73,5 @@ export const findProtectedSnapshots = (
         record !== null && isFromEarlierGeneration(record, lineage) ? [name] : [],
       )
     : [];
-  return new Set([...verified.toSorted().slice(-1), ...fetched, ...preRestore]);
+  return new Set([...verified.slice(0, 1), ...fetched, ...preRestore]);
 };

@@ -11,7 +11,7 @@ const makeNames = (count: number, stepMs: number): string[] =>
 describe('planPrune with a count', () => {
   it('keeps the newest snapshots and returns the rest, oldest first', () => {
     const names = makeNames(5, HOUR);
-    expect(planPrune(names.toReversed(), keepNewest(2), { nowMs: now })).toEqual([names[4], names[3], names[2]]);
+    expect(planPrune(names, keepNewest(2), { nowMs: now })).toEqual([names[4], names[3], names[2]]);
   });
 
   it('keeps at least one snapshot, and never returns unrelated files or protected snapshots', () => {
@@ -69,6 +69,6 @@ it.each([
   ['hourly', 'Europe/Berlin', '2027-10-31T02:30+02:00', '2027-10-31T02:30+01:00'],
 ])('planPrune counts %s periods in %s', (tier, zone, earlier, later) => {
   const nowMs = Date.parse(later);
-  const names = [Date.parse(earlier), nowMs - 60_000, nowMs].map((ms) => formatSnapshotName(ms));
+  const names = [nowMs, nowMs - 60_000, Date.parse(earlier)].map((ms) => formatSnapshotName(ms));
   expect(planPrune(names, { ...keepNewest(1), [tier]: 7, zone }, { nowMs })).toEqual([names[1]]);
 });

@@ -52,18 +52,18 @@ type PruneOptions = { readonly nowMs: number; readonly held?: ReadonlySet<string
  * `held`, the set of protected snapshots.
  *
  * Future-dated snapshots are kept and not counted, because it is unknown which clock is wrong.
+ *
+ * @param names - Newest first (see `order.ts`). The date in a name decides only the period that it counts for.
  */
 export const planPrune = (
   names: readonly string[],
   retention: Retention,
   { nowMs, held = new Set() }: PruneOptions,
 ): readonly string[] => {
-  const newestFirst = names
-    .filter((name) => {
-      const atMs = parseSnapshotTime(name);
-      return atMs !== null && !isFromFuture(atMs, nowMs);
-    })
-    .toSorted((a, b) => (a < b ? 1 : -1));
+  const newestFirst = names.filter((name) => {
+    const atMs = parseSnapshotTime(name);
+    return atMs !== null && !isFromFuture(atMs, nowMs);
+  });
   const kept = new Set(newestFirst.slice(0, Math.max(1, retention.newest)));
   const toPeriods = createCalendar(retention.zone ?? 'UTC');
   for (const tier of TIERS) {

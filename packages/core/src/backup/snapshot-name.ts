@@ -1,7 +1,7 @@
 /**
  * Formats and parses snapshot file names: `quorate-<UTC time>-<first 8 hex digits of the SHA-256>.db`. The checksum
  * prevents two replicas from using one name for different files. Imported snapshots may have no checksum.
- * Sorting the names as text sorts them by time.
+ * Sorting the names as text sorts them by date, which a wrong clock can falsify. `order.ts` has the real order.
  */
 
 const PATTERN = /^quorate-(\d{4})(\d{2})(\d{2})T(\d{2})(\d{2})(\d{2})Z(?:-([0-9a-f]{8}))?\.db$/;
@@ -30,7 +30,7 @@ const MAX_CLOCK_SKEW_MS = 300_000;
 
 /**
  * Returns whether a timestamp is so far ahead that a clock must be wrong. Callers ignore such a timestamp when they
- * decide which snapshot is the newest, what to keep and when a backup is due.
+ * decide how old a backup is, what to keep and when a backup is due.
  */
 export const isFromFuture = (atMs: number, nowMs: number): boolean => atMs > nowMs + MAX_CLOCK_SKEW_MS;
 

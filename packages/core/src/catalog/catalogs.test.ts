@@ -27,14 +27,14 @@ describe('image catalogs', () => {
     });
   });
 
-  it('uses the build that was downloaded last', () => {
+  it('uses the build that was downloaded last, whatever its date is', () => {
     const images = [
       { name: 'debian-13-x86_64-aaaaaaaa', createdAt: '2026-02-01T00:00:00Z' },
       { name: 'debian-13-x86_64-bbbbbbbb', createdAt: '2026-01-01T00:00:00Z' },
       { name: 'debian-13', createdAt: '2026-03-01T00:00:00Z' },
     ];
     expect(mergeCatalogs([], images)[0]?.images.map(({ builds }) => builds)).toMatchObject([
-      [{ arch: 'x86_64', image: 'debian-13-x86_64-aaaaaaaa' }],
+      [{ arch: 'x86_64', image: 'debian-13-x86_64-bbbbbbbb' }],
       [],
     ]);
   });

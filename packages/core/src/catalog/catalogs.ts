@@ -31,10 +31,9 @@ export const toCatalogImageName = (name: string): string | null => {
   return prefix === undefined ? null : prefix.slice(0, prefix.lastIndexOf('-')).replace('-', '/');
 };
 
-/** Returns all catalogs, with the built-in ones first. `readyImages` are the images that VMs can use. */
+/** Returns all catalogs, with the built-in ones first. `readyImages` are the images that VMs can use, oldest first. */
 export const mergeCatalogs = (customs: readonly CustomCatalog[], readyImages: readonly ReadyImage[]): Catalog[] => {
-  const oldestFirst = readyImages.toSorted((a, b) => Date.parse(a.createdAt) - Date.parse(b.createdAt));
-  const latestBuilds = new Map(oldestFirst.map((image) => [BUILD_NAME.exec(image.name)?.[1], image]));
+  const latestBuilds = new Map(readyImages.map((image) => [BUILD_NAME.exec(image.name)?.[1], image]));
   const listBuilds = (name: string) =>
     CATALOG_ARCHITECTURES.flatMap((arch) => {
       const build = latestBuilds.get(toBuildPrefix(name, arch));

@@ -87,8 +87,10 @@ export const findStaleBackup = (
   const { newestVerifiedAtMs, targetAgeMs, sinceMs } = health;
   if (targetAgeMs === null) return null;
   if (newestVerifiedAtMs === null)
-    return nowMs - sinceMs > Math.min(FIRST_BACKUP_GRACE_MS, targetAgeMs) ? { ageMs: null, targetAgeMs } : null;
-  const ageMs = nowMs - newestVerifiedAtMs;
+    return Math.abs(nowMs - sinceMs) > Math.min(FIRST_BACKUP_GRACE_MS, targetAgeMs)
+      ? { ageMs: null, targetAgeMs }
+      : null;
+  const ageMs = Math.abs(nowMs - newestVerifiedAtMs);
   return ageMs > targetAgeMs ? { ageMs, targetAgeMs } : null;
 };
 
@@ -99,6 +101,6 @@ export const findStaleBackup = (
 export const findSoleBackupHolder = (health: BackupHealth, nowMs: number): string | null => {
   const { newestSafeAtMs, soleBackupHolder, targetAgeMs, sinceMs } = health;
   if (targetAgeMs === null || soleBackupHolder === null || findStaleBackup(health, nowMs) !== null) return null;
-  const sinceSafeMs = nowMs - (newestSafeAtMs ?? sinceMs);
+  const sinceSafeMs = Math.abs(nowMs - (newestSafeAtMs ?? sinceMs));
   return sinceSafeMs > (newestSafeAtMs === null ? FIRST_BACKUP_GRACE_MS : targetAgeMs) ? soleBackupHolder : null;
 };

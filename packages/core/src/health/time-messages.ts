@@ -63,9 +63,9 @@ export const timeMessages = {
     severity: 'warning',
     title: `The clock of ${name} is ${formatOffset(behindMs)} behind the latest timestamp in its data.`,
     impact:
-      'Either the clock is behind now, or it was ahead when the data was written. Schedules, expiration times and backup retention depend on this clock.',
+      'Either the clock is behind now, or it was ahead when the data was written. Backups that are dated in the future do not count as recent, and retention keeps them until that date. Tokens and delayed jobs from that time expire or run late.',
     evidence: `the latest event is dated ${formatTime(latestAt)}`,
-    remedy: `Run "date -u" on ${name}. If the clock is wrong, run "timedatectl set-ntp true". If it is right, no action is needed.`,
+    remedy: `Run "date -u" on ${name}. If the clock is wrong, run "timedatectl set-ntp true". If it is right, back up the cluster and the VMs again, and then delete the backups and revoke the tokens that are dated in the future.`,
     subject: name,
   }),
   CA_VALIDITY: ({ untilValidMs, leftMs, notBefore, notAfter }) => {

@@ -3,7 +3,6 @@
 import type { Snapshot } from '@quorate/core/backup/reports';
 import { Trash2 } from 'lucide-react';
 import { useState } from 'react';
-import { useNow } from '../../components/clock';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { Consequences } from '../../components/consequences';
 import { formatList } from '../../lib/format';
@@ -26,10 +25,9 @@ export const DeleteSnapshotDialog = ({
   onClose,
   onDone,
 }: DeleteSnapshotDialogProps) => {
-  const nowMs = useNow();
   // The plan is computed only when the dialog opens, so that the confirmation text cannot change while the user types
   // it.
-  const [plan] = useState(() => describeDeletion(snapshot, allSnapshots, nowMs));
+  const [plan] = useState(() => describeDeletion(snapshot, allSnapshots));
   const formatSuccessMessage = (offlineReplicas: readonly string[]): string =>
     offlineReplicas.length === 0
       ? `${snapshot.name} was deleted.`

@@ -17,15 +17,11 @@ export type DeletionDescription = {
  *
  * @param knownSnapshots - All loaded backups, newest first. `snapshot` is added if it is missing.
  */
-export const describeDeletion = (
-  snapshot: Snapshot,
-  knownSnapshots: readonly Snapshot[],
-  nowMs: number,
-): DeletionDescription => {
+export const describeDeletion = (snapshot: Snapshot, knownSnapshots: readonly Snapshot[]): DeletionDescription => {
   const all = knownSnapshots.some(({ name }) => name === snapshot.name)
     ? knownSnapshots
     : [snapshot, ...knownSnapshots];
-  const { from, rejection } = planDeletion(all, { name: snapshot.name, replica: null, nowMs });
+  const { from, rejection } = planDeletion(all, { name: snapshot.name, replica: null });
   const remaining = all.filter(
     ({ name, state, isOfThisCluster }) => name !== snapshot.name && state === 'verified' && isOfThisCluster,
   );

@@ -280,7 +280,10 @@ const findLastSeen = async (
   { name, path, limit }: LastSeenInput,
   signal: AbortSignal,
 ): Promise<LastSeenOutput> => {
-  const older = (await deps.names(signal)).filter((candidate) => candidate <= name);
+  const names = await deps.names(signal);
+  const older = names.includes(name)
+    ? names.slice(names.indexOf(name))
+    : names.filter((candidate) => candidate <= name);
   const searched: LastSeenOutput['searched'] = [];
   let openedCount = 0;
   for (const [index, candidate] of older.entries()) {

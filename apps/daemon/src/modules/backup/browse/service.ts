@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import { sortCatalog } from '@quorate/core/backup/order';
 import { stat } from '@quorate/kit/isolated-fs';
 import type { ServiceContext } from '../../../platform/context';
 import { withVersionCheck } from '../snapshots/supported-version';
@@ -43,8 +44,9 @@ export const createBackupBrowser = (context: BrowseContext) => {
     return { file: null, otherReplicas: copies.map(({ replica }) => replica) };
   };
   const sides = { snapshotPool, find, live: context.etcd };
-  const names = async (signal: AbortSignal) =>
-    [...new Set((await store.list(signal)).map(({ name }) => name))].toSorted().reverse();
+  const names = async (signal: AbortSignal) => [
+    ...new Set(sortCatalog(await store.list(signal)).map(({ name }) => name)),
+  ];
   return {
     browse: createBrowseService({ ...sides, clock, readCachedCounts, names, validateRecord: context.validateRecord }),
     /**

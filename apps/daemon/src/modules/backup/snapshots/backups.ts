@@ -191,6 +191,10 @@ export const createRemovedReplicaPredicate = (members: readonly BackupReplica[])
   return (replica) => names.size > 0 && !names.has(replica) && !isOffSite(replica);
 };
 
+/** If the snapshot that ended the previous page was deleted, its date approximates its position. */
+const findPageStart = (all: readonly Snapshot[], cursor: string): number =>
+  all.findLastIndex(({ name }) => name === cursor) + 1 || partitionPoint(all, ({ name }) => name < cursor);
+
 /** Creates the read-only operations. */
 const createQueries = (deps: BackupsDeps) => {
   const readSnapshots = createSnapshotReader(deps, deps.store.readCached);
@@ -210,7 +214,7 @@ const createQueries = (deps: BackupsDeps) => {
       signal: AbortSignal,
     ): Promise<z.output<typeof ListSnapshotsOutputSchema>> => {
       const all = getSearchIndex(await readSnapshots(signal))(search);
-      const start = cursor === undefined ? 0 : partitionPoint(all, ({ name }) => name < cursor);
+      const start = cursor === undefined ? 0 : findPageStart(all, cursor);
       // Do not end a page between two snapshots with the same name, because the cursor is only a name.
       let end = Math.min(start + limit, all.length);
       while (end < all.length && all[end]?.name === all[end - 1]?.name) end += 1;
@@ -268,7 +272,7 @@ const removeSnapshot = async (
   { name, replica, force }: DeleteInput,
   { actor, signal }: MutationContext,
 ): Promise<DeleteResult> => {
-  const plan = planDeletion(await listClusterSnapshots(deps, signal), { name, replica, nowMs: deps.clock.now() });
+  const plan = planDeletion(await listClusterSnapshots(deps, signal), { name, replica });
   if (plan.from.length === 0) await throwCopyNotFound(deps, { name, replica }, signal);
   if (plan.rejection !== null && !force)
     throw new AppError('CONFLICT', {

@@ -334,7 +334,7 @@ const reportProgress = async (session: UploadSession): Promise<void> => {
     const isBaseTooOld =
       newest &&
       (uploaded.bytes - latestBase.uploadedBytes > MAX_BYTES_PER_BASE ||
-        (clock.now() - Date.parse(newest.takenAt) > MAX_BASE_AGE.ms &&
+        (Math.abs(clock.now() - Date.parse(newest.takenAt)) > MAX_BASE_AGE.ms &&
           BigInt(progress.upTo) - BigInt(newest.revision ?? 0) > MAX_BASE_AGE.revisions));
     if (newest !== undefined && !isBaseTooOld) return true;
     baseAttempts = baseAttempts.filter(({ startedAt }) => clock.monotonic() - startedAt < BASE_RETRY_DELAY_MS);

@@ -82,6 +82,7 @@ export const startFollowUps = (
     startLoop(
       'backup success ping',
       createSuccessPinger({
+        cluster: () => getLineage(context),
         store,
         state,
         clock,

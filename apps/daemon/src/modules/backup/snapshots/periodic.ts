@@ -3,6 +3,7 @@
  * the latest snapshot as still current if nothing has changed.
  */
 import type { BackupState, CatalogRecord } from '@quorate/core/backup/catalog';
+import { listDatedEntries, pastOrZero } from '@quorate/core/backup/order';
 import { planBackup } from '@quorate/core/backup/plan-backup';
 import { isVerified } from '@quorate/core/backup/verification';
 import { errorChain } from '@quorate/core/errors/app-error';
@@ -48,16 +49,17 @@ const LOCK = { ttlSeconds: 30, keepMs: 8_000 };
 export const createScheduledBackupPass = (deps: PeriodicDeps) => {
   const { state, clock, snapshotCreator } = deps;
   const { replica } = state.now();
-  const startedMs = clock.now();
+  let startedMs = clock.now();
   let clusterRecords: ClusterRecords = { states: [], found: [] };
 
   const evaluateSchedule = async (signal: AbortSignal) => {
     const { policy, lastSuccessAtMs } = state.now();
-    const { generationSinceMs } = deps.cluster();
+    const generationSinceMs = pastOrZero(deps.cluster().generationSinceMs, clock.now());
+    startedMs = Math.min(startedMs, clock.now());
     // Without a quorum, continue with the last known records.
     clusterRecords = await readClusterRecords(deps, signal).catch(() => clusterRecords);
     const localCopies = clusterRecords.found.filter((copy) => copy.replica === replica);
-    const counted = policy.each ? localCopies : clusterRecords.found;
+    const counted = listDatedEntries(policy.each ? localCopies : clusterRecords.found, clock.now());
     // Also count a success that is not in the catalog yet, unless it is from before a restore.
     const ownSuccess = lastSuccessAtMs === null || lastSuccessAtMs < generationSinceMs ? [] : [lastSuccessAtMs];
     const takenAtMs = [...counted.map(({ record }) => record.currentAtMs), ...ownSuccess];
@@ -71,7 +73,8 @@ export const createScheduledBackupPass = (deps: PeriodicDeps) => {
       takenAtMs,
       sinceMs,
     });
-    return { newest: findNewestByRevision(localCopies), plan };
+    // A misdated snapshot never counts as recent, so even an idle cluster must replace it.
+    return { newest: counted.find((copy) => copy.replica === replica) ?? null, plan };
   };
 
   return async (signal: AbortSignal): Promise<void> => {
@@ -150,12 +153,6 @@ const readClusterRecords = async ({ store, cluster }: PeriodicDeps, signal: Abor
   });
   return { states, found };
 };
-
-/** Returns the snapshot with the highest revision. Names are less reliable, because they depend on the clock. */
-const findNewestByRevision = (localCopies: readonly CatalogCopy[]): CatalogCopy | null =>
-  localCopies.toSorted(
-    (a, b) => Number((getRevision(b) ?? 0n) - (getRevision(a) ?? 0n)) || (a.name < b.name ? 1 : -1),
-  )[0] ?? null;
 
 const getRevision = (newest: CatalogCopy | null): bigint | null => {
   const revision = newest?.record.manifest.revision;

@@ -340,7 +340,7 @@ const startStatusLoops = (context: SnapshotContext, state: LocalBackupState, rea
       context.backupMonitor.updateClusterStatus({
         states,
         status: computeStatus(states, snapshots, context.clock.now()),
-        places: summarizeBackupRedundancy(states, snapshots),
+        places: summarizeBackupRedundancy(states, snapshots, context.clock.now()),
         ...(await readContinuousStatus(context, signal)),
         kit: await readKitProblem(signal),
       });

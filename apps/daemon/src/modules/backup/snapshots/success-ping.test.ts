@@ -65,6 +65,7 @@ const createReplica = (url: string, stored: BackupState | null = null) => {
     { replica: 'n1', policy, fileRules: toRulesText(BackupRulesSchema.parse({})), explicitKeys: {}, ping },
   );
   const runPass = createSuccessPinger({
+    cluster: () => ({ clusterId: 'c1', generation: 1 }),
     store,
     state,
     clock,
@@ -79,7 +80,7 @@ const createReplica = (url: string, stored: BackupState | null = null) => {
     failures: () => failures,
     verifyBackupAt: (atMs: number) => {
       nowMs = atMs;
-      records = [makeCatalogRecord({ name: NAME }, { verification: verification(atMs), currentAtMs: 1 })];
+      records = [makeCatalogRecord({ name: NAME, takenAtMs: 1 }, { verification: verification(atMs), currentAtMs: 1 })];
     },
   };
 };

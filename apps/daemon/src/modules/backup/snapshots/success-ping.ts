@@ -6,6 +6,7 @@
 import type { PingState } from '@quorate/core/backup/follow-up';
 import { recordFollowUpFailure, recordFollowUpSuccess } from '@quorate/core/backup/follow-up';
 import { newestSuccessMs } from '@quorate/core/backup/newest-success';
+import type { Lineage } from '@quorate/core/backup/protected-snapshots';
 import { isFromFuture } from '@quorate/core/backup/snapshot-name';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { createBackoff } from '@quorate/kit/backoff';
@@ -21,6 +22,7 @@ import type { BackupsStore } from './store';
 
 type PingDeps = {
   readonly store: Pick<BackupsStore, 'listByReplica'>;
+  readonly cluster: () => Lineage;
   readonly state: LocalBackupState;
   readonly clock: Pick<Clock, 'now' | 'sleep'>;
   readonly send: (request: OutgoingRequest) => Promise<OutgoingResponse>;
@@ -42,15 +44,17 @@ const BACKOFF_MS = { baseMs: 1_000, maxMs: 5_000 };
 export const createSuccessPinger = (deps: PingDeps) => {
   const { store, state, clock } = deps;
   const { replica } = state.now();
-  const sinceMs = clock.now();
+  let sinceMs = clock.now();
 
   return async (signal: ExternalPass): Promise<void> => {
+    sinceMs = Math.min(sinceMs, clock.now());
     await state.load(signal);
     const { ping } = state.now();
     if (ping === undefined) return;
     const newestMs = newestSuccessMs(
       (await store.listByReplica(replica, signal)).map(({ record }) => record),
       clock.now(),
+      deps.cluster(),
     );
     // If no ping was sent yet, report only successes from after this pinger was created.
     const reportedUntilMs =

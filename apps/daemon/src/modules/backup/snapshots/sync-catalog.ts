@@ -187,10 +187,11 @@ export const cleanUpRemovedReplicas = async (
       await store.publishDeleted(replica, new Map(), signal);
       await store.forgetReplica(replica, { signal });
     }
-  const newest = snapshots.find(({ isOfThisCluster, state }) => isOfThisCluster && state === 'verified')?.name;
-  if (newest === undefined) return;
+  const newest = snapshots.findIndex(({ isOfThisCluster, state }) => isOfThisCluster && state === 'verified');
+  if (newest < 0) return;
+  const needed = new Set(snapshots.slice(0, newest + 1).map(({ name }) => name));
   for (const { replica, name } of await store.list(signal))
-    if (isReplicaRemoved(replica) && name < newest) await store.removeRecord({ replica, name }, { signal });
+    if (isReplicaRemoved(replica) && !needed.has(name)) await store.removeRecord({ replica, name }, { signal });
 };
 
 /** Builds a placeholder manifest for a snapshot file that has none. */

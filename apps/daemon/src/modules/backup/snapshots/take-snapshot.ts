@@ -8,6 +8,7 @@ import type { CatalogRecord } from '@quorate/core/backup/catalog';
 import type { EncodingOptions } from '@quorate/core/backup/encoding';
 import { adviseOnFullDisk } from '@quorate/core/backup/full-disk-advice';
 import type { Manifest } from '@quorate/core/backup/manifest';
+import { getNextSnapshotSequence, sortCatalog, sortNamesNewestFirst } from '@quorate/core/backup/order';
 import { findProtectedSnapshots, isCreatedByCluster, type Lineage } from '@quorate/core/backup/protected-snapshots';
 import { planPrune } from '@quorate/core/backup/retention';
 import { formatSnapshotName, manifestFileName } from '@quorate/core/backup/snapshot-name';
@@ -18,6 +19,7 @@ import { QUORATE_VERSION } from '@quorate/core/version';
 import type { EtcdClient, EtcdStatus } from '@quorate/etcd/api';
 import { isEtcdFailure } from '@quorate/etcd/errors';
 import type { StreamSnapshot } from '@quorate/etcd/snapshot-api';
+import { withTimeout } from '@quorate/kit/abort';
 import { writeFileAtomic } from '@quorate/kit/atomic-file';
 import type { Clock } from '@quorate/kit/clock';
 import { rm } from '@quorate/kit/isolated-fs';
@@ -46,7 +48,7 @@ type SnapshotCreatorDeps = {
   readonly snapshotDeps: TakeDeps;
   /** Returns the cluster's ID and current generation. */
   readonly cluster: () => Lineage;
-  readonly store: Pick<BackupsStore, 'listByReplica' | 'change' | 'removeRecord'>;
+  readonly store: Pick<BackupsStore, 'list' | 'listByReplica' | 'change' | 'removeRecord'>;
   readonly state: LocalBackupState;
   readonly logger: Logger;
   readonly recordEvent: RecordEvent;
@@ -68,6 +70,9 @@ type SnapshotCreatorDeps = {
   readonly metrics: Pick<BackupMonitor, 'taken' | 'failed'>;
 };
 export type BackupRequest = Pick<TakeOptions, 'origin' | 'onProgress' | 'beforePublish' | 'signal'>;
+
+/** Without a quorum, the catalog cannot be read, and the revision alone orders the new snapshot. */
+const CATALOG_TIMEOUT_MS = 2_000;
 
 /** Creates the object that creates and prunes this replica's snapshots, one operation at a time. */
 export const createSnapshotCreator = (deps: SnapshotCreatorDeps) => {
@@ -112,7 +117,9 @@ export const createSnapshotCreator = (deps: SnapshotCreatorDeps) => {
   const takeFreeingSpace = async (request: BackupRequest): Promise<Manifest> => {
     const { bytesPerSecond, ...stored } = deps.getWriteOptions();
     const { policy, isOnDataDisk } = state.now();
-    const options = { ...request, dir: policy.dir, bytesPerSecond, isBesideData: isOnDataDisk === true };
+    const known = await deps.store.list(withTimeout(request.signal, CATALOG_TIMEOUT_MS)).catch(() => []);
+    const minSequence = getNextSnapshotSequence(known, deps.cluster());
+    const options = { ...request, minSequence, dir: policy.dir, bytesPerSecond, isBesideData: isOnDataDisk === true };
     for (;;) {
       try {
         return await takeSnapshot({ ...deps.snapshotDeps, ...stored }, options);
@@ -128,7 +135,7 @@ export const createSnapshotCreator = (deps: SnapshotCreatorDeps) => {
   const removeOldest = async (signal: AbortSignal): Promise<boolean> => {
     const { dir } = state.now().policy;
     const protectedNames = await findProtected(signal);
-    const oldest = (await listOwnSnapshots(deps, dir, signal)).slice(0, -1).find((name) => !protectedNames.has(name));
+    const oldest = (await listOwnSnapshots(deps, dir, signal)).slice(1).findLast((name) => !protectedNames.has(name));
     if (oldest === undefined) return false;
     await removeSnapshot(dir, oldest);
     await deps.store.removeRecord({ replica, name: oldest }, { signal });
@@ -155,7 +162,7 @@ export const createSnapshotCreator = (deps: SnapshotCreatorDeps) => {
       const names = await listOwnSnapshots(deps, dir, signal);
       const removed = planPrune(names, retention, { nowMs, held: protectedNames });
       for (const name of removed) {
-        await deps.deletedFiles.expire(dir, name, names);
+        await deps.deletedFiles.expire(dir, name, names.toReversed());
         await deps.store.removeRecord({ replica, name }, { signal });
       }
       if (removed.length > 0) logger.info({ removed }, 'deleted old backups');
@@ -185,7 +192,7 @@ const runFollowUpStep = async (logger: Logger, step: string, run: () => Promise<
 
 /**
  * Lists the snapshots that this replica may delete, which are those that its cluster created. A suspended clone may
- * delete only the ones that the clone created.
+ * delete only the ones that the clone created. The newest is first.
  */
 const listOwnSnapshots = async (
   deps: SnapshotCreatorDeps,
@@ -200,7 +207,8 @@ const listOwnSnapshots = async (
       : isCreatedByCluster(record?.manifest, cluster);
   const entries = await deps.store.listByReplica(deps.state.now().replica, signal);
   const ownNames = new Set(entries.filter(({ record }) => isOwn(record)).map(({ name }) => name));
-  return (await listSnapshots(dir)).filter((name) => ownNames.has(name));
+  const names = (await listSnapshots(dir)).filter((name) => ownNames.has(name));
+  return sortNamesNewestFirst(names, sortCatalog(entries, cluster));
 };
 
 /** Replaces the general hint of a DISK_FULL error with the setting and the value that would make backups fit. */
@@ -283,6 +291,7 @@ export const createTakeDeps = (context: TakeContext): Omit<TakeDeps, 'encoding'>
 type TakeOptions = {
   readonly dir: string;
   readonly origin: Manifest['origin'];
+  readonly minSequence?: bigint;
   /** The rate limit. 0 means unlimited. */
   readonly bytesPerSecond: number;
   /** True if a user is waiting. The snapshot is then written at full speed, even if that slows down other writers. */
@@ -303,7 +312,7 @@ type TakeOptions = {
  *   (there is no fallback to plaintext); or the signal's reason.
  */
 export const takeSnapshot = async (deps: TakeDeps, options: TakeOptions): Promise<Manifest> => {
-  const { dir, signal } = options;
+  const { dir, signal, minSequence = 0n } = options;
   const startedAt = deps.clock.monotonic();
   const takenAtMs = deps.clock.now();
   const status = await deps.etcd.status({ signal });
@@ -340,6 +349,7 @@ export const takeSnapshot = async (deps: TakeDeps, options: TakeOptions): Promis
     const durationMs = Math.round(deps.clock.monotonic() - startedAt);
     const manifest = buildManifest(deps, {
       ...file,
+      ...(minSequence > status.revision && { sequence: String(minSequence) }),
       name,
       origin: options.origin,
       takenAtMs,
@@ -365,7 +375,7 @@ const createProgressReporter = ({ onProgress }: TakeOptions, ofBytes: number): (
 };
 
 type SnapshotDetails = StoredFile &
-  Pick<Manifest, 'name' | 'origin' | 'takenAtMs' | 'durationMs'> & {
+  Pick<Manifest, 'name' | 'origin' | 'sequence' | 'takenAtMs' | 'durationMs'> & {
     readonly status: EtcdStatus;
     readonly counted: FamilyCounts | null;
   };

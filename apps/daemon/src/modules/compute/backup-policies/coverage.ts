@@ -7,12 +7,7 @@ import { findBackupGap } from '@quorate/core/safety/backup-gap';
 import type { ProjectFilter } from '../../../platform/rpc/project-scope';
 import type { ScheduleRecord, SchedulesStore } from '../../jobs/schedules/store';
 import { createPoolsStore } from '../definitions/pool';
-import {
-  getVmBackupIndex,
-  type LatestBackups,
-  readLatestBackups,
-  type VmBackupEntry,
-} from '../definitions/vm-backup-index';
+import { getVmBackupIndex, readLatestBackups, type VmBackupEntry } from '../definitions/vm-backup-index';
 import type { PoliciesDeps } from './deps';
 import { selectVms } from './runs';
 
@@ -55,8 +50,6 @@ export const toCoveragePage = (
   };
 };
 
-const findLatestMs = (backups: LatestBackups | undefined) => backups && Math.max(...backups.values());
-
 /** Returns the coverage of the selected VMs, sorted by name. Throws the errors of etcd. */
 export const readCoverage = async (
   { clock, resources, store, stores, vms }: PoliciesDeps,
@@ -78,12 +71,7 @@ export const readCoverage = async (
     if (sharedPools.has(pool.name)) return !diskPools.includes(pool.name);
     return pool.node !== vm.node || diskPools.every((name) => sharedPools.has(name));
   };
-  const index = getVmBackupIndex(resources);
-  const [getLatestBackups, getSeparateBackups, getVerifiedBackups] = await Promise.all([
-    readLatestBackups(index, signal),
-    readLatestBackups(index, signal, isSeparate),
-    readLatestBackups(index, signal, (entry) => entry.isVerified && isSeparate(entry)),
-  ]);
+  const getLatestBackups = await readLatestBackups(getVmBackupIndex(resources), clock.now(), signal);
   const policies = policyCache
     .all()
     .filter(({ value }) => !value.spec.isPaused)
@@ -95,12 +83,13 @@ export const readCoverage = async (
   }
   const visible = vmCache.all().filter(({ value }) => input.projects.includes(value.spec.project));
   return selectVms(visible, input.selector).map(({ name, value: { spec }, metadata }): VmCoverage => {
-    const latestMs = findLatestMs(getLatestBackups(spec));
-    const separateMs = findLatestMs(getSeparateBackups(spec));
+    const latest = getLatestBackups(spec);
+    const separateMs = getLatestBackups(spec, isSeparate)?.datedMs;
+    const verifiedMs = getLatestBackups(spec, (entry) => entry.isVerified && isSeparate(entry))?.datedMs;
     return {
       name,
-      lastBackupAt: latestMs === undefined ? null : new Date(latestMs).toISOString(),
-      gap: findBackupGap({ latestMs, separateMs, verifiedMs: findLatestMs(getVerifiedBackups(spec)) }, clock.now()),
+      lastBackupAt: latest === undefined ? null : new Date(latest.takenAtMs).toISOString(),
+      gap: findBackupGap({ latestMs: latest?.datedMs, separateMs, verifiedMs }, clock.now()),
       policies: policies
         .filter((policy) => policy.project === metadata.project && policy.matches(metadata.labels))
         .map((policy) => policy.name),

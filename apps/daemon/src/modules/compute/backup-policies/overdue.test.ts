@@ -29,6 +29,7 @@ describe('findOverduePolicyVms', () => {
     ['has only a backup of another policy', 1, { backups: new Map([['local', DUE_MS]]) }],
     ['does not match the selector', 0, { labels: {} }],
     ['is in another project', 0, { project: 'shop' }],
+    ['was created while the clock was ahead', 1, { createdAt: '2026-02-01T00:00:00Z' }],
     ['was created after the tick', 0, { createdAt: '2026-01-10T04:00:00Z' }],
   ])('counts a VM that %s as %i overdue', (_, count, changes) => {
     expect(findOverduePolicyVms(policy, [{ ...web, ...changes }], DUE_MS + 7 * HOUR_MS)).toHaveLength(count);
@@ -38,6 +39,8 @@ describe('findOverduePolicyVms', () => {
     ['is paused', 0, { spec: { ...spec, isPaused: true } }],
     ['was resumed after the tick', 0, { activeSinceMs: DUE_MS + 1 }],
     ['succeeded before the VM got its label', 0, { lastRun }],
+    ['was created while the clock was ahead', 1, { activeSinceMs: DUE_MS + 480 * HOUR_MS }],
+    ['succeeded while the clock was ahead', 1, { lastRun: { ...lastRun, startedAt: '2026-02-01T00:00:00Z' } }],
     ['has a stuck job', 1, { lastRun: { ...lastRun, pendingJobIds: ['job'] } }],
   ])('counts the VM of a policy that %s as %i overdue', (_, count, changes) => {
     expect(findOverduePolicyVms({ ...policy, ...changes }, [web], DUE_MS + 7 * HOUR_MS)).toHaveLength(count);

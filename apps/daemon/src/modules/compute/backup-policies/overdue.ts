@@ -1,4 +1,6 @@
 /** Finds the VMs that a backup policy should have backed up, for the health check `VM_BACKUP_OVERDUE`. */
+
+import { pastOrZero } from '@quorate/core/backup/order';
 import { VM_BACKUP_GRACE_MS } from '@quorate/core/health/compute-checks';
 import type { ComputeFacts } from '@quorate/core/health/compute-messages';
 import { compileSelector } from '@quorate/core/resources/label-selector';
@@ -33,14 +35,17 @@ export const findOverduePolicyVms = (
 ): ComputeFacts['VM_BACKUP_OVERDUE'] => {
   // After a successful run, a VM without a backup got its labels later, and is not due before the next tick.
   const isSuccessful = lastRun !== null && lastRun.failed + lastRun.pendingJobIds.length === 0;
-  const afterMs = Math.max(activeSinceMs, isSuccessful ? Date.parse(lastRun.startedAt) + CLOCK_TOLERANCE_MS : 0);
+  const sinceMs = pastOrZero(activeSinceMs, nowMs);
+  const succeededAtMs = isSuccessful ? pastOrZero(Date.parse(lastRun.startedAt), nowMs) : 0;
+  const afterMs = Math.max(sinceMs, succeededAtMs + CLOCK_TOLERANCE_MS);
   const upToMs = nowMs - VM_BACKUP_GRACE_MS;
   if (spec.isPaused || upToMs <= afterMs) return [];
-  const [dueAtMs] = createTicks(spec.schedule, activeSinceMs).newest({ afterMs, upToMs }, 1);
+  const [dueAtMs] = createTicks(spec.schedule, sinceMs).newest({ afterMs, upToMs }, 1);
   if (dueAtMs === undefined) return [];
   const matches = compileSelector(spec.selector);
   const isOverdue = ({ createdAt, backups }: Vm): boolean =>
-    Math.max(Date.parse(createdAt) || 0, backups?.get(policy) ?? 0, backups?.get(null) ?? 0) + CLOCK_TOLERANCE_MS <
+    Math.max(pastOrZero(Date.parse(createdAt) || 0, nowMs), backups?.get(policy) ?? 0, backups?.get(null) ?? 0) +
+      CLOCK_TOLERANCE_MS <
     dueAtMs;
   return vms
     .filter((vm) => vm.project === project && matches(vm.labels) && isOverdue(vm))

@@ -19,7 +19,13 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { Actor } from '../../../platform/rpc/actor';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
 import { findRetriedJob, toEnqueueOptions } from '../../jobs/queue/job-factory';
-import { type BackupLocation, hasSnapshot, type StoredVmBackup, type VmBackupRecord } from '../definitions/vm-backup';
+import {
+  type BackupLocation,
+  hasSnapshot,
+  type StoredVmBackup,
+  sortVmBackups,
+  type VmBackupRecord,
+} from '../definitions/vm-backup';
 import { type BackupOwner, toSeries } from '../definitions/vm-backup-index';
 import { notFoundError } from '../resources/writer';
 import { buildVmJob } from '../vm-job';
@@ -53,10 +59,10 @@ export const createVmBackups = (deps: BackupsDeps) => ({
         : await deps.index.readMatching((entry) => getOwner(entry).name === vm, signal);
     // A VM must not appear to have the backups of an earlier VM with its name.
     const isOrphaned = orphaned ?? (vm !== undefined && deps.vms.cache.get(vm) !== undefined ? false : undefined);
-    const backups = found
+    const backups = sortVmBackups(found)
       .filter(hasSnapshot)
       .filter(({ phase }) => phase === (deleted ? 'deleted' : 'kept'))
-      .sort((a, b) => b.takenAtMs - a.takenAtMs)
+
       .map((record) => toApiBackup(record, getOwner({ ...toSeries(record.vm), vmName: record.vm.name }), deps))
       .filter((backup) => isOrphaned === undefined || backup.isOrphaned === isOrphaned);
     return { backups };

@@ -14,7 +14,13 @@ import { commit } from '../../../platform/store/txn';
 import type { CommittingRun } from '../../jobs/job-kind';
 import { requireProject } from '../definitions/project';
 import { requireCurrentRecord, type VmRecord } from '../definitions/vm';
-import { BACKUP_FORMAT_VERSION, type Manifest, type VmBackupRecord } from '../definitions/vm-backup';
+import {
+  BACKUP_FORMAT_VERSION,
+  getBackupSequence,
+  type Manifest,
+  sortVmBackups,
+  type VmBackupRecord,
+} from '../definitions/vm-backup';
 import { toBackupDevices } from '../definitions/vm-backup-devices';
 import { type BackupSeries, toSeries } from '../definitions/vm-backup-index';
 import { getScheduleName } from '../definitions/vm-backup-policy';
@@ -105,7 +111,7 @@ const insertRecord = async (deps: BackupsDeps, record: VmBackupRecord, signal: A
 };
 
 type NewBackup = {
-  readonly description: Pick<Manifest, 'copyOf' | 'lock' | 'policy' | 'takenAtMs' | 'takenBy' | 'vm'>;
+  readonly description: Pick<Manifest, 'copyOf' | 'lock' | 'policy' | 'sequence' | 'takenAtMs' | 'takenBy' | 'vm'>;
   readonly repository: OpenRepository;
   readonly reservedBytes: number;
   /** Null for a copy, which never expires. */
@@ -171,7 +177,7 @@ const resumeEarlierAttempt = async (deps: BackupsDeps, { id, fence, signal, comm
 
 /** A backup that failed verification must not be the base of an incremental backup. */
 const hasLatestBackupFailed = async ({ index }: BackupsDeps, series: BackupSeries, signal: AbortSignal) => {
-  const [latest] = (await index.readSeries(series, signal)).sort((a, b) => b.takenAtMs - a.takenAtMs);
+  const [latest] = sortVmBackups(await index.readSeries(series, signal));
   return latest?.verification?.outcome === 'failed';
 };
 
@@ -209,7 +215,8 @@ const createBackup = async (
   const minDays = limits.backupRetentionDays;
   const timing = await findTiming(deps, request, signal);
   const lock = planRetentionLock({ takenAtMs, requestedAtMs, minDays, retention, ...timing });
-  const description = { vm: { ...describeVm(vm), projectId }, takenAtMs, takenBy, policy, lock };
+  const sequence = await deps.index.getNextSequence(spec.id, run.fence, signal);
+  const description = { vm: { ...describeVm(vm), projectId }, sequence, takenAtMs, takenBy, policy, lock };
   const input = {
     id: spec.id,
     slots: spec.disks.map(getSlot),
@@ -334,7 +341,8 @@ export const runCopyJob = async (deps: BackupsDeps, request: CopyVmBackupInput, 
       message: `the copy of VM backup ${record.id} differs from the original`,
     });
   };
-  const description = { vm, takenAtMs, takenBy, copyOf, lock: record.lock };
+  const sequence = getBackupSequence(record)?.toString();
+  const description = { vm, sequence, takenAtMs, takenBy, copyOf, lock: record.lock };
   const reservedBytes = sumSizes(content.files);
   await withBackupInUse(deps, { record, run }, () =>
     storeBackup(deps, { description, repository, reservedBytes, retention: null, writeSnapshot }, run),

@@ -6,9 +6,9 @@ import { getScrubState } from './scrub-plan';
 
 const TIMEOUT_MS = 2_000;
 
-const render = async ({ index, repositories, vms }: BackupsDeps, signal: AbortSignal): Promise<string> => {
+const render = async ({ clock, index, repositories, vms }: BackupsDeps, signal: AbortSignal): Promise<string> => {
   const [getLatestBackups, records, cache] = await Promise.all([
-    readLatestBackups(index, signal),
+    readLatestBackups(index, clock.now(), signal),
     repositories.all(signal),
     vms.read(signal),
   ]);
@@ -51,7 +51,7 @@ const render = async ({ index, repositories, vms }: BackupsDeps, signal: AbortSi
     if (phase === 'deleted') deleted.labels(repository).inc();
   }
   for (const { name, value } of cache.all())
-    latest.labels(name).set(Math.max(0, ...(getLatestBackups(value.spec)?.values() ?? [])) / 1_000);
+    latest.labels(name).set((getLatestBackups(value.spec)?.datedMs ?? 0) / 1_000);
   for (const { value } of records) {
     size.labels(value.id).set(value.sizeBytes);
     checked.labels(value.id).set(getScrubState(value).finishedAtMs / 1_000);

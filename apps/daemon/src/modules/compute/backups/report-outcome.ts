@@ -6,7 +6,7 @@ import type { SettledJob } from '@quorate/core/jobs/settled-job';
 import { type Condition, withCondition } from '@quorate/core/resources/metadata';
 import type { StatusUpdate } from '../../../platform/resources/resource-status';
 import type { VmReport, VmResource } from '../definitions/vm';
-import { BACKED_UP_CONDITION } from '../definitions/vm-backup';
+import { BACKED_UP_CONDITION, sortVmBackups } from '../definitions/vm-backup';
 import { toSeries } from '../definitions/vm-backup-index';
 import type { BackupsDeps } from './deps';
 
@@ -38,7 +38,8 @@ export const onVerificationSettled = async (deps: BackupsDeps, job: SettledJob, 
   const series = toSeries({ id: String(job.payload['vmId']), project: String(job.payload['project']) });
   const backups = await deps.index.listSeries(series, signal);
   const verified = backups.find(({ name }) => name === job.payload['id']);
-  if (verified === undefined || backups.some(({ takenAtMs }) => takenAtMs > verified.takenAtMs)) return;
+  // A copy has the date of its original.
+  if (verified === undefined || sortVmBackups(backups)[0]?.takenAtMs !== verified.takenAtMs) return;
   const decide: Decide = (failure) => {
     if (job.phase === 'succeeded')
       return failure === VERIFICATION_FAILED || failure === VERIFICATION_INCOMPLETE ? SUCCEEDED : null;

@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { planPrune, type Retention } from '@quorate/core/backup/retention';
 import { formatSnapshotName } from '@quorate/core/backup/snapshot-name';
 import { nextTicks, type Ticks } from '@quorate/core/schedules/ticks';
-import { isProtecting, type RetentionLock, type VmBackupRecord } from '../definitions/vm-backup';
+import { isProtecting, type RetentionLock, sortVmBackups, type VmBackupRecord } from '../definitions/vm-backup';
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
@@ -91,9 +91,9 @@ export const findExpiredBackups = (backups: readonly VmBackupRecord[], expiry: E
  * corrupt or failed verification never displace other backups.
  */
 const findSurplusBackups = (backups: readonly VmBackupRecord[], { latest, retention, nowMs }: Expiry) => {
-  const group = backups
-    .filter((record) => getGroup(record) !== null && getGroup(record) === getGroup(latest))
-    .sort((a, b) => b.takenAtMs - a.takenAtMs);
+  const group = sortVmBackups(backups).filter(
+    (record) => getGroup(record) !== null && getGroup(record) === getGroup(latest),
+  );
   const hasFailed = (record: VmBackupRecord): boolean => !isProtecting(record);
   const newestVerified = group.find((record) => isProtecting(record) && record.verification?.outcome === 'passed');
   const held = new Set([latest, newestVerified ?? latest].map(toSnapshotName));

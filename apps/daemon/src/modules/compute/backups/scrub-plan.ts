@@ -5,6 +5,7 @@
  * previous run, so it catches up after any downtime.
  */
 import type { BackupDamage } from '@quorate/core/api/vm-backups';
+import { pastOrZero } from '@quorate/core/backup/order';
 import { PACK_GROUP_COUNT } from '@quorate/core/compute/repository-calls';
 import type { RepositoryRecord, ScrubState } from '../definitions/vm-backup';
 
@@ -33,11 +34,12 @@ export const isDailyRunDue = ({ finishedAtMs }: ScrubState, nowMs: number): bool
 
 /** Returns true if a job should be enqueued, provided that the previous job has ended. */
 export const isScrubDue = (state: ScrubState, nowMs: number): boolean =>
-  (state.requests > 0 || isDailyRunDue(state, nowMs)) && nowMs >= (state.job?.retryAtMs ?? 0);
+  (state.requests > 0 || isDailyRunDue(state, nowMs)) && nowMs >= pastOrZero(state.job?.retryAtMs ?? 0, nowMs + DAY_MS);
 
 /** Returns true if backups that are older than two days have not been checked for that long. */
 export const isScrubOverdue = (state: ScrubState, oldestBackupMs: number, nowMs: number): boolean =>
-  nowMs - Math.max(state.finishedAtMs, oldestBackupMs) > OVERDUE_MS;
+  nowMs - Math.max(pastOrZero(state.finishedAtMs, nowMs + DAY_MS), pastOrZero(oldestBackupMs, nowMs + DAY_MS)) >
+  OVERDUE_MS;
 
 /** Returns the steps whose packs are due at `nowMs`. They cover each group at most once. `count` can be 0. */
 export const planSteps = ({ nextStep }: ScrubState, nowMs: number) => {

@@ -121,6 +121,44 @@ const planInPlace = (id: string) => {
 };
 const getTemplate = (id: string) => createRestoreOperations(deps).getVmTemplate(id, signal);
 
+describe('backups from a wrong clock', () => {
+  const store = async (vm: Identity, day: number, fields: Parameters<typeof createBackupRecord>[1]) => {
+    const record = createBackupRecord(day, { ...fields, vm: { ...createBackupRecord(day).vm, ...vm } });
+    await write(deps.store.put(record.id, record));
+    return record;
+  };
+
+  it.each([
+    ['is in the future', 50],
+    ['has passed', 31],
+  ])('are neither the latest nor recent if their date %s', async (_, day) => {
+    const vm = await createVm('web');
+    const older = await store(vm, day, { fence: '10' });
+    const newer = await store(vm, 2, { fence: '11' });
+    const copy = await store(vm, day, { id: 'backup0000099', fence: '12', copyOf: older.id });
+    expect((await list({})).map(({ id }) => id)).toEqual([newer.id, older.id, copy.id]);
+    expect(await readVmCoverage(vm)).toMatchObject({ lastBackupAt: '2026-01-02T00:00:00.000Z', gap: 'outdated' });
+    const site = await readVmInventory({ ...deps, nodes: async () => [] } as unknown as SiteDeps, signal);
+    expect(site.vms[0]?.backup?.name).toBe(newer.id);
+  });
+
+  it('do not count as recent without a newer backup', async () => {
+    const vm = await createVm('web');
+    await store(vm, 50, {});
+    expect(await readVmCoverage(vm)).toMatchObject({ gap: 'outdated' });
+  });
+
+  it('expire in the order of their data, even if the fencing tokens have decreased', async () => {
+    const vm = await createVm('web');
+    const oldest = await store(vm, 30, { fence: '900' });
+    await store(vm, 2, { sequence: await deps.index.getNextSequence(vm.id, '7', signal) });
+    const latest = await store(vm, 3, { sequence: await deps.index.getNextSequence(vm.id, '8', signal) });
+    const backups = await deps.index.readSeries(toSeries(vm), signal);
+    const retention = { ...KEEP_ONE, newest: 2 };
+    expect(findExpiredBackups(backups, { latest, retention, nowMs: NOW_MS })).toMatchObject([{ id: oldest.id }]);
+  });
+});
+
 describe('a backup that is restored', () => {
   it('reports that it is corrupt', async () => {
     const damage = { at: '2026-01-02T00:00:00.000Z', reason: 'missing-data' } as const;

@@ -9,7 +9,7 @@ import { getSlot } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { JobRun } from '../../jobs/job-kind';
 import { findRemainingShare, remainingShareError } from '../admission/pool-shares';
-import { isProtecting, type StoredVmBackup, type VmBackupRecord } from '../definitions/vm-backup';
+import { isProtecting, type StoredVmBackup, sortVmBackups, type VmBackupRecord } from '../definitions/vm-backup';
 import { toSeries } from '../definitions/vm-backup-index';
 import { recordFailedRestore } from './corruption';
 import type { BackupsDeps } from './deps';
@@ -44,10 +44,10 @@ const listTestNodes = async (deps: BackupsDeps, { record, repository }: Subject,
  * that repaired a backup is new. Only the same repository counts, because a copy has its own packs.
  */
 export const findVerifiedBackup = (backups: readonly VmBackupRecord[], { id, repository }: VmBackupRecord) =>
-  backups
+  sortVmBackups(backups)
     .filter((other) => other.id !== id && other.repository === repository)
     .filter((other) => other.verification !== null && other.damage === undefined && isProtecting(other))
-    .sort((a, b) => b.takenAtMs - a.takenAtMs)
+
     .at(0);
 
 const findVerifiedSnapshot = async ({ index }: BackupsDeps, record: StoredVmBackup, signal: AbortSignal) => {

@@ -118,6 +118,7 @@ const listCatalogs = async ({ store, resources }: CatalogsDeps, signal: AbortSig
     customs.map(({ value }) => value),
     images
       .all()
+      .toSorted((a, b) => Number(a.createRevision - b.createRevision))
       .flatMap(({ value: { name, phase, createdAt } }) =>
         phase === 'ready' && createdAt !== null ? [{ name, createdAt }] : [],
       ),

@@ -3,7 +3,9 @@
  * that a backup job reads only the records that concern it.
  */
 
+import { dropMisdated } from '@quorate/core/backup/order';
 import type { VmSpec } from '@quorate/core/compute/vm';
+import { maxRevision } from '@quorate/core/restore/revision-bump';
 import type { KeyValue } from '@quorate/etcd/api';
 import { memoizeByObject } from '@quorate/kit/memoize';
 import { type Change, createIndexedCopy } from '../../../platform/resources/indexed-copy';
@@ -12,7 +14,15 @@ import { keysForKind } from '../../../platform/store/keys';
 import { tryDecode } from '../../../platform/store/records';
 import { commit } from '../../../platform/store/txn';
 import { createVmsStore } from './vm';
-import { createVmBackupsStore, isProtecting, isScheduledBackup, type VmBackupRecord, vmBackupCodec } from './vm-backup';
+import {
+  createVmBackupsStore,
+  getBackupSequence,
+  isProtecting,
+  isScheduledBackup,
+  sortVmBackups,
+  type VmBackupRecord,
+  vmBackupCodec,
+} from './vm-backup';
 
 const RECORDS_PER_BATCH = 50;
 
@@ -28,6 +38,9 @@ const toEntry = (kv: KeyValue, name: string) => {
     vmName: record.vm.name,
     project: record.vm.project,
     takenAtMs: record.takenAtMs,
+    fence: record.fence,
+    sequence: record.sequence,
+    copyOf: record.copyOf,
     phase: record.phase,
     policy: record.policy ?? null,
     repository: record.repository,
@@ -68,8 +81,7 @@ export type BackupOwner = {
   readonly hasMoved: boolean;
 };
 
-const findLatest = (entries: readonly Entry[]): Entry | undefined =>
-  entries.toSorted((a, b) => b.takenAtMs - a.takenAtMs)[0];
+const findLatest = (entries: readonly Entry[]): Entry | undefined => sortVmBackups(entries)[0];
 
 /** Returns the index of a replica. The index is loaded by the first read. */
 export const getVmBackupIndex = memoizeByObject((resources: Resources) => {
@@ -114,6 +126,12 @@ export const getVmBackupIndex = memoizeByObject((resources: Resources) => {
     list: (signal: AbortSignal): Promise<readonly Entry[]> => sync(signal).then(copy.all),
     listInRepository: (id: string, signal: AbortSignal) => sync(signal).then(() => copy.find('repository', id)),
     listSeries: (series: BackupSeries, signal: AbortSignal) => sync(signal).then(() => findSeries(series)),
+    /** Returns the sequence of a new backup. The job's token can be too low if a site was restored on new hosts. */
+    getNextSequence: async (vmId: string, fence: string, signal: AbortSignal): Promise<string> => {
+      await sync(signal);
+      const above = copy.find('vmId', vmId).map((entry) => (getBackupSequence(entry) ?? 0n) + 1n);
+      return String(maxRevision([BigInt(fence), ...above]));
+    },
     listInProject: (project: string, signal: AbortSignal) => sync(signal).then(() => copy.find('project', project)),
     readSeries: (series: BackupSeries, signal: AbortSignal) => readRecords(() => findSeries(series), signal),
     readMatching: (matches: (entry: Entry) => boolean, signal: AbortSignal) =>
@@ -139,22 +157,26 @@ export type VmBackupIndex = ReturnType<typeof getVmBackupIndex>;
 /** The start times of a VM's latest backups in Unix milliseconds, by policy. The key null is for all other backups. */
 export type LatestBackups = ReadonlyMap<string | null, number>;
 
-/** Returns a function that finds a VM's latest backups in its project that are usable (`isProtecting`) and match. */
-export const readLatestBackups = async (
-  index: VmBackupIndex,
-  signal: AbortSignal,
-  matches: (entry: Entry) => boolean = () => true,
-) => {
-  const bySeries = new Map<string, Map<string | null, number>>();
+/**
+ * Returns a function that finds a VM's latest backups in its project that are usable (`isProtecting`) and match, or
+ * undefined if there are none. `takenAtMs` is the date to display. Ages must be computed from `byPolicy` or from its
+ * maximum `datedMs` (0 if it is empty), which omit the dates of a wrong clock.
+ */
+export const readLatestBackups = async (index: VmBackupIndex, nowMs: number, signal: AbortSignal) => {
+  const byVm = new Map<string, Entry[]>();
   for (const entry of await index.list(signal)) {
-    if (!entry.isProtecting || !matches(entry)) continue;
-    const { vmId, project, policy, takenAtMs } = entry;
-    const key = `${project}/${vmId}`;
-    const latest = bySeries.get(key) ?? new Map<string | null, number>();
-    bySeries.set(key, latest.set(policy, Math.max(takenAtMs, latest.get(policy) ?? 0)));
+    if (!byVm.has(entry.vmId)) byVm.set(entry.vmId, []);
+    byVm.get(entry.vmId)?.push(entry);
   }
-  return ({ id, project }: Pick<VmSpec, 'id' | 'project'>): LatestBackups | undefined =>
-    bySeries.get(`${project}/${id}`);
+  return ({ id, project }: Pick<VmSpec, 'id' | 'project'>, matches: (entry: Entry) => boolean = () => true) => {
+    const counts = (entry: Entry): boolean => entry.project === project && entry.isProtecting && matches(entry);
+    const all = sortVmBackups(byVm.get(id) ?? []);
+    const latest = all.find(counts);
+    if (latest === undefined) return undefined;
+    const dated = dropMisdated(all, ({ takenAtMs }) => takenAtMs, nowMs).filter(counts);
+    const byPolicy: LatestBackups = new Map(dated.toReversed().map(({ policy, takenAtMs }) => [policy, takenAtMs]));
+    return { takenAtMs: latest.takenAtMs, datedMs: dated[0]?.takenAtMs ?? 0, byPolicy };
+  };
 };
 
 /**

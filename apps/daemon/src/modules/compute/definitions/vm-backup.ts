@@ -5,6 +5,7 @@
 
 import { JobIdSchema } from '@quorate/core/api/jobs';
 import { BackupDamageSchema, BackupRepositorySchema } from '@quorate/core/api/vm-backups';
+import { sortNewestFirst } from '@quorate/core/backup/order';
 import { BackupFileSchema, VerificationOutcomeSchema } from '@quorate/core/compute/backup-calls';
 import { FirmwareVolumeKindSchema } from '@quorate/core/compute/firmware';
 import { ResticIdSchema } from '@quorate/core/compute/repository-calls';
@@ -93,6 +94,8 @@ export const ManifestSchema = DescriptionFieldsSchema.extend({
   policy: z.string().optional(),
   /** The ID of the original backup, also for a copy of a copy. */
   copyOf: JobIdSchema.optional(),
+  /** Higher than that of every earlier backup of the VM. A copy has the value of its original. Absent in 0.5.0. */
+  sequence: DescriptionFieldsSchema.shape.fence.optional(),
   lock: RetentionLockSchema,
   content: ContentSchema,
 });
@@ -199,3 +202,13 @@ export const isProtecting = ({ phase, damage, verification }: VmBackupRecord): b
 
 /** Returns true for a backup whose restic snapshot has been stored. */
 export const hasSnapshot = (record: VmBackupRecord): record is StoredVmBackup => record.content !== null;
+
+type OrderFields = Pick<Manifest, 'copyOf' | 'fence' | 'sequence' | 'takenAtMs'>;
+
+/** The fencing token orders the backups of 0.5.0, except for a copy, whose token is unrelated to the age of its data. */
+export const getBackupSequence = ({ sequence, copyOf, fence }: OrderFields): bigint | null =>
+  sequence === undefined && copyOf !== undefined ? null : BigInt(sequence ?? fence);
+
+/** Sorts VM backups with the newest data first, whatever their dates are. */
+export const sortVmBackups = <T extends OrderFields>(backups: readonly T[]): T[] =>
+  sortNewestFirst(backups, (backup) => ({ sequence: getBackupSequence(backup), atMs: backup.takenAtMs }));

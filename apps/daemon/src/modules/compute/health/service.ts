@@ -18,7 +18,7 @@ import { describeLocation } from '../backups/locations';
 import { getScrubState, isScrubOverdue } from '../backups/scrub-plan';
 import { createSecurityGroupsStore } from '../definitions/security-group';
 import { createVmsStore, type VmsStore } from '../definitions/vm';
-import { createRepositoriesStore } from '../definitions/vm-backup';
+import { createRepositoriesStore, sortVmBackups } from '../definitions/vm-backup';
 import { getVmBackupIndex, readLatestBackups } from '../definitions/vm-backup-index';
 import { createPoliciesStore } from '../definitions/vm-backup-policy';
 import { findExposedNodes } from '../pools/backup-exposure';
@@ -154,9 +154,9 @@ const findRepositoryProblems = async (
     const entries = await getVmBackupIndex(resources).listInRepository(value.id, signal);
     if (entries.length === 0) continue;
     const repository = { id: value.id, location: describeLocation(value.place) };
-    const backups = entries
+    const backups = sortVmBackups(entries)
       .filter(({ phase, isCorrupt }) => phase === 'kept' && isCorrupt)
-      .sort((a, b) => b.takenAtMs - a.takenAtMs)
+
       .map(({ name, vmName }) => ({ id: name, vm: vmName }));
     if (value.lastCheck?.isIntact === false || backups.length > 0) corrupt.push({ ...repository, backups });
     const oldestMs = entries.reduce((oldest, { takenAtMs }) => Math.min(oldest, takenAtMs), Infinity);
@@ -192,7 +192,7 @@ const createOverdueFinder = ({ clock, resources, stores }: HealthContext, { cach
       createPoliciesStore(resources).read(signal),
     ]);
     if (schedules.length + policies.all().length === 0) return [];
-    const getLatestBackups = await readLatestBackups(backups, signal);
+    const getLatestBackups = await readLatestBackups(backups, clock.now(), signal);
     const nowMs = clock.now();
     const vms = cache.all().map(({ name, metadata: { labels }, value: { spec } }) => ({
       id: spec.id,
@@ -200,7 +200,7 @@ const createOverdueFinder = ({ clock, resources, stores }: HealthContext, { cach
       project: spec.project,
       labels,
       createdAt: spec.createdAt,
-      backups: getLatestBackups(spec),
+      backups: getLatestBackups(spec)?.byPolicy,
     }));
     const overdue = [
       ...findOverdueBackups(schedules, vms, nowMs),

@@ -1,5 +1,6 @@
 /** Finds the VMs that fail a health check, from their stored records and statuses. The functions are pure. */
 import { VM_BACKUP_KIND } from '@quorate/core/api/vm-backups';
+import { pastOrZero } from '@quorate/core/backup/order';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { VM_BACKUP_GRACE_MS } from '@quorate/core/health/compute-checks';
 import { type ComputeFacts, FAILED_VM_STATES } from '@quorate/core/health/compute-messages';
@@ -88,7 +89,7 @@ export const findOverdueBackups = (
     const vm = vmsById.get(schedule.job.payload['vmId']);
     if (vm === undefined || overdue.has(vm.id)) continue;
     const backedUpAtMs = Math.max(0, ...(vm.backups?.values() ?? [])) + CLOCK_TOLERANCE_MS;
-    const sinceMs = Math.max(backedUpAtMs, schedule.createdAtMs, Date.parse(vm.createdAt) || 0);
+    const sinceMs = Math.max(backedUpAtMs, schedule.createdAtMs, pastOrZero(Date.parse(vm.createdAt) || 0, nowMs));
     const dueAtMs = nowMs - sinceMs > VM_BACKUP_GRACE_MS ? findNextTick(schedule, sinceMs) : null;
     if (dueAtMs !== null && nowMs - dueAtMs > VM_BACKUP_GRACE_MS)
       overdue.set(vm.id, { vm: vm.name, schedule: schedule.name, dueAtMs });

@@ -21,7 +21,7 @@ import type { JobQueue } from '../../jobs/service';
 import type { NodeRecord, NodesStore } from '../definitions/node';
 import { createPoolsStore, toScanId } from '../definitions/pool';
 import { createVmsStore, type VmRecord } from '../definitions/vm';
-import { createRepositoriesStore, createVmBackupsStore } from '../definitions/vm-backup';
+import { createRepositoriesStore, createVmBackupsStore, sortVmBackups } from '../definitions/vm-backup';
 import { getVmBackupIndex, toSeries } from '../definitions/vm-backup-index';
 import { serialForKey } from '../nodes/admission';
 import { formatNames } from '../pools/deps';
@@ -125,9 +125,9 @@ const needsRestore = ({ generation, resources }: Deps, record: VmRecord): boolea
 
 /** Returns the usable backups of a VM in its current project, with the latest first. */
 const listBackups = async ({ resources }: Deps, { spec }: VmRecord, signal: AbortSignal) =>
-  (await getVmBackupIndex(resources).listSeries(toSeries(spec), signal))
-    .filter(({ isProtecting }) => isProtecting)
-    .sort((a, b) => b.takenAtMs - a.takenAtMs);
+  sortVmBackups(await getVmBackupIndex(resources).listSeries(toSeries(spec), signal)).filter(
+    ({ isProtecting }) => isProtecting,
+  );
 
 const describeVm = async (
   deps: Deps,

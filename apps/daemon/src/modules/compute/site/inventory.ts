@@ -1,10 +1,12 @@
 /** Compares the VM records with the VMs that the nodes have and with the backups in the object store. */
 import type { SiteItem, SiteStatus } from '@quorate/core/api/site';
+import { pastOrZero } from '@quorate/core/backup/order';
 import { hasTaskTrait } from '@quorate/core/compute/task-kinds';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { withTimeout } from '@quorate/kit/abort';
 import { keys } from '../../../platform/store/keys';
 import { createVmsStore, type VmRecord } from '../definitions/vm';
+import { sortVmBackups } from '../definitions/vm-backup';
 import { getVmBackupIndex, type VmBackupIndex } from '../definitions/vm-backup-index';
 import { isAvailable, listContent, withContentBucket } from './content';
 import type { SiteDeps } from './deps';
@@ -32,16 +34,17 @@ export const readVmInventory = async (deps: SiteDeps, signal: AbortSignal) => {
   const getOwner = await getVmBackupIndex(deps.resources).readOwners(signal);
   const takeoverRevision = (await deps.etcd.get(keys.suspensionState, { signal }))?.modRevision;
   const wasUnknown = ({ createRevision, takenAtMs }: Backup) =>
-    takeoverRevision !== undefined && createRevision > takeoverRevision && takenAtMs < (deps.generationSinceMs ?? 0);
+    takeoverRevision !== undefined &&
+    createRevision > takeoverRevision &&
+    pastOrZero(takenAtMs, deps.clock.now()) < (deps.generationSinceMs ?? 0);
   const recorded = records.map((record): SiteVm => {
     const { spec, task } = record;
     const isNew = task?.isDone === false && task.generation === deps.generation && hasTaskTrait(task.kind, 'createsVm');
     const state = isNew || presentIds.has(spec.id) ? 'available' : 'missing';
     const backups = backupsByVm.get(spec.id) ?? [];
     const backup = chooseBackup(backups.filter(({ project }) => project === spec.project));
-    const skipped = backups.find(
-      ({ project, takenAtMs }) => project !== spec.project && (backup === null || takenAtMs > backup.takenAtMs),
-    );
+    const newer = backup === null ? backups : backups.slice(0, backups.indexOf(backup));
+    const skipped = newer.find(({ project }) => project !== spec.project);
     const vm = { name: spec.name, state, record, backup } as const;
     return skipped === undefined ? vm : { ...vm, warning: describeSkippedBackup(vm, skipped) };
   });
@@ -88,9 +91,9 @@ export const readSiteStatus = (deps: SiteDeps, signal: AbortSignal): Promise<Sit
 
 /** Returns the complete backups in the object store by VM ID, with the latest first. */
 const readOffSiteBackups = async ({ resources }: SiteDeps, signal: AbortSignal): Promise<Map<string, Backup[]>> => {
-  const backups = (await getVmBackupIndex(resources).list(signal))
-    .filter(({ phase, isOffSite }) => phase === 'kept' && isOffSite)
-    .sort((a, b) => b.takenAtMs - a.takenAtMs);
+  const backups = sortVmBackups(await getVmBackupIndex(resources).list(signal)).filter(
+    ({ phase, isOffSite }) => phase === 'kept' && isOffSite,
+  );
   const byVm = new Map<string, Backup[]>();
   for (const backup of backups) byVm.set(backup.vmId, [...(byVm.get(backup.vmId) ?? []), backup]);
   return byVm;

@@ -32,8 +32,10 @@ export const getNextDueMs = (record: ScheduleRecord, nowMs: number): number | nu
 };
 
 /** Returns true if a replica with a fast clock recorded times in the future. A small lead is tolerated. */
-const isAhead = ({ doneMs, createdAtMs }: ScheduleRecord, nowMs: number): boolean =>
-  Math.max(doneMs, createdAtMs) - nowMs > ON_TIME_MS;
+export const isAhead = (
+  { doneMs, createdAtMs }: Pick<ScheduleRecord, 'doneMs' | 'createdAtMs'>,
+  nowMs: number,
+): boolean => Math.max(doneMs, createdAtMs) - nowMs > ON_TIME_MS;
 
 /** Resets future times to the present, so that the ticks in between are not skipped. */
 const resetFutureTimes = (record: ScheduleRecord, nowMs: number): ScheduleRecord => ({

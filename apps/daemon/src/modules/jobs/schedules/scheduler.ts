@@ -6,7 +6,7 @@
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import { type Loop, runLoop } from '@quorate/kit/loop';
-import { type FireDeps, fireDue, getNextDueMs } from './fire';
+import { type FireDeps, fireDue, getNextDueMs, isAhead } from './fire';
 import type { ScheduleChange, SchedulesStore } from './store';
 
 export type SchedulerDeps = FireDeps & {
@@ -27,7 +27,12 @@ const WATCH_RETRY_MS = 1_000;
 /** The number of schedules that are fired concurrently. */
 const FIRE_CONCURRENCY = 8;
 
-type Due = { readonly modRevision: bigint; readonly dueMs: number };
+type Due = {
+  readonly modRevision: bigint;
+  readonly dueMs: number;
+  readonly doneMs: number;
+  readonly createdAtMs: number;
+};
 
 /** Starts the firing loop and the watch loop. Both stop when the signal aborts. */
 export const startScheduler = (deps: SchedulerDeps, signal: AbortSignal): readonly Loop[] => {
@@ -37,8 +42,9 @@ export const startScheduler = (deps: SchedulerDeps, signal: AbortSignal): readon
 
   const onChange = ({ name, found }: ScheduleChange): void => {
     const dueMs = found === null ? null : readDue(found.stored?.value ?? null, { name, nowMs: clock.now() }, logger);
+    const { doneMs = 0, createdAtMs = 0 } = found?.stored?.value ?? {};
     if (found === null || dueMs === null) dueByName.delete(name);
-    else dueByName.set(name, { modRevision: found.modRevision, dueMs });
+    else dueByName.set(name, { modRevision: found.modRevision, dueMs, doneMs, createdAtMs });
     firing.wake();
   };
 
@@ -54,7 +60,8 @@ export const startScheduler = (deps: SchedulerDeps, signal: AbortSignal): readon
   const fireDueSchedules = async (): Promise<void> => {
     await mayFire(signal);
     const nowMs = clock.now();
-    const ready = [...dueByName].filter(([, due]) => getFireTimeMs(due) <= nowMs);
+    // The clock may have been set back since a due time was computed.
+    const ready = [...dueByName].filter(([, due]) => getFireTimeMs(due) <= nowMs || isAhead(due, nowMs));
     for (let offset = 0; offset < ready.length; offset += FIRE_CONCURRENCY) {
       const results = await Promise.allSettled(
         ready.slice(offset, offset + FIRE_CONCURRENCY).map(([name, due]) => fireOne(name, due)),

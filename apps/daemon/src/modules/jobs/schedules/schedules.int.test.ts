@@ -497,6 +497,19 @@ describe('the scheduler', { tags: ['extended'] }, () => {
     expect(Date.parse(createdAt)).toBeLessThanOrEqual(Date.now());
   });
 
+  it('keeps firing after the clock of a running replica is set back', async () => {
+    let aheadMs = 480 * HOUR;
+    const clock = { ...systemClock, now: () => Date.now() + aheadMs };
+    const { schedules, startScheduling } = startReplica('n1', { clock });
+    await schedules.put(scheduleRequest('a', { timing: { every: '1h' } }), createMutation());
+    await schedules.put(scheduleRequest('b', { timing: { every: '1s' } }), createMutation());
+    startScheduling(true);
+    await expect.poll(async () => (await schedules.get('b', NEVER)).last, poll).not.toBeNull();
+    aheadMs = 0;
+    const readNextMs = async () => Date.parse((await schedules.get('a', NEVER)).next[0] ?? '');
+    await expect.poll(readNextMs, poll).toBeLessThan(Date.now() + 2 * HOUR);
+  });
+
   it('waits until the clock is reliable', async () => {
     let settle = (): void => undefined;
     const settled = new Promise<void>((resolve) => {

@@ -308,11 +308,10 @@ const readPage = async (
 ) => {
   const { sort, descending, withBackups, limit, cursor = '' } = input;
   const getBackups =
-    withBackups || sort === 'lastBackup' ? await readLatestBackups(getVmBackupIndex(deps.resources), signal) : null;
-  const getBackupTime = ({ value }: VmResource): number | null => {
-    const latest = getBackups?.(value.spec);
-    return latest === undefined ? null : Math.max(...latest.values());
-  };
+    withBackups || sort === 'lastBackup'
+      ? await readLatestBackups(getVmBackupIndex(deps.resources), deps.clock.now(), signal)
+      : null;
+  const getBackupTime = ({ value }: VmResource): number | null => getBackups?.(value.spec)?.takenAtMs ?? null;
   const addBackups = (result: { readonly page: readonly VmResource[]; readonly nextCursor: string | null }) => {
     const times = result.page.map((vm) => [vm.name, getBackupTime(vm)] as const);
     const entries = times.map(([name, atMs]) => [name, atMs === null ? null : new Date(atMs).toISOString()] as const);

@@ -302,8 +302,7 @@ const linkNode = (node: FakeNode, replica: ReturnType<typeof createLinks>) => {
     if (!node.isAlive) throw new AppError('NODE_UNREACHABLE', { message: `${node.name} is down` });
   };
   const toStatus = ({ spec, state, change, isBooting, isHostFault }: FakeVm) => ({
-    ...(isHostFault && { isHostFault }),
-    ...(isBooting && { isBooting }),
+    ...{ isBooting, isHostFault },
     id: spec.id,
     change,
     state,
