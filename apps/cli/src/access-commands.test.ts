@@ -185,6 +185,7 @@ describe('quorate token', () => {
       '--ttl',
       '30d',
     ]);
+    expect(shown.err).toContain('Warning: The scope join-tokens is equivalent to full access if');
     expect(shown.out).toMatch(/token +qrt_api_secret\n\nSave the token now\. It cannot be shown again/);
     expect(firstInputTo('createApiToken')).toEqual({
       name: 'CI',

@@ -1,7 +1,7 @@
 // Implements `quorate token`, which creates, lists and revokes API tokens.
 
 import {
-  escalatingScopes,
+  findScopeWarning,
   type ProjectRoles,
   ROLES,
   type Role,
@@ -61,10 +61,7 @@ const tokenCreateCommand: CommandFactory = (run) =>
       'after',
       `
 Tokens created with an API token become invalid when that token expires or is revoked.
-Combined with the admin role, each of these scopes is equivalent to full access:
-${Object.entries(escalatingScopes)
-  .map(([scope, reason]) => `  ${scope.padEnd(13)}${reason}`)
-  .join('\n')}
+${findScopeWarning('admin', SCOPES)}
 
 Examples:
   quorate token create "CI" --role operator --ttl 30d
@@ -86,6 +83,8 @@ Examples:
           scopes: parseScopes(options.scope),
           ttl: options.expiry ? ttl : null,
         };
+        const warning = findScopeWarning(input.role, input.scopes ?? null);
+        if (warning !== null) session.terminal.err(`Warning: ${warning}\n`);
         const client = await session.connect();
         const delivery = {
           create: () => createToken(session, client, input),

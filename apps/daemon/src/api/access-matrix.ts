@@ -3,7 +3,7 @@
  * registered routes and their access declarations, and generation fails if a route has none. `main/access.int.test.ts`
  * checks the same rows against a real replica.
  */
-import type { AccessRule, ProjectRole, Scope } from '@quorate/core/access/role';
+import type { AccessRule, ProjectRole, RequiredScope } from '@quorate/core/access/role';
 import { roleAllows } from '@quorate/core/access/role-allows';
 import { VM_BACKUP_CONTENT_PATH } from '../modules/compute/backups/file-restore-router';
 import { CONSOLE_SOCKET_PATH, TUNNEL_SOCKET_PATH } from '../modules/compute/consoles/router';
@@ -49,7 +49,7 @@ export type PublicRow = {
   readonly access: AccessRule;
   /** The project role that also gives access, or null if only a cluster role does. */
   readonly projectRole: ProjectRole | null;
-  readonly scope: Scope | null;
+  readonly scope: RequiredScope | null;
   /** The REST operation that the route serves, or null if the route is not generated from a procedure. */
   readonly operation: RestOperation | null;
 };
@@ -153,7 +153,7 @@ This page lists the endpoints of every listener and who can call them.
 ## Public listener (port 8080)
 
 Access depends on the role of the session or API token. The same rules apply to tRPC. An API token that is restricted to scopes must also
-have the scope in the last column.
+have the scope in the last column. \`unscoped\` means that the endpoint rejects every token with scopes.
 
 In the Member column, *project viewer* and *project developer* name the role that the caller needs in the project of the resource. Lists
 contain only the caller's projects. A cluster viewer or operator who has that project role gets the same access. A project role does

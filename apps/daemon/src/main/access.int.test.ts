@@ -75,7 +75,8 @@ const shouldBeAllowed = (
   if (access === 'open' || access === 'self') return null;
   if (role === 'member' && projectRole === 'viewer') return null;
   const isAllowed =
-    roleAllows(role, access satisfies AccessRule) && (scopes === null || scope === null || scopes.includes(scope));
+    roleAllows(role, access satisfies AccessRule) &&
+    (scopes === null || scope === null || scopes.some((own) => own === scope));
   return isAllowed && operation?.type === 'mutation' && operation.input === null ? null : isAllowed;
 };
 

@@ -102,9 +102,9 @@ describe('the settings of one replica', () => {
     );
   });
 
-  it('requires an administrator, the scope "access" for sign-in settings, and a current etag', async () => {
+  it('requires an administrator, a token without scopes for sign-in settings, and a current etag', async () => {
     const asOperator = await createPatch('operator', { role: 'operator' });
-    const asScoped = await createPatch('scoped', { role: 'admin', scopes: ['settings'] });
+    const asScoped = await createPatch('scoped', { role: 'admin', scopes: ['settings', 'access'] });
     expect([
       await asOperator({ set: { 'vms.quota_count': 7 } }),
       await asScoped({ set: { 'access.oidc.default_role': 'admin' } }),

@@ -4,6 +4,7 @@
  */
 
 import { z } from 'zod';
+import { AppError } from '../errors/app-error';
 
 /**
  * All cluster roles, from lowest to highest. A member has only project roles. A viewer reads everything except secrets,
@@ -49,19 +50,41 @@ export const SCOPES = [
 export const ScopeSchema = /*#__PURE__*/ z.enum(SCOPES);
 export type Scope = z.infer<typeof ScopeSchema>;
 
-/**
- * The scopes with which an admin token can escalate to unrestricted access, each with an explanation. The explanation
- * is shown as a warning wherever a user selects scopes.
- */
-export const escalatingScopes = {
-  'join-tokens': 'can add replicas, and the root user of any replica has administrator access',
-  cluster: 'can add replicas, and the root user of any replica has administrator access',
-  backups: 'can restore data, including user accounts',
-} as const satisfies Partial<Record<Scope, string>>;
+/** What an action requires of an API token. Only a token without scopes has `unscoped`. */
+export type RequiredScope = Scope | 'unscoped';
+
+/** The scope of every route that adds a host. It is the only scope that is equivalent to full access. */
+export const ADMISSION_SCOPE = 'join-tokens' satisfies Scope;
+
+/** Returns the warning for a new token whose scopes do not limit it, or null. */
+export const findScopeWarning = (role: Role, scopes: readonly Scope[] | null): string | null => {
+  if (!scopes?.includes(ADMISSION_SCOPE) || (role !== 'admin' && role !== 'operator')) return null;
+  const condition = role === 'admin' ? '' : ' if membership.admission_role is operator';
+  return `The scope ${ADMISSION_SCOPE} is equivalent to full access${condition}. It can add a replica, and root on a replica is an administrator.`;
+};
 
 /** Returns true if `scopes` includes `scope`. Null means that the caller is not restricted by scopes. */
-export const scopeAllows = (scopes: readonly Scope[] | null, scope: Scope): boolean =>
-  scopes === null || scopes.includes(scope);
+export const scopeAllows = (scopes: readonly Scope[] | null, scope: RequiredScope): boolean =>
+  scopes === null || (scope !== 'unscoped' && scopes.includes(scope));
+
+/** Creates the `FORBIDDEN` error for a token that fails `scopeAllows`. `subject` is, for example, "the queue vms". */
+export const missingScopeError = (
+  { name, scopes }: { readonly name: string; readonly scopes: readonly Scope[] | null },
+  scope: RequiredScope,
+  subject: string,
+): AppError =>
+  new AppError('FORBIDDEN', {
+    ...(scope === 'unscoped'
+      ? {
+          message: `${subject} could give the API token ${name} access beyond its scopes`,
+          hint: 'Sign in as a user, or use an API token without scopes.',
+        }
+      : {
+          message: `${subject} requires the scope ${scope}, which the API token ${name} does not have`,
+          hint: `Use an API token whose scopes include ${scope}. See "quorate token create".`,
+        }),
+    data: { neededScope: scope, scopes },
+  });
 
 /** A short description of each role, for forms and help text. */
 export const roleDescriptions = {

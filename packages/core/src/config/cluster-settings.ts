@@ -54,6 +54,24 @@ export type SettingKey = (typeof SETTING_KEYS)[number];
 /** The settings that are stored encrypted, and that the API never returns. */
 export const SECRET_SETTING_KEYS = ['access.oidc.client_secret', 'workers.http_secret'] as const satisfies SettingKey[];
 
+/** The settings that an API token with scopes may change. None of them is a secret or affects who has access. */
+export const SCOPED_SETTING_KEYS: readonly string[] = [
+  'node.lease',
+  'node.heartbeat',
+  'workers.lease',
+  'vms.quota_count',
+  'vms.quota_cpus',
+  'vms.quota_memory_bytes',
+  'vms.quota_disk_bytes',
+  'vms.memory_overcommit_ratio',
+  'vms.cpu_overcommit_ratio',
+  'files.backup',
+  'files.quota_bytes',
+  'files.max_bytes',
+  'kv.quota_bytes',
+  'maintenance.auto_defragment',
+] satisfies SettingKey[];
+
 /**
  * The groups whose keys apply together. A host that configures one key of a group ignores the cluster's whole group, so
  * that a client secret is never sent to an issuer from the other source.

@@ -2,7 +2,7 @@
  * The job kinds that Quorate runs itself, and the permissions that each one needs. The daemon only accepts handlers for
  * kinds in this table, so a new kind does not compile until it has a row here.
  */
-import type { Role, Scope } from '../access/role';
+import type { RequiredScope, Role } from '../access/role';
 
 /** Queues that are reserved for built-in kinds. Using or controlling one requires the scopes of its kinds. */
 export const SYSTEM_QUEUES = ['vms', 'backup', 'cluster-maintenance'] as const;
@@ -27,7 +27,7 @@ export type KindRule = {
    */
   readonly role: Role;
   /** The scope that an API token needs to read or change jobs of this kind. */
-  readonly scope: Scope;
+  readonly scope: RequiredScope;
   /** Jobs of this kind always run in this queue, so that pausing an ordinary queue cannot hold them back. */
   readonly queue?: (typeof SYSTEM_QUEUES)[number];
   /** The command that creates these jobs together with a record. They cannot be enqueued or scheduled directly. */
@@ -62,7 +62,8 @@ const IN_PROJECT = { ...COMPUTE, hasProject: true } as const;
 
 export const BUILT_IN_KINDS = {
   'http.request': GENERAL,
-  'command.run': GENERAL,
+  // The caller chooses the arguments of a program that can read the cluster's keys.
+  'command.run': { ...GENERAL, scope: 'unscoped' },
   'maintenance.compact': MAINTENANCE,
   'maintenance.defragment': MAINTENANCE,
   'backup.snapshot': CLUSTER_BACKUP,

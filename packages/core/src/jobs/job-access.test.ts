@@ -10,7 +10,8 @@ describe('job kind permissions', () => {
   it.each(Object.entries<KindRule>(BUILT_IN_KINDS))('%s has a consistent declaration', (kind, rule) => {
     expect(isBuiltInKind(kind)).toBe(true);
     // Otherwise, a token with only the scope `jobs` could delay the job by pausing its queue.
-    if (rule.scope !== 'jobs') expect(rule.queue).toBeDefined();
+    // A command is an application's job, which runs in that application's queue.
+    if (rule.scope !== 'jobs' && kind !== 'command.run') expect(rule.queue).toBeDefined();
     // Users can enqueue these kinds, so the daemon must bind their payloads (`compute/job-bindings.ts`).
     if (rule.hasProject && rule.command === undefined) expect(['vm.backup', 'vm.backup-verify']).toContain(kind);
     // The error for a denied retry names the command.
@@ -20,7 +21,7 @@ describe('job kind permissions', () => {
   it('restrict an undeclared reserved kind to administrators without a scope limit', () => {
     const kind = 'vm.from-a-newer-version';
     expect(canReadKind({ ...admin, scopes: SCOPES }, kind)).toBe(false);
-    expect(() => requireChangeKind({ ...admin, scopes: SCOPES }, kind)).toThrow('requires all scopes');
+    expect(() => requireChangeKind({ ...admin, scopes: SCOPES }, kind)).toThrow('beyond its scopes');
     expect(() => requireChangeKind({ ...admin, role: 'operator' }, kind)).toThrow('requires the role admin');
     expect(() => requireChangeKind(admin, kind)).not.toThrow();
     expect(() => requireCreateJob(admin, { kind, queue: 'default' })).toThrow('the prefix "vm" is reserved');

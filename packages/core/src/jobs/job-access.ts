@@ -4,7 +4,7 @@
  */
 
 import { canManageProject, canViewAllProjects, canViewProject, type RoleHolder } from '../access/project-access';
-import { type Role, type Scope, scopeAllows } from '../access/role';
+import { missingScopeError, type RequiredScope, type Role, type Scope, scopeAllows } from '../access/role';
 import { roleAllows } from '../access/role-allows';
 import { AppError } from '../errors/app-error';
 import { BUILT_IN_KINDS, builtInRule, FAILOVER_QUEUE, type KindRule, SYSTEM_QUEUES } from './built-in-kinds';
@@ -16,12 +16,11 @@ export type JobCaller = RoleHolder & { readonly name: string; readonly scopes: r
 /** The facts that determine who may access a job. `project` is null for a job that belongs to the cluster. */
 export type JobOwnership = { readonly id: string; readonly kind: string; readonly project: string | null };
 
-/** `scope` null means that only callers without a scope limit are allowed. */
-type Permission = { readonly role: Role; readonly scope: Scope | null };
+type Permission = { readonly role: Role; readonly scope: RequiredScope };
 
 const EXTERNAL_KIND: Permission = { role: 'operator', scope: 'jobs' };
 /** For a reserved name without a row, such as a kind that a newer replica created during an upgrade. */
-const UNDECLARED_KIND: Permission = { role: 'admin', scope: null };
+const UNDECLARED_KIND: Permission = { role: 'admin', scope: 'unscoped' };
 
 const SYSTEM_QUEUE_RULES = new Map<string, readonly Permission[]>([
   ...SYSTEM_QUEUES.map(
@@ -33,29 +32,18 @@ const SYSTEM_QUEUE_RULES = new Map<string, readonly Permission[]>([
 const getKindPermission = (kind: string): Permission =>
   builtInRule(kind) ?? (isBuiltInKind(kind) ? UNDECLARED_KIND : EXTERNAL_KIND);
 
-const hasScope = ({ scopes }: JobCaller, scope: Scope | null): boolean =>
-  scope === null ? scopes === null : scopeAllows(scopes, scope);
-
 const requirePermission = (caller: JobCaller, { role, scope }: Permission, subject: string): void => {
   if (!roleAllows(caller.role, role))
     throw new AppError('FORBIDDEN', {
       message: `${subject} requires the role ${role}, but ${caller.name} has the role ${caller.role}`,
       data: { neededRole: role, role: caller.role },
     });
-  if (hasScope(caller, scope)) return;
-  throw new AppError('FORBIDDEN', {
-    message: `${subject} requires ${scope === null ? 'all scopes' : `the scope ${scope}`}, which the API token ${caller.name} does not have`,
-    hint:
-      scope === null
-        ? 'Use an API token that is not limited to scopes.'
-        : `Use an API token whose scopes include ${scope}. See "quorate token create".`,
-    data: { neededScope: scope, scopes: caller.scopes },
-  });
+  if (!scopeAllows(caller.scopes, scope)) throw missingScopeError(caller, scope, subject);
 };
 
 /** Returns true if the caller may see jobs and schedules of this kind, including their payloads, logs and results. */
 export const canReadKind = (caller: JobCaller, kind: string): boolean =>
-  hasScope(caller, getKindPermission(kind).scope);
+  scopeAllows(caller.scopes, getKindPermission(kind).scope);
 
 /**
  * Checks that the caller may read jobs and schedules of this kind.

@@ -1,14 +1,15 @@
 // Derives the REST operations from the procedure declarations. The REST routes, the OpenAPI document, the API reference
 // and the client types are all generated from this list.
 
-import type { AccessRule, ProjectRole, Scope } from '@quorate/core/access/role';
+import type { AccessRule, ProjectRole, RequiredScope } from '@quorate/core/access/role';
 import { RESOURCE_KINDS } from '@quorate/core/api/resource-kinds';
 import type { ResourceKind } from '@quorate/core/api/resources';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { TRPCProcedureType } from '@trpc/server';
 import { z } from 'zod';
-import { type RestMeta, restTags } from '../../platform/rpc/init';
+import type { RestMeta } from '../../platform/rpc/init';
 import { getRequiredProjectRole } from '../../platform/rpc/project-access';
+import { getRequiredScope } from '../../platform/rpc/route-scopes';
 import { declaredProcedures } from '../router';
 
 /** A procedure as the REST API exposes it. */
@@ -25,7 +26,7 @@ export type RestOperation = {
   /** Whether the operation uses the `Quorate-Project` header. */
   readonly acceptsProject: boolean;
   /** The scope that a scoped API token must have, or null if any token is accepted. */
-  readonly scope: Scope | null;
+  readonly scope: RequiredScope | null;
   /** Whether the session cookie is accepted instead of a bearer token. */
   readonly acceptsCookie: boolean;
   /** The input schema, or null if the operation takes no input. */
@@ -57,7 +58,6 @@ export const restOperations = (): readonly RestOperation[] =>
       throw declarationError(procedure, 'must declare access, meta.rest and an output schema');
     if (input !== undefined && !(input instanceof z.ZodObject))
       throw declarationError(procedure, 'must have an object as its input');
-    const scope = access === 'open' || access === 'self' ? null : (meta.scope ?? restTags[rest.tag]);
     const operation = {
       procedure,
       type: definition.type,
@@ -66,7 +66,7 @@ export const restOperations = (): readonly RestOperation[] =>
       access,
       projectRole: getRequiredProjectRole(meta),
       acceptsProject: typeof meta.project === 'object',
-      scope,
+      scope: getRequiredScope(meta),
       acceptsCookie: meta.acceptsCookie === true,
       input: input ?? null,
       output,
@@ -113,6 +113,7 @@ export const describeAccess = ({
   if (access === 'self') return 'Available to any authenticated caller.';
   if (access === 'admission')
     return `Requires the role set in \`membership.admission_role\` (admin by default). A scoped API token must have the ${scope} scope.`;
+  if (scope === 'unscoped') return `Requires the ${access} role. API tokens with scopes are rejected.`;
   const alternative = projectRole ? `, or the ${projectRole} role in the project` : '';
   return `Requires the ${access} role${alternative}.${scope === null ? '' : ` A scoped API token must have the ${scope} scope.`}`;
 };

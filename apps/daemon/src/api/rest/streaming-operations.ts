@@ -30,7 +30,7 @@ const parameters = [
     schema: { type: 'string' },
   },
 ];
-const backupDefaults = { tags: ['backups'], description: describeAccess({ access: 'admin', scope: 'backups' }) };
+const backupDefaults = { tags: ['backups'], description: describeAccess({ access: 'admin', scope: 'unscoped' }) };
 const sha256 = {
   name: 'sha256',
   in: 'query',

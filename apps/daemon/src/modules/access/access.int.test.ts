@@ -4,7 +4,6 @@ import { access, readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import type { Actor } from '../../platform/rpc/actor';
 import { keys } from '../../platform/store/keys';
 import {
   authenticateOn,
@@ -427,92 +426,16 @@ describe('API tokens', () => {
     ]);
   });
 
-  it('prevents a scoped token from creating a token with more scopes', async () => {
+  it("requires the scope access for other users' sessions", async () => {
     const replica1 = await replicas.start('n1');
-    const { plaintext } = await replica1.service.apiTokens.create(
-      { name: 'narrow', role: 'admin', scopes: ['access', 'events'] },
-      requestBy(LOCAL_ADMIN),
-    );
-    const narrow = authenticateOn(replica1, plaintext);
-    expect(
-      await errorCodeOf(() =>
-        replica1.service.apiTokens.create({ name: 'x', role: 'viewer', scopes: ['cluster'] }, requestBy(narrow)),
-      ),
-    ).toBe('FORBIDDEN');
-    const { token } = await replica1.service.apiTokens.create({ name: 'y', role: 'viewer' }, requestBy(narrow));
-    expect(token.scopes).toEqual(['access', 'events']);
-  });
-
-  it('expires and revokes a token together with its ancestor tokens', async () => {
-    const replica1 = await replicas.start('n1');
-    const first = await replica1.service.apiTokens.create(
-      { name: 'leaked', role: 'admin', ttl: 300_000 },
-      requestBy(LOCAL_ADMIN),
-    );
-    const second = await replica1.service.apiTokens.create(
-      { name: 'its own', role: 'admin', ttl: null },
-      requestBy(authenticateOn(replica1, first.plaintext)),
-    );
-    const third = await replica1.service.apiTokens.create(
-      { name: 'and its', role: 'viewer' },
-      requestBy(authenticateOn(replica1, second.plaintext)),
-    );
-    expect([second.token, third.token]).toMatchObject([
-      { parentId: first.token.id, expiresAt: first.token.expiresAt },
-      { parentId: second.token.id, expiresAt: first.token.expiresAt },
-    ]);
-    await replica1.service.apiTokens.revoke(first.token.id, requestBy(LOCAL_ADMIN));
-    expect(
-      [second, third].map(({ plaintext }) => replica1.service.authenticate.byBearer(plaintext, CLIENT_ORIGIN)),
-    ).toEqual([null, null]);
-    expect(replica1.service.apiTokens.list({ limit: 9 }, LOCAL_ADMIN).tokens.map(({ state }) => state)).toEqual([
-      'revoked',
-      'revoked',
-      'revoked',
-    ]);
-  });
-
-  it('limits the length of a chain of tokens that were created by tokens', async () => {
-    const replica1 = await replicas.start('n1');
-    let creator: Actor = LOCAL_ADMIN;
-    for (let depth = 0; depth < 9; depth += 1)
-      creator = authenticateOn(
-        replica1,
-        (await replica1.service.apiTokens.create({ name: `${depth}`, role: 'viewer' }, requestBy(creator))).plaintext,
-      );
-    expect(
-      await errorCodeOf(() =>
-        replica1.service.apiTokens.create({ name: 'one more', role: 'viewer' }, requestBy(creator)),
-      ),
-    ).toBe('FORBIDDEN');
-  });
-
-  it('prevents a scoped token from creating or taking over a user with a role above viewer', async () => {
-    const replica1 = await replicas.start('n1');
-    const ada = authenticateOn(replica1, (await replicas.setUp(replica1)).response.accessToken);
-    const narrow = authenticateOn(
-      replica1,
-      (
-        await replica1.service.apiTokens.create(
-          { name: 'narrow', role: 'admin', scopes: ['access'] },
-          requestBy(LOCAL_ADMIN),
-        )
-      ).plaintext,
-    );
-    const { users } = replica1.service;
-    expect(await errorCodeOf(() => users.create({ userName: 'eve', role: 'admin' }, requestBy(narrow)))).toBe(
-      'FORBIDDEN',
-    );
-    const { user } = await users.create({ userName: 'bob', role: 'viewer' }, requestBy(narrow));
-    expect(await errorCodeOf(() => users.update({ id: user.id, role: 'operator' }, requestBy(narrow)))).toBe(
-      'FORBIDDEN',
-    );
-    expect(
-      await errorCodeOf(() => users.resetPassword({ id: ada.id ?? '', disableTwoFactor: true }, requestBy(narrow))),
-    ).toBe('FORBIDDEN');
-    expect((await users.resetPassword({ id: user.id, disableTwoFactor: false }, requestBy(narrow))).password).not.toBe(
-      '',
-    );
+    const { sessionId } = authenticateOn(replica1, (await replicas.setUp(replica1)).response.accessToken);
+    const { sessions } = replica1.service;
+    const narrow = { ...LOCAL_ADMIN, scopes: ['kv'] as const };
+    expect(() => sessions.list({ all: true, limit: 9 }, narrow)).toThrow('only administrators');
+    expect(await errorCodeOf(() => sessions.revoke(sessionId ?? '', requestBy(narrow)))).toBe('NOT_FOUND');
+    expect(await sessions.revoke(sessionId ?? '', requestBy({ ...narrow, scopes: ['access'] }))).toEqual({
+      revoked: 1,
+    });
   });
 
   it('records the time and address of the last use, and keeps an expired token listed', async () => {

@@ -7,7 +7,7 @@ import type { Session } from '@quorate/core/api/access';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
-import type { Actor, ActorMutationContext } from '../../platform/rpc/actor';
+import { type Actor, type ActorMutationContext, managesAccess } from '../../platform/rpc/actor';
 import type { AccessView } from './authentication/access-view';
 import { isSessionActive, SESSION_IDLE_TIMEOUT_MS } from './authentication/authenticate';
 import type { LastUsedTracker } from './authentication/last-used';
@@ -130,8 +130,11 @@ const createSessionList = (deps: SessionsDeps) => {
     };
   });
   return (input: PageRequest & { all: boolean }, actor: Actor): { sessions: Session[] } & PageInfo => {
-    if (input.all && actor.role !== 'admin')
-      throw new AppError('FORBIDDEN', { message: "only administrators can list other users' sessions" });
+    if (input.all && !managesAccess(actor))
+      throw new AppError('FORBIDDEN', {
+        message: "only administrators can list other users' sessions",
+        hint: 'Use the admin role. An API token with scopes also needs the scope access.',
+      });
     const visible = input.all
       ? searchSessions(input.search)
       : searchSessions(input.search).filter((record) => belongsToCaller(record, actor));
@@ -151,7 +154,7 @@ const createSessions = (deps: SessionsDeps) => ({
   revoke: async (id: string, { actor, idempotency, signal }: ActorMutationContext): Promise<{ revoked: number }> => {
     const record = (deps.view.sessions().get(id) ?? (await deps.store.get(id, signal)))?.value;
     if (!record && idempotency.isRetry) return { revoked: 0 };
-    if (!record || !(actor.role === 'admin' || belongsToCaller(record, actor)))
+    if (!record || !(managesAccess(actor) || belongsToCaller(record, actor)))
       throw new AppError('NOT_FOUND', { message: `session ${id} does not exist`, data: { id } });
     return removeSession(deps, id, signal);
   },

@@ -1,6 +1,6 @@
 // Types that describe the caller of an API request.
 
-import type { ProjectRoles, Role, Scope } from '@quorate/core/access/role';
+import { type ProjectRoles, type Role, type Scope, scopeAllows } from '@quorate/core/access/role';
 import type { MutationContext } from '../store/txn';
 
 /**
@@ -30,6 +30,9 @@ export type Actor = {
   /** The manifest set that the caller is applying. A new resource stores the value as `createdBySet`. */
   readonly manifestSet?: string | undefined;
 };
+
+/** Returns true if the caller may see and revoke the credentials of other users. */
+export const managesAccess = ({ role, scopes }: Actor): boolean => role === 'admin' && scopeAllows(scopes, 'access');
 
 /** The actor for requests on the admin socket. Anyone who can write to that socket is an administrator. */
 export const LOCAL_ADMINISTRATOR: Actor = {

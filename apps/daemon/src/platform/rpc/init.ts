@@ -3,7 +3,7 @@
  * knows nothing about HTTP. The HTTP server, the REST bridge and the admin socket (all in `api/`) each build the
  * context.
  */
-import type { AccessRule, ProjectRole, Scope } from '@quorate/core/access/role';
+import type { AccessRule, ProjectRole, RequiredScope, Scope } from '@quorate/core/access/role';
 import type { AppError } from '@quorate/core/errors/app-error';
 import { initTRPC } from '@trpc/server';
 import type { z } from 'zod';
@@ -158,8 +158,8 @@ export type ProcedureMeta = {
   readonly access?: AccessRule;
   /** Whether project roles also give access. The default is `cluster-only`, but a compute route must declare it. */
   readonly project?: ProjectRule | 'cluster-only';
-  /** The scope that a scoped API token needs. Defaults to the scope of the REST tag. */
-  readonly scope?: Scope;
+  /** The scope that a scoped API token needs. Defaults to the scope of the REST tag. See `getRequiredScope`. */
+  readonly scope?: RequiredScope;
   /** If true, the procedure is available only on the admin socket. */
   readonly localOnly?: boolean;
   /**

@@ -3,7 +3,7 @@
  * call it in its metadata, and one middleware checks the role, the scope and the account state. Mutations then pass
  * through the middleware in `mutation-middleware.ts`.
  */
-import { type AccessRule, type Role, scopeAllows } from '@quorate/core/access/role';
+import { type AccessRule, missingScopeError, type Role, scopeAllows } from '@quorate/core/access/role';
 import { roleAllows } from '@quorate/core/access/role-allows';
 import type { Consistency } from '@quorate/core/api/consistency';
 import { countValues, createTooDeepError, isTooDeep } from '@quorate/core/api/depth';
@@ -15,9 +15,10 @@ import type { AuditNotes, Idempotency } from '../store/txn';
 import type { Actor } from './actor';
 import { findChargedProject, isBulkCall, leaveAfterStream, measureEvents } from './call-budgets';
 import { createStreamGuard } from './guard-stream';
-import { type ApiContext, type ProcedureMeta, restTags, t } from './init';
+import { type ApiContext, type ProcedureMeta, t } from './init';
 import { auditAccessDenied, type MiddlewareOptions, mutationMiddleware, requireServices } from './mutation-middleware';
 import { getRequiredProjectRole, listProjectsWithRole, type ProjectRequest, resolveProjects } from './project-access';
+import { getRequiredScope } from './route-scopes';
 import type { ApiServices } from './services';
 import { toTrpcError } from './trpc-error';
 
@@ -236,12 +237,8 @@ export const checkAccess = (actor: Actor, meta: ProcedureMeta, admissionRole: Ro
       message: `this operation requires the ${rule} role, but ${actor.name} has the ${actor.role} role`,
       data: { neededRole: rule, role: actor.role },
     });
-  const scope = meta.scope ?? (meta.rest === undefined ? null : restTags[meta.rest.tag]);
-  if (scope === null || scopeAllows(actor.scopes, scope)) return null;
-  return new AppError('FORBIDDEN', {
-    message: `the API token ${actor.name} does not have the ${scope} scope`,
-    data: { neededScope: scope, scopes: actor.scopes },
-  });
+  const scope = getRequiredScope(meta);
+  return scope === null || scopeAllows(actor.scopes, scope) ? null : missingScopeError(actor, scope, 'this operation');
 };
 
 type CallerContext<A> = {

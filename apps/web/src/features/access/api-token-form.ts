@@ -1,5 +1,5 @@
 /** The options and values of the "Create API token" form, and their conversion to API input. */
-import { escalatingScopes, type ProjectRoles, type Role, type Scope } from '@quorate/core/access/role';
+import type { ProjectRoles, Role, Scope } from '@quorate/core/access/role';
 
 export const scopeLabels = {
   cluster: 'Cluster and replicas',
@@ -65,19 +65,6 @@ export const toCreateTokenInput = ({
   ttl: lifetime === 'never' ? null : lifetime,
   ...(lifetime !== 'never' || password === '' ? {} : { password }),
 });
-
-/**
- * Returns one warning for each selected scope that would make an admin token as powerful as a token without scope
- * limits. Returns an empty list for other roles.
- */
-export const getEscalationWarnings = (role: Role, scopes: readonly Scope[]): readonly string[] =>
-  role !== 'admin'
-    ? []
-    : scopes.flatMap((scope) =>
-        scope in escalatingScopes
-          ? [`The “${scopeLabels[scope]}” scope ${escalatingScopes[scope as keyof typeof escalatingScopes]}.`]
-          : [],
-      );
 
 /** Formats a token's scopes, for example "Events, Jobs". Null means "All scopes". */
 export const describeScopes = (scopes: readonly Scope[] | null): string =>

@@ -1,6 +1,7 @@
 'use client';
 
 import type { ProjectRoles, Role, Scope } from '@quorate/core/access/role';
+import { findScopeWarning } from '@quorate/core/access/role';
 import { CreateApiTokenInputSchema } from '@quorate/core/api/access';
 import { KeyRound } from 'lucide-react';
 import { Controller } from 'react-hook-form';
@@ -15,7 +16,7 @@ import { CopyBlock } from '../../ui/copy-block';
 import { Dialog } from '../../ui/dialog';
 import { Notice } from '../../ui/notice';
 import { useInvalidateAccess } from './access-queries';
-import { getEscalationWarnings, type Lifetime, lifetimes, scopeLabels, toCreateTokenInput } from './api-token-form';
+import { type Lifetime, lifetimes, scopeLabels, toCreateTokenInput } from './api-token-form';
 import { ProjectRolesField } from './project-roles-field';
 import { RoleField } from './role-field';
 
@@ -59,6 +60,7 @@ export const CreateTokenDialog = ({ disabledReason, limit, onClose }: CreateToke
     messages: { scopes: 'Select at least one scope.' },
   });
   const { role, range, scopes, lifetime } = values;
+  const scopeWarning = findScopeWarning(role, range === 'some' ? scopes : null);
   const creation = useApiMutation({
     run: (input: ReturnType<typeof toCreateTokenInput>, idempotency) => access.tokens.create.mutate(input, idempotency),
     onSettled: useInvalidateAccess(),
@@ -109,11 +111,7 @@ export const CreateTokenDialog = ({ disabledReason, limit, onClose }: CreateToke
             <FormCheckboxList control={control} name="scopes" options={scopeOptions} />
           </fieldset>
         )}
-        {range === 'some' && getEscalationWarnings(role, scopes).length > 0 && (
-          <p className="text-xs text-warning">
-            These scopes are equivalent to full administrator access. {getEscalationWarnings(role, scopes).join(' ')}
-          </p>
-        )}
+        {scopeWarning !== null && <p className="text-xs text-warning">{scopeWarning}</p>}
       </div>
       <div className="flex flex-col items-start gap-2">
         <span aria-hidden className="text-sm font-medium">

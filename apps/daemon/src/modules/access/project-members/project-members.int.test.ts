@@ -82,17 +82,6 @@ it('does not let a token take the name of a schedule or a backup policy', async 
   }
 });
 
-it('does not let a scoped token create a developer or reset the password of one', async () => {
-  const scoped = (await createToken(ada, { role: 'admin', scopes: ['access'] })).actor();
-  const { users } = replica.service;
-  const input = { userName: 'linus', ...DEVELOPER };
-  expect(await errorCodeOf(() => users.create(input, requestBy(scoped)))).toBe('FORBIDDEN');
-  const { id } = (await users.create(input, requestBy(ada))).user;
-  expect(await errorCodeOf(() => users.resetPassword({ id, disableTwoFactor: false }, requestBy(scoped)))).toBe(
-    'FORBIDDEN',
-  );
-});
-
 it.each<NonNullable<Parameters<typeof createToken>[1]>>([
   DEVELOPER,
   { role: 'viewer', projectRoles: {} },

@@ -1,10 +1,8 @@
 // Validates the roles of a user, an OIDC group or an API token before they are stored.
 
-import { getGrantedRole, includesRoles, type RoleHolder } from '@quorate/core/access/project-access';
-import { roleAllows } from '@quorate/core/access/role-allows';
+import { getGrantedRole, type RoleHolder } from '@quorate/core/access/project-access';
 import { MAX_PROJECT_ROLES } from '@quorate/core/api/access';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { Actor } from '../../../platform/rpc/actor';
 import type { ProjectMembersStore } from '../definitions/group';
 
 /**
@@ -38,20 +36,5 @@ export const requireProject = async (
     message: `project ${project} does not exist`,
     hint: `Create it with "quorate project create ${project}".`,
     data: { project },
-  });
-};
-
-/**
- * Prevents a scoped API token from escaping its scopes through a user account, which has no scopes.
- *
- * @throws AppError `FORBIDDEN` if the caller has scopes and the roles allow more than reading.
- */
-export const requireUnscoped = (actor: Pick<Actor, 'name' | 'scopes'>, roles: RoleHolder): void => {
-  if (actor.scopes === null || includesRoles({ role: 'viewer' }, roles)) return;
-  const role = roleAllows(roles.role, 'operator') ? roles.role : 'developer';
-  throw new AppError('FORBIDDEN', {
-    message: `API token ${actor.name} is limited to the scopes ${actor.scopes.join(', ')}, so it cannot grant the broader role ${role}`,
-    hint: 'Use an API token without scopes, or sign in as a user.',
-    data: { role, scopes: actor.scopes },
   });
 };

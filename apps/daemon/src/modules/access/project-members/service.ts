@@ -12,7 +12,7 @@ import { getAncestorTokens, getApiTokenState } from '../authentication/authentic
 import { getTokenRoles } from '../authentication/effective-roles';
 import { getGroupId } from '../definitions/group';
 import type { AccessStores } from '../stores';
-import { type CheckRoles, requireProject, requireUnscoped } from './role-check';
+import { type CheckRoles, requireProject } from './role-check';
 
 type Deps = {
   readonly view: AccessView;
@@ -41,13 +41,9 @@ export const createProjectMembersService = (deps: Deps) => ({
    * @throws AppError `NOT_FOUND` if the project, the user, the token or the role to revoke does not exist, `FORBIDDEN`,
    *   or `CONFLICT`.
    */
-  setRole: async (
-    change: RoleChange,
-    { actor, idempotency, signal }: ActorMutationContext,
-  ): Promise<ProjectRole | null> => {
+  setRole: async (change: RoleChange, { idempotency, signal }: ActorMutationContext): Promise<ProjectRole | null> => {
     const { project, kind, name, role } = change;
     await requireProject(deps.stores.projectMembers, project, signal);
-    if (role !== null) requireUnscoped(actor, { role: 'member', projectRoles: { [project]: role } });
     if (role !== null && kind === 'token') await requireUsableByToken(deps, { ...change, role }, signal);
     const previous = await writeRole(deps, change, signal);
     // A misspelled group name must not look like a successful revocation.

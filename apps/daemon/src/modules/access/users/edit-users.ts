@@ -2,7 +2,7 @@
  * Creates, updates and deletes users. Each change is one transaction that also updates the list of administrators if
  * necessary, which guarantees that the last administrator cannot be removed.
  */
-import { formatProjectRoles, includesRoles } from '@quorate/core/access/project-access';
+import { formatProjectRoles } from '@quorate/core/access/project-access';
 import type { CreateUserInput, UpdateUserInput, User } from '@quorate/core/api/access';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
@@ -12,7 +12,7 @@ import type { AccessView } from '../authentication/access-view';
 import type { ApiTokensStore } from '../definitions/api-token';
 import type { SessionsStore } from '../definitions/session';
 import type { AdminsChange, UserRecord, UsersStore } from '../definitions/user';
-import { type CheckRoles, requireUnscoped } from '../project-members/role-check';
+import type { CheckRoles } from '../project-members/role-check';
 import { revokeAllSessions, tryCleanup } from '../sessions/revoke-sessions';
 import { describeUser } from './describe';
 import { deriveTemporaryPassword, newCredentials, newUserId, requireStrongPassword } from './new-user';
@@ -48,7 +48,7 @@ export const getUser = (
  * Creates a user who must change the password at the first sign-in. `password` in the result is the generated password,
  * or null if the caller supplied one. A retry returns the same user.
  *
- * @throws AppError `USER_NAME_TAKEN`, `PASSWORD_REFUSED`, `SETUP_NEEDED` or `FORBIDDEN`.
+ * @throws AppError `USER_NAME_TAKEN`, `PASSWORD_REFUSED` or `SETUP_NEEDED`.
  */
 export const createUser = async (
   deps: EditDeps,
@@ -56,7 +56,6 @@ export const createUser = async (
   mutation: ActorMutationContext,
 ): Promise<{ user: User; password: string | null }> => {
   const { signal, idempotency } = mutation;
-  requireUnscoped(mutation.actor, input);
   await deps.checkRoles({ after: input }, signal);
   const id = newUserId(idempotency.seed('user id'));
   const password = input.password === undefined ? null : requireStrongPassword(input.password, input.userName);
@@ -97,18 +96,17 @@ export const createUser = async (
 /**
  * Updates a user. Disabling a user revokes all of the user's sessions.
  *
- * @throws AppError `NOT_FOUND`, `STALE_EDIT` if `ifMatch` is outdated, `LAST_ADMIN` or `FORBIDDEN`.
+ * @throws AppError `NOT_FOUND`, `STALE_EDIT` if `ifMatch` is outdated or `LAST_ADMIN`.
  */
 export const updateUser = async (
   deps: EditDeps,
   input: UpdateUserInput,
-  { actor, idempotency, signal }: ActorMutationContext,
+  { idempotency, signal }: ActorMutationContext,
 ): Promise<User> => {
   for (;;) {
     const stored = (await deps.users.get(input.id, signal))?.user;
     if (!stored) throw userNotFoundError(input.id);
     const user = applyUpdate(stored.value, input);
-    if (user.role !== stored.value.role || !includesRoles(stored.value, user)) requireUnscoped(actor, user);
     // An earlier attempt of this request made the change, so `ifMatch` no longer matches and must not be checked.
     if (idempotency.isRetry && hasSameEditableFields(stored.value, user)) return getUser(deps, input.id, stored);
     requireMatch(stored, input.ifMatch);

@@ -7,10 +7,8 @@ import { formatProjectRoles } from '@quorate/core/access/project-access';
 import type { CreateUserInput, InitInput, UpdateUserInput, User } from '@quorate/core/api/access';
 import type { ActorMutationContext } from '../../../platform/rpc/actor';
 import type { AccessView } from '../authentication/access-view';
-import { getUserRoles } from '../authentication/effective-roles';
 import { byUserName } from '../authentication/ordered-table';
 import { withoutIdentityLink } from '../definitions/user';
-import { requireUnscoped } from '../project-members/role-check';
 import { saveWithNewEpoch } from '../sessions/revoke-sessions';
 import { getLockoutId, isLockoutIdOf, type Throttle } from '../sessions/throttle';
 import { createListing, describeUser, type PageInfo, type PageRequest, paginate } from './describe';
@@ -59,11 +57,11 @@ export const createUsersService = (deps: UsersDeps) => {
      * Sets a temporary password and revokes all sessions. Also unlocks the account, deletes its passkeys and removes a
      * link to the identity provider. A retry returns the same password.
      *
-     * @throws AppError `NOT_FOUND`, or `FORBIDDEN` for a scoped API token if the user is not a viewer.
+     * @throws AppError `NOT_FOUND`.
      */
     resetPassword: async (
       input: { id: string; disableTwoFactor: boolean },
-      { actor, idempotency, signal }: ActorMutationContext,
+      { idempotency, signal }: ActorMutationContext,
     ): Promise<{ user: User; password: string }> => {
       const password = deriveTemporaryPassword(idempotency.seed('reset password'));
       const resetTag = idempotency.seed('reset tag').subarray(0, 8).toString('hex');
@@ -71,7 +69,6 @@ export const createUsersService = (deps: UsersDeps) => {
       for (;;) {
         const stored = await deps.users.get(input.id, signal);
         if (!stored) throw userNotFoundError(input.id);
-        requireUnscoped(actor, getUserRoles(view, stored.user.value));
         const before = stored.credentials.value;
         if (before.resetTag === resetTag) return { user: getUser(deps, input.id, stored.user), password };
         const twoFactorReset = input.disableTwoFactor ? { twoFactor: null, pending: null } : {};

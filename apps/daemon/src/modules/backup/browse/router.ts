@@ -18,6 +18,9 @@ import { t } from '../../../platform/rpc/init';
 import { adminProcedure, operatorProcedure } from '../../../platform/rpc/procedures';
 import type { BrowseService } from './browse';
 
+/** A backup contains the records of every scope. */
+const browseProcedure = operatorProcedure.meta({ scope: 'unscoped' });
+
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
     readonly browse: BrowseService;
@@ -28,7 +31,7 @@ declare module '../../../platform/rpc/services' {
  * The direction is from the backup to the other side, so `added` means that the backup lacks the record. All pages use
  * the same revision of the live store.
  */
-const diffSnapshot = operatorProcedure
+const diffSnapshot = browseProcedure
   .meta({
     rest: {
       method: 'GET',
@@ -42,7 +45,7 @@ const diffSnapshot = operatorProcedure
   .output(DiffSnapshotOutputSchema)
   .query(({ ctx, input, signal }) => ctx.services.browse.diff(input, signal ?? ctx.closing));
 
-const compareRecord = operatorProcedure
+const compareRecord = browseProcedure
   .meta({
     rest: {
       method: 'GET',
@@ -56,7 +59,7 @@ const compareRecord = operatorProcedure
   .output(CompareRecordOutputSchema)
   .query(({ ctx, input, signal }) => ctx.services.browse.compare(input, signal ?? ctx.closing));
 
-const findLastSeen = operatorProcedure
+const findLastSeen = browseProcedure
   .meta({
     rest: {
       method: 'GET',
@@ -74,7 +77,7 @@ const findLastSeen = operatorProcedure
  * The first call opens the backup, which takes seconds for a large one. The backup stays open for five minutes after
  * the last call.
  */
-const listRecordKinds = operatorProcedure
+const listRecordKinds = browseProcedure
   .meta({
     rest: {
       method: 'GET',
@@ -89,7 +92,7 @@ const listRecordKinds = operatorProcedure
   .query(({ ctx, input, signal }) => ctx.services.browse.kinds(input.name, signal ?? ctx.closing));
 
 /** Records are sorted by path. */
-const listRecords = operatorProcedure
+const listRecords = browseProcedure
   .meta({
     rest: {
       method: 'GET',
@@ -103,7 +106,7 @@ const listRecords = operatorProcedure
   .output(ListRecordsOutputSchema)
   .query(({ ctx, input, signal }) => ctx.services.browse.list(input, signal ?? ctx.closing));
 
-const showRecord = operatorProcedure
+const showRecord = browseProcedure
   .meta({
     rest: {
       method: 'GET',

@@ -21,6 +21,7 @@ declare module '../../../platform/rpc/services' {
 /** This procedure changes nothing. It is a mutation only because the list of paths may not fit in a URL. */
 const plan = operatorProcedure
   .meta({
+    scope: 'unscoped',
     rest: {
       method: 'POST',
       path: '/v1/backups/{name}/records/restore-plan',
@@ -66,6 +67,7 @@ const undo = adminProcedure
 
 const list = operatorProcedure
   .meta({
+    scope: 'unscoped',
     rest: {
       method: 'GET',
       path: '/v1/record-restores',

@@ -20,7 +20,7 @@ import {
   UndoRestoreInputSchema,
 } from '@quorate/core/api/restore';
 import type { RestoreRequester } from '@quorate/core/restore/operation';
-import type { Actor } from '../../../platform/rpc/actor';
+import { type Actor, managesAccess } from '../../../platform/rpc/actor';
 import { t } from '../../../platform/rpc/init';
 import { getCallerIdentity } from '../../../platform/rpc/mutation-middleware';
 import { adminProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
@@ -67,7 +67,7 @@ const toReadOptions = (
   { actor, closing }: { actor: Actor; closing: AbortSignal },
   signal: AbortSignal | undefined,
 ) => ({
-  showsCredentials: actor.role === 'admin',
+  showsCredentials: managesAccess(actor),
   signal: signal ?? closing,
 });
 

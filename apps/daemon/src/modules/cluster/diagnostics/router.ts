@@ -1,7 +1,6 @@
 // The API procedures for host statistics, metrics history, logs and the debug bundle.
 
 import { setMaxListeners } from 'node:events';
-import { scopeAllows } from '@quorate/core/access/role';
 import {
   type DebugBundle,
   DebugBundleSchema,
@@ -12,7 +11,7 @@ import {
   TrendsOutputSchema,
 } from '@quorate/core/api/diagnostics';
 import { HistoryRangeSchema } from '@quorate/core/api/history';
-import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { toAppError } from '@quorate/core/errors/app-error';
 import { redactSecretsInText } from '@quorate/kit/redact';
 import { t } from '../../../platform/rpc/init';
 import { adminProcedure, operatorProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
@@ -27,9 +26,6 @@ declare module '../../../platform/rpc/services' {
 }
 
 const rest = { method: 'GET', status: 200, tag: 'diagnostics' } as const;
-
-/** The token scopes that the contents of a debug bundle require, in addition to the scope of the procedure itself. */
-const BUNDLE_SCOPES = ['settings', 'certificates', 'events', 'jobs', 'backups'] as const;
 
 export const diagnosticsRouter = t.router({
   hosts: viewerProcedure
@@ -75,6 +71,7 @@ export const diagnosticsRouter = t.router({
 
   bundle: adminProcedure
     .meta({
+      scope: 'unscoped',
       rest: {
         ...rest,
         path: '/v1/diagnostics/bundle',
@@ -82,14 +79,7 @@ export const diagnosticsRouter = t.router({
       },
     })
     .output(DebugBundleSchema)
-    .query(({ ctx, signal }) => {
-      const missingScopes = BUNDLE_SCOPES.filter((scope) => !scopeAllows(ctx.actor.scopes, scope));
-      if (missingScopes.length > 0)
-        throw new AppError('FORBIDDEN', {
-          message: `the API token ${ctx.actor.name} is missing required scopes: ${missingScopes.join(', ')}`,
-        });
-      return collectBundle(ctx.services, signal ?? ctx.closing);
-    }),
+    .query(({ ctx, signal }) => collectBundle(ctx.services, signal ?? ctx.closing)),
 });
 
 /**

@@ -1,10 +1,11 @@
 /** Validates a change of the cluster settings, for the API and for the plans of manifests. */
+import { missingScopeError } from '@quorate/core/access/role';
 import type { UpdateSettings } from '@quorate/core/api/cluster-settings';
 import {
   formatSettingValue,
   getSettingUnit,
-  isAccessSetting,
   isSecretSetting,
+  SCOPED_SETTING_KEYS,
   type SettingsRecord,
   SettingValueSchema,
   type SettingValues,
@@ -16,7 +17,7 @@ import { checkSettings, parseSettingValues, type SettingProblem } from '../../..
 import type { Actor } from '../../../platform/rpc/actor';
 
 export type SettingsContent = Pick<SettingsRecord, 'values' | 'secrets'>;
-type PlanDeps = { readonly actor: Pick<Actor, 'scopes'>; readonly clusterKey: () => ClusterKey | null };
+type PlanDeps = { readonly actor: Pick<Actor, 'name' | 'scopes'>; readonly clusterKey: () => ClusterKey | null };
 
 /** Stands for a stored secret during validation, so that a secret that cannot be decrypted blocks no other change. */
 const STORED_SECRET = 'the stored secret value';
@@ -26,8 +27,8 @@ const ISSUER = 'access.oidc.issuer';
 /**
  * Returns the settings after a change, and the keys whose values it changes.
  *
- * @throws AppError `INVALID_INPUT` with all problems in `data.issues`, `FORBIDDEN` if a token without the scope
- *   `access` changes who can sign in, or `CLUSTER_KEY_MISSING`.
+ * @throws AppError `INVALID_INPUT` with all problems in `data.issues`, `FORBIDDEN` if a token with scopes changes
+ *   a key that is not in `SCOPED_SETTING_KEYS`, or `CLUSTER_KEY_MISSING`.
  */
 export const planSettingsUpdate = (
   { actor, clusterKey }: PlanDeps,
@@ -52,10 +53,9 @@ export const planSettingsUpdate = (
   for (const [key, secret] of Object.entries(given).filter(([name]) => isSecretSetting(name)))
     secrets[key] = requireKey(clusterKey).cipher.encrypt(String(secret), settingSecretContext(key));
   const changedKeys = listChangedKeys({ ...before.values, ...before.secrets }, { ...values, ...secrets });
-  if (actor.scopes?.includes('access') === false && changedKeys.some(isAccessSetting))
-    throw new AppError('FORBIDDEN', {
-      message: `changing ${changedKeys.find(isAccessSetting)} requires an API token that also has the scope "access"`,
-    });
+  const closedKey = changedKeys.find((key) => !SCOPED_SETTING_KEYS.includes(key));
+  if (actor.scopes !== null && closedKey !== undefined)
+    throw missingScopeError(actor, 'unscoped', `changing ${closedKey}`);
   return { values, secrets, changedKeys };
 };
 

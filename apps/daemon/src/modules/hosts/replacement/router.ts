@@ -43,7 +43,6 @@ export const hostReplacementsRouter = t.router({
     .output(HostReplacementPlanSchema)
     .query(({ ctx, input, signal }) => ctx.services.hostReplacements.plan(input.name, signal ?? ctx.closing)),
 
-  // The response admits a host to the cluster, so an API token needs the scope of join tokens.
   start: adminProcedure
     .meta({
       rest: {
@@ -51,7 +50,7 @@ export const hostReplacementsRouter = t.router({
         path,
         status: 201,
         summary: 'Remove a dead host and return the invitation for its replacement',
-        tag: 'join tokens',
+        tag: 'hosts',
       },
     })
     .input(StartHostReplacementInputSchema)

@@ -1,6 +1,6 @@
 /** Permissions of job kinds on every API path, against a real etcd. The cases are generated from the table of kinds. */
 import { setMaxListeners } from 'node:events';
-import { SCOPES, type Scope } from '@quorate/core/access/role';
+import { type RequiredScope, SCOPES } from '@quorate/core/access/role';
 import { EnqueueJobSchema } from '@quorate/core/api/jobs';
 import { BUILT_IN_KINDS, type KindRule, SYSTEM_QUEUES } from '@quorate/core/jobs/built-in-kinds';
 import { hasCommitPoint } from '@quorate/core/jobs/commit-points';
@@ -81,7 +81,8 @@ const apiAs = (caller: Partial<Actor>) =>
     from: '127.0.0.1',
     closing: signal,
   });
-const adminWithout = (scope: Scope) => apiAs({ role: 'admin', scopes: SCOPES.filter((other) => other !== scope) });
+const adminWithout = (scope: RequiredScope) =>
+  apiAs({ role: 'admin', scopes: SCOPES.filter((other) => other !== scope) });
 
 /** Creates a job as a module of the daemon does, without the checks of the API. */
 const createJob = async (kind: string): Promise<string> => {
@@ -110,7 +111,8 @@ const expectErrors = async (code: string, calls: Record<string, () => Promise<un
 };
 
 describe.each(KINDS)('the job kind $kind', ({ kind, role, scope, queue, command, isDestructive }) => {
-  const allowed = () => apiAs({ role, scopes: ['jobs', scope] });
+  const scopes = scope === 'unscoped' ? null : (['jobs', scope] as const);
+  const allowed = () => apiAs({ role, scopes });
   const name = kind.replaceAll('.', '-');
   const put = (api: ReturnType<typeof apiAs>, jobKind = kind) =>
     api.schedules.put({ name, timing: TIMING, job: { kind: jobKind } });
@@ -142,7 +144,7 @@ describe.each(KINDS)('the job kind $kind', ({ kind, role, scope, queue, command,
 
   it('is listed only with its scope, and is read-only for viewers', async () => {
     const id = await createJob(kind);
-    const viewer = apiAs({ role: 'viewer', scopes: ['jobs', scope] });
+    const viewer = apiAs({ role: 'viewer', scopes });
     const listed = async (api: typeof viewer) => (await api.jobs.list({ search: id })).jobs.length;
     expect(await listed(viewer)).toBe(1);
     expect(await listed(apiAs({ scopes: ['jobs'] }))).toBe(scope === 'jobs' ? 1 : 0);
