@@ -5,17 +5,10 @@
 import { Socket } from 'node:net';
 import { addAbortSignal } from 'node:stream';
 import type { PeerCertificate } from 'node:tls';
-import {
-  type ClusterInfo,
-  NODE_GENERATION_PATH,
-  NODE_LINK_PATH,
-  NODE_LINK_PROTOCOL,
-  NodeGenerationSchema,
-  nodeCalls,
-} from '@quorate/core/compute/node-wire';
+import { type ClusterInfo, NODE_LINK_PATH, NODE_LINK_PROTOCOL, nodeCalls } from '@quorate/core/compute/node-wire';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { ErrorCode } from '@quorate/core/errors/codes';
-import { createReplicaClient, openUpgradedConnection } from '@quorate/host/replica-client';
+import { openUpgradedConnection } from '@quorate/host/replica-client';
 import { raceAbort, untilAborted } from '@quorate/kit/abort';
 import { createAlarm } from '@quorate/kit/alarm';
 import { createBackoff } from '@quorate/kit/backoff';
@@ -42,8 +35,6 @@ export type Membership = {
   readonly credentials: () => Promise<Credentials>;
   /** Records a replica's generation. Called before the agent handles any call from that replica. */
   readonly acceptGeneration: (generation: number) => Promise<void>;
-  /** Returns to this older generation, because the recovery that started the newer one was undone. */
-  readonly revertGeneration: (generation: number) => Promise<void>;
   /**
    * Called when a replica sends its cluster information. `replicaUrls` lists all replicas that the agent now connects
    * to.
@@ -114,35 +105,12 @@ export const createDialer = (
   let isRemoved = false;
   const isNeeded = (url: string): boolean => isListed(links.get(), url);
 
-  /**
-   * Returns to an older replica's generation if that replica reports that the newer one was undone. The agent never
-   * leaves a newer generation to which it still has a link.
-   */
-  const returnIfUndone = async (url: string, credentials: Credentials): Promise<void> => {
-    const { generation, undoneGeneration } = await fetchGeneration(url, credentials, signal);
-    if (
-      undoneGeneration === null ||
-      undoneGeneration < Math.max(newestGeneration, credentials.generation) ||
-      links.get().length > 0
-    )
-      return;
-    logger.warn(
-      { url, generation, undoneGeneration },
-      'a cluster recovery was undone; this node is returning to the previous generation',
-    );
-    newestGeneration = generation;
-    await membership.revertGeneration(generation);
-  };
-
   /** Connects to one replica and serves its calls until the connection closes. */
   const runLink = async (url: string): Promise<void> => {
     const stored = await membership.credentials();
     const credentials = { ...stored, revokedSerials: [...revokedSerials, ...(stored.revokedSerials ?? [])] };
     const { socket, generation, serial } = await connect(url, credentials).catch(async (error: unknown) => {
       isRemoved ||= isAppError(error, 'CERTIFICATE_REVOKED');
-      // A failed generation request is ignored, because the next connection attempt repeats it.
-      if (isAppError(toAppError(error).cause, 'GENERATION_FENCED'))
-        await returnIfUndone(url, credentials).catch(() => undefined);
       throw error;
     });
     const retired = new AbortController();
@@ -240,15 +208,6 @@ const buildTlsOptions = (url: string, { certPem, keyPem, trustPem, revokedSerial
     pinned.checkServerIdentity(host, certificate) ??
     (revokedSerials.includes(getSerial(certificate)) ? removedReplicaError(url) : undefined);
   return { ...pinned, checkServerIdentity, cert: certPem, key: keyPem };
-};
-
-const fetchGeneration = async (url: string, credentials: Credentials, signal: AbortSignal) => {
-  const client = createReplicaClient(buildTlsOptions(url, credentials));
-  try {
-    return await client.call({ url, method: 'GET', path: NODE_GENERATION_PATH, schema: NodeGenerationSchema, signal });
-  } finally {
-    client.close();
-  }
 };
 
 const connect = async (url: string, credentials: Credentials) => {

@@ -266,7 +266,6 @@ export const createNodeMembership = (
         const formerUrls = [...new Set([...(identity.formerUrls ?? []), ...identity.replicaUrls])];
         return { generation, formerUrls: formerUrls.slice(-MAX_FORMER_URLS) };
       }),
-    revertGeneration: (generation) => update(() => ({ generation })),
     onClusterInfo: async (clusterInfo, callReplica) => {
       const mergeRevokedSerials = () =>
         [...new Set([...(identity.revokedSerials ?? []), ...clusterInfo.revokedSerials])].slice(-MAX_REVOKED_SERIALS);

@@ -39,10 +39,6 @@ beforeEach(async () => {
       requests.push(['apply', input, actor.kind, actor.role]);
       return recoveryStatus();
     },
-    undo: async (input) => {
-      requests.push(['undo', input]);
-      return recoveryStatus();
-    },
   };
   const local = { restart: () => undefined, state: () => ({}) as never };
   socket = await createAdminSocket({ services: () => ({ ...fakeServices(), recovery }), local, logger: silentLogger });
@@ -60,8 +56,6 @@ const completedStatus = recoveryStatus({
   lostForMs: null,
   rejection: 'there is a quorum',
   recovery: recovered(),
-  undoRejection: null,
-  undoConfirmation: 'n1-g2',
 });
 
 describe('quorate recover report and plan', () => {
@@ -102,7 +96,6 @@ describe('quorate recover status', () => {
     const { out } = await recover(['status']);
     expect(out).toMatch(/no: there is a quorum/);
     expect(out).toMatch(/412 keys, replayed to revision 843/);
-    expect(out).toMatch(/can be undone +yes/);
   });
 });
 
@@ -145,25 +138,6 @@ describe('quorate recover apply', () => {
     expect([status, err]).toEqual([
       getErrorDefinition('RECOVERY_REFUSED').exit,
       expect.stringContaining('the recovery was aborted: disk full'),
-    ]);
-  });
-});
-
-describe('quorate recover undo', () => {
-  it('undoes the recovery after confirmation', async () => {
-    statuses = [completedStatus, recoveryStatus({ recovery: recovered({ kind: 'undo' }) })];
-    const { out, status } = await recover(['undo'], { answer: 'n1-g2' });
-    expect(out).toContain('Start the other replicas only while n1 is running');
-    expect(out).toContain('first power off every host');
-    expect([status, requests]).toEqual([0, [['undo', { confirm: 'n1-g2' }]]]);
-  });
-
-  it('fails if there is no recovery to undo', async () => {
-    const { status, err } = await recover(['undo', '--confirm', 'n1-g2']);
-    expect([status, err, requests]).toEqual([
-      getErrorDefinition('RECOVERY_REFUSED').exit,
-      expect.stringContaining('there is no recovery to undo'),
-      [],
     ]);
   });
 });

@@ -280,20 +280,17 @@ const lostQuorum: readonly Step[] = [
   joinReplica(3),
   ...[1, 2, 3].map((host) => setUp(host, STOP)),
   run(0, ['quorate recover status', 'quorate recover plan', 'quorate recover apply'], {
-    before: `keep WORD quorate-0-g2; soon 'quorate recover status --json | jq -e ".rejection == null"'`,
+    before: `keep WORD quorate-0-g2; soon 'quorate recover status --json | jq -e ".rejection == null"'; cp -a /var/lib/quorate /var/lib/unrecovered`,
     after: 'voters 1',
   }),
-  run(0, 'quorate recover undo', { after: `soon '${STATUS} | grep "of 4"'` }),
+  // The offline recovery starts from the same data.
+  setUp(0, `${STOP}; rm -rf /var/lib/quorate; mv /var/lib/unrecovered /var/lib/quorate`),
   run(1, 'quorated recover report', { after: 'mv $(hostname).json n2.json' }),
   run(0, ['quorated recover plan', STOP, 'quorated recover apply', START, STATUS], {
-    before: 'keep WORD quorate-0-g3',
+    before: 'keep WORD quorate-0-g2',
     expectedOutput: /1 of 1 voter/,
   }),
-  run(0, [STOP, 'quorated recover undo']),
-  run(0, ['quorated recover apply', START, 'quorate cluster join-token create'], {
-    before: 'keep WORD quorate-0-g4',
-    after: 'invite',
-  }),
+  run(0, 'quorate cluster join-token create', { after: 'invite' }),
   run(1, 'quorated join --invite qri_… --name n2', { before: 'wipe', after: `${START}; voters 2` }),
 ];
 

@@ -1,5 +1,5 @@
 /**
- * Takes one real cluster through a restore, an undo, a CA rotation, a quorum recovery, the undo of that recovery and
+ * Takes one real cluster through a restore, an undo, a CA rotation, a quorum recovery and
  * another restore. Throughout, a VM runs, an external worker holds a job, a client watches keys and a file is stored.
  */
 import { createHash, randomBytes } from 'node:crypto';
@@ -145,8 +145,13 @@ describe.runIf(hasQemu())('a VM, a job, a key watch and a file', { timeout: 240_
 
   const waitForRestoreDone = async (): Promise<void> => {
     const id = (await restoreStatus(first()))?.id ?? '';
-    expect(await waitForRestoreOutcome(getCluster().replicas, id)).toEqual(['done', 'done', 'done']);
-    await getCluster().waitVoters(first(), ['quorate-0', 'quorate-1', 'quorate-2'], WAIT.timeoutMs);
+    const running = getCluster().replicas.filter((replica) => replica.isRunning());
+    expect(await waitForRestoreOutcome(running, id)).toEqual(running.map(() => 'done'));
+    await getCluster().waitVoters(
+      first(),
+      running.map(({ name }) => name),
+      WAIT.timeoutMs,
+    );
   };
   const restore = () => quorate(`restore apply ${snapshot} --yes`).then(waitForRestoreDone);
   const undoRestore = async () =>
@@ -199,40 +204,11 @@ describe.runIf(hasQemu())('a VM, a job, a key watch and a file', { timeout: 240_
     await checkEverything('recovery');
   });
 
-  it('survive the undo of the recovery, although the lost replicas return first', async () => {
-    await first().stop();
-    await recover('undo --confirm quorate-0-g4');
-    const lost = [1, 2].map((index) => getCluster().replica(index));
-    for (const replica of lost) replica.start();
-    // These two replicas know nothing of the undo. The node reports the recovery to them, so they serve only root.
-    for (const replica of lost)
-      await waitFor(
-        async () =>
-          replica.log().some((line) => line['msg'] === 'ready') &&
-          (await replica.quorate(['cluster', 'status', '--json'])).stdout.includes('NEWER_GENERATION_REPORTED'),
-        { ...WAIT, description: `${replica.name} to report the newer generation` },
-      );
-    const claim = { id: workerId, kinds: [JOB_KIND], wait: 5, holding: [] };
-    const claimed = async () =>
-      ClaimJobsOutputSchema.parse(await getCluster().replica(1).mutate('workers.claim', claim)).jobs[0];
-    const { job, fence } = await waitFor(claimed, {
-      ...WAIT,
-      description: 'a replica from before the recovery to assign the job',
-    });
-    expect(BigInt(fence)).toBeGreaterThan(highest.fence);
-    highest.fence = BigInt(fence);
-    await getCluster().replica(1).mutate('workers.release', { id: workerId, jobId: job.id, fence });
-
-    first().start();
-    await Promise.all([first(), ...lost].map((replica) => replica.waitReady()));
-    await checkEverything('recovery-undo');
-    expect((await vms().vmStatus('web')).snapshots).toMatchObject([{ name: 'after-recovery' }]);
-  });
-
   it('survive a restore after that, which does not reuse the generation of the recovery', async () => {
     await restore();
     expect((await getCluster().status(first())).generation).toBe(5);
     await checkEverything('last-restore');
+    expect((await vms().vmStatus('web')).snapshots).toMatchObject([{ name: 'after-recovery' }]);
   });
 
   it('end with the job completed and the VMs stopped and deleted', async () => {

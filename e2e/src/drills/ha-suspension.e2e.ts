@@ -119,31 +119,19 @@ describe.runIf(hasQemu())('a suspension of HA', { timeout: 240_000 }, () => {
     await expectUndisturbed(a.name);
   });
 
-  it('survives a quorum recovery, and its undo although only the recovered cluster was suspended', async () => {
+  it('survives a quorum recovery', async () => {
     const others = getCluster().replicas.slice(1);
-    const recover = async (verb: string): Promise<void> => {
-      await replica().stop();
-      const args = ['recover', verb, '--confirm', 'quorate-0-g4', '--config', replica().configFile];
-      expectSuccess(`quorated recover ${verb}`, await replica().quorated(args, { timeoutMs: 60_000 }));
-      replica().start();
-    };
     // The frozen agents stay disarmed, so the VM survives although the old data has no hold.
     for (const host of [a, b]) host.agent().signal('SIGSTOP');
     await quorate('ha', 'resume', '--no-wait');
     await Promise.all(others.map((other) => other.killAll()));
-    await recover('apply');
+    await replica().stop();
+    const args = ['recover', 'apply', '--confirm', 'quorate-0-g4', '--config', replica().configFile];
+    expectSuccess('quorated recover apply', await replica().quorated(args, { timeoutMs: 60_000 }));
+    replica().start();
     await expectStates().toBe('resuming unknown unknown');
     await quorate('ha', 'suspend', '--no-wait');
     for (const host of [a, b]) host.agent().signal('SIGCONT');
-    await expectStates().toBe('suspended disarmed disarmed');
-
-    a.agent().signal('SIGSTOP');
-    await recover('undo');
-    for (const other of others) other.start();
-    await expectStates().toBe('suspending unknown disarmed');
-    await outlastLease();
-    expect(b.watchdogPids()).toEqual([]);
-    a.agent().signal('SIGCONT');
     await expectStates().toBe('suspended disarmed disarmed');
     await expectUndisturbed(a.name);
   });

@@ -1,5 +1,5 @@
 /**
- * Tests quorum recovery after two of three replicas are lost with their disks. The recovery and its undo are killed at
+ * Tests quorum recovery after two of three replicas are lost with their disks. The recovery is killed at
  * every step, and no acknowledged write may be lost. The cluster then grows back to three replicas.
  *
  * A lost replica that returns with its old data must stop itself, even if the new cluster later becomes unreachable,
@@ -20,7 +20,6 @@ import { dieAt } from './failpoints';
 const STEPS = ['started', 'replayed', 'verified', 'clearing', 'cleared', 'installed', 'done'].map(
   (step) => `recover:${step}`,
 );
-const UNDO_STEPS = ['undoing', 'returning', 'returned'].map((step) => `recover:${step}`);
 
 describe('quorum recovery', () => {
   const getCluster = useCluster('quorum-lost', { count: 3, founders: 3, block: 87, story: true });
@@ -133,32 +132,18 @@ describe('quorum recovery', () => {
     expect(JSON.parse(status.stdout)).toMatchObject({ state: { phase: 'done', toGeneration: 2 } });
   });
 
-  it('is undone although the undo command is killed at every step', { timeout: 120_000 }, async () => {
-    const cluster = getCluster();
-    for (const step of UNDO_STEPS)
-      expect((await recover(cluster, ['undo', '--confirm', 'quorate-0-g2'], dieAt(step))).code, step).toBeNull();
-    expectSuccess('quorated recover undo', await recover(cluster, ['undo', '--confirm', 'quorate-0-g2']));
-    expect(generationOnDisk(cluster, 0)).toBe(1);
-    const secondPlan = await recover(cluster, ['plan', '--json']);
-    // A generation number is never reused.
-    expect(JSON.parse(secondPlan.stdout)).toMatchObject({ fromGeneration: 1, toGeneration: 3, blockers: [] });
-  });
-
   it('produces a single-member cluster in a new generation with all acknowledged writes', {
     timeout: 120_000,
   }, async () => {
     const cluster = getCluster();
     const survivor = cluster.replica(0);
-    const applied = await recover(cluster, ['apply', '--confirm', 'quorate-0-g3']);
-    expectSuccess('quorated recover apply', applied);
-    expect(applied.stdout).toContain('has the same keys');
     expect(readdirSync(path.join(survivor.dataDir, 'set-aside')).length).toBeGreaterThan(0);
     survivor.start();
     await survivor.waitReady();
     await cluster.waitVoters(survivor, ['quorate-0']);
     expect(writes.missingFrom(await cluster.tokens(survivor))).toEqual([]);
     expect(await writes.write(survivor)).toMatchObject({ kind: 'acknowledged' });
-    expect(generationOnDisk(cluster, 0)).toBe(3);
+    expect(generationOnDisk(cluster, 0)).toBe(2);
   });
 
   it('prevents both lost replicas from starting etcd when they return together as an old majority', {
@@ -223,7 +208,7 @@ describe('quorum recovery', () => {
     old.start();
     await old.waitReady();
     await cluster.waitVoters(cluster.replica(0), ['quorate-0', 'quorate-1', 'quorate-2']);
-    expect(generationOnDisk(cluster, 2)).toBe(3);
+    expect(generationOnDisk(cluster, 2)).toBe(2);
     expect(existsSync(path.join(old.dataDir, 'newer-generation.json'))).toBe(false);
     for (const replica of cluster.replicas) expect(await writes.write(replica)).toMatchObject({ kind: 'acknowledged' });
     for (const replica of cluster.replicas) expect(writes.missingFrom(await cluster.tokens(replica))).toEqual([]);

@@ -109,23 +109,4 @@ test.describe('quorum recovery in the dashboard', () => {
     await expect.poll(() => fetchText('/v1/events'), { timeout: 30_000 }).toContain('cluster.recovered');
     expect(await fetchText('/v1/audit?action=recovery')).toContain('recovery.start');
   });
-
-  test('undoes the recovery, which restores the old data and membership', async ({ page, cluster }) => {
-    await page.getByRole('button', { name: 'Undo recovery…' }).click();
-    await page
-      .getByRole('alertdialog')
-      .getByLabel(/^Type quorate-0-g2/)
-      .fill('quorate-0-g2');
-    await saveScreenshot(page, 'recovery-undo-light');
-    await page.getByRole('button', { name: 'Undo recovery', exact: true }).click();
-    await expect(page.getByText('The recovery was undone')).toBeVisible({ timeout: RECOVERY_TIMEOUT_MS });
-    await saveScreenshot(page, 'recovery-undone-light');
-    expect(generationOnDisk(cluster)).toBe(1);
-    const plan = await survivor(cluster).quorate(['recover', 'plan', '--json']);
-    expect(JSON.parse(plan.stdout)).toMatchObject({
-      fromGeneration: 1,
-      toGeneration: 3,
-      missing: ['quorate-1', 'quorate-2'],
-    });
-  });
 });

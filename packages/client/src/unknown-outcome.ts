@@ -39,7 +39,6 @@ const WITHOUT_STORED_RESULT: ReadonlySet<string> = new Set([
   'host.join',
   'jobs.enqueueBatch',
   'recovery.start',
-  'recovery.undo',
   'session.setup',
   'setup.join',
   'setup.recover',

@@ -91,7 +91,7 @@ describe('openFilter', () => {
     expect(blocks('198.51.100.201')).toBe(false);
   });
 
-  it('accepts the member list of an earlier generation after a recovery is undone', async () => {
+  it('accepts the member list of a generation with a lower number', async () => {
     const { open, blocks } = setUp();
     const recovered = { host: '198.51.100.202', generation: 2, revision: 1_000_000_010 };
     await (await open()).update(createReport('b', recovered), signal);

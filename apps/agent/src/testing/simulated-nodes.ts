@@ -70,7 +70,6 @@ export const createSimulator = async (invitationText: string, signal: AbortSigna
     const membership: Membership = {
       credentials: async () => credentials,
       acceptGeneration: async () => undefined,
-      revertGeneration: async () => undefined,
       onClusterInfo: async () => undefined,
     };
     return { name, ...startNode({ dir, facts, membership, probeFiles, urls }, signal) };

@@ -1,14 +1,8 @@
 // Implements `quorate recover`, which restarts a cluster from one surviving replica after a permanent quorum loss.
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import {
-  type Recovery,
-  RecoveryPlanSchema,
-  RecoveryReportSchema,
-  RecoveryStatusSchema,
-} from '@quorate/core/api/recovery';
+import { RecoveryPlanSchema, RecoveryReportSchema, RecoveryStatusSchema } from '@quorate/core/api/recovery';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
-import { describeDisarmedHostRisk, describeUndoStartOrder } from '@quorate/core/recovery/generation';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
 import { formatRecoveryPlan, formatRecoveryReport, formatRecoveryStatus } from '../view/recovery';
@@ -17,12 +11,8 @@ import { type CommandFactory, confirm, defineCommand, isRetryableQueryError, pri
 
 const POLL_MS = 200;
 
-/** Prints each completed step of a recovery or undo until it finishes. Polling continues while the replica restarts. */
-const followRecovery = async (
-  session: Session,
-  client: QuorateClient,
-  target: Pick<Recovery, 'kind' | 'toGeneration'>,
-): Promise<void> => {
+/** Prints each completed step of a recovery until it finishes. Polling continues while the replica restarts. */
+const followRecovery = async (session: Session, client: QuorateClient, toGeneration: number): Promise<void> => {
   let printedSteps = 0;
   for (;;) {
     const status = await client
@@ -34,7 +24,7 @@ const followRecovery = async (
         return null;
       });
     const recovery = status?.recovery ?? null;
-    if (status !== null && recovery?.kind === target.kind && recovery.toGeneration === target.toGeneration) {
+    if (status !== null && recovery?.toGeneration === toGeneration) {
       for (const { text } of recovery.steps.slice(printedSteps))
         if (!session.isJson) session.terminal.out(`${sanitizeLine(text)}\n`);
       printedSteps = Math.max(printedSteps, recovery.steps.length);
@@ -68,7 +58,7 @@ type ApplyOptions = { readonly confirm?: string; readonly acceptLoss?: boolean }
 const recoverApplyCommand: CommandFactory = (run) =>
   defineCommand(
     'apply',
-    'Recover from permanent quorum loss by making the connected replica the only member of the cluster. Shows the plan and prompts for confirmation.',
+    'Recover from permanent quorum loss by making the connected replica the only member of the cluster. This cannot be undone. Shows the plan and prompts for confirmation.',
     ['quorate recover apply', 'quorate recover apply --confirm n1-g2'],
   )
     .option('--confirm <text>', 'confirmation text shown by "recover plan", for example n1-g2 (default: prompt for it)')
@@ -93,7 +83,7 @@ const recoverApplyCommand: CommandFactory = (run) =>
           });
         const input = { confirm: options.confirm ?? confirmation, acceptLoss: options.acceptLoss ?? false };
         await client.request(RecoveryStatusSchema, (api, callOptions) => api.recovery.start.mutate(input, callOptions));
-        await followRecovery(session, client, { kind: 'recover', toGeneration: plan.toGeneration });
+        await followRecovery(session, client, plan.toGeneration);
       }),
     );
 
@@ -127,49 +117,6 @@ const recoverStatusCommand: CommandFactory = (run) =>
     }),
   );
 
-const recoverUndoCommand: CommandFactory = (run) =>
-  defineCommand(
-    'undo',
-    'Undo a quorum recovery, provided that no replica has joined since. Data written since the recovery is moved to the set-aside directory.',
-    ['quorate recover undo', 'quorate recover undo --confirm n1-g2'],
-  )
-    .option(
-      '--confirm <text>',
-      'confirmation text that was used for the recovery, for example n1-g2 (default: prompt for it)',
-    )
-    .action(
-      run(async (session, options: { confirm?: string }) => {
-        const client = await session.connect();
-        const {
-          name,
-          undoConfirmation: confirmation,
-          undoRejection,
-          recovery,
-        } = await client.request(RecoveryStatusSchema, (api, callOptions) =>
-          api.recovery.status.query(undefined, callOptions),
-        );
-        if (undoRejection !== null || confirmation === null || recovery === null)
-          throw new AppError('RECOVERY_REFUSED', {
-            message: undoRejection ?? 'there is no recovery to undo',
-            hint: 'Run "quorate recover status" for details.',
-          });
-        const warning = `${sanitizeLine(describeUndoStartOrder(name))}\n${describeDisarmedHostRisk('the other replicas')}\n`;
-        if (!session.isJson) session.terminal.out(warning);
-        else if (options.confirm === undefined) session.terminal.err(warning);
-        if (options.confirm === undefined)
-          await confirm(session, {
-            expected: confirmation,
-            operation: 'undoing the recovery',
-            action: 'restore the data from before the recovery',
-            pastParticiple: 'changed',
-          });
-        await client.request(RecoveryStatusSchema, (api, callOptions) =>
-          api.recovery.undo.mutate({ confirm: options.confirm ?? confirmation }, callOptions),
-        );
-        await followRecovery(session, client, { kind: 'undo', toGeneration: recovery.toGeneration });
-      }),
-    );
-
 export const recoverCommand: CommandFactory = (run) =>
   defineCommand(
     'recover',
@@ -178,5 +125,4 @@ export const recoverCommand: CommandFactory = (run) =>
     .addCommand(recoverStatusCommand(run))
     .addCommand(recoverReportCommand(run))
     .addCommand(recoverPlanCommand(run))
-    .addCommand(recoverApplyCommand(run))
-    .addCommand(recoverUndoCommand(run));
+    .addCommand(recoverApplyCommand(run));

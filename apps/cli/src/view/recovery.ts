@@ -47,9 +47,7 @@ export const formatRecoveryStatus = (status: RecoveryStatus): string => {
       ['quorum', lostForMs === null ? 'available' : `lost for ${formatSeconds(Math.floor(lostForMs / 1_000))}`],
       ['can recover', status.rejection === null ? 'yes: quorate recover plan' : `no: ${status.rejection}`],
     ]),
-    recovery === null
-      ? 'No recovery has been run on this host.\n'
-      : formatKeyValues([...recoveryRows(recovery), ['can be undone', formatUndoAvailability(status)]]),
+    recovery === null ? 'No recovery has been run on this host.\n' : formatKeyValues(recoveryRows(recovery)),
   ];
   return parts.join('\n');
 };
@@ -59,11 +57,8 @@ const formatOutcome = ({ outcome, phase }: NonNullable<RecoveryStatus['recovery'
   return phase === null || phase === outcome ? state : `${state} (${RECOVERY_PHASE_TEXT[phase]})`;
 };
 
-const formatUndoAvailability = ({ undoRejection }: RecoveryStatus): string =>
-  undoRejection === null ? 'yes: quorate recover undo' : `no: ${undoRejection}`;
-
 const recoveryRows = (recovery: Recovery): [string, string | null][] => [
-  [recovery.kind === 'recover' ? 'recovery' : 'undo', formatOutcome(recovery)],
+  ['recovery', formatOutcome(recovery)],
   ['started by', `${recovery.by} at ${formatTime(recovery.requestedAt)}`],
   ['generation', `${recovery.fromGeneration} to ${recovery.toGeneration}`],
   [

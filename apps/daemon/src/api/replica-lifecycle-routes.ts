@@ -68,11 +68,9 @@ export const addLifecycleRoutes = (fastify: FastifyInstance, deps: LifecycleRout
   // The route does not need etcd.
   fastify.get('/v1/replica/generation', ALLOW_FORMER_MEMBERS, async (request, reply) => {
     const { memberName: name, generation, hasLeft } = authenticatePeer(request);
-    const { isCompeting, awaitedReplica, awaitedReviewId, ...reports } = GenerationQuerySchema.parse(request.query);
-    const awaitedUndo =
-      awaitedReplica && awaitedReviewId ? { name: awaitedReplica, reviewId: awaitedReviewId } : undefined;
+    const { isCompeting, ...reports } = GenerationQuerySchema.parse(request.query);
     // A removed replica must not be able to block the credentials of the cluster, or to stop it.
-    const caller = { name, generation, isCompeting, ...(hasLeft ? {} : { ...reports, awaitedUndo }) };
+    const caller = { name, generation, isCompeting, ...(hasLeft ? {} : reports) };
     return reply.send(GenerationResponseSchema.parse({ ...deps.describeGeneration(caller), hasLeft }));
   });
   // A replica calls this before it starts etcd, to detect that its data is stale. The route does not need etcd.

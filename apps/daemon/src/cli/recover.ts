@@ -2,11 +2,7 @@
 
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
-import {
-  describeDisarmedHostRisk,
-  describeOldQuorumRisk,
-  describeUndoStartOrder,
-} from '@quorate/core/recovery/generation';
+import { describeDisarmedHostRisk, describeOldQuorumRisk } from '@quorate/core/recovery/generation';
 import type { RecoveryPlan } from '@quorate/core/recovery/recovery-plan';
 import type { SurvivorReport } from '@quorate/core/recovery/survivor-report';
 import { formatTime } from '@quorate/core/text/format';
@@ -25,7 +21,7 @@ import {
   recordCompletedRecovery,
 } from '../main/recover-host';
 import { dismissNewerGeneration } from '../modules/backup/recovery/generation-evidence';
-import { recoverMember, undoRecovery } from '../modules/backup/recovery/recover-member';
+import { recoverMember } from '../modules/backup/recovery/recover-member';
 import { type RecoveryState, readRecoveryState } from '../modules/backup/recovery/recovery-state';
 import { requireConfirmation } from './confirm';
 import { type ConfigOptions, loadConfigForWriting, withConfigOptions } from './options';
@@ -51,8 +47,7 @@ export const recoverCommand = (): Command => {
 Examples:
   quorated recover report --json > $(hostname).json     # run on every surviving host
   quorated recover plan --report n2.json                # find the latest Raft log and show possible data loss
-  quorated recover apply --report n2.json --confirm n1-g2
-  quorated recover undo --confirm n1-g2                 # restore the data from before the recovery`,
+  quorated recover apply --report n2.json --confirm n1-g2`,
     );
   const subcommand = (name: string, description: string): Command =>
     withConfigOptions(new Command(name).description(description)).option('--json', 'print the result as JSON');
@@ -81,7 +76,7 @@ Examples:
     withReports(
       subcommand(
         'apply',
-        'Recover the cluster with this host as its only replica. If the command is interrupted, run it again to resume.',
+        'Recover the cluster with this host as its only replica. This cannot be undone. If the command is interrupted, run it again to resume.',
       ),
     )
       .option(
@@ -95,17 +90,6 @@ Examples:
     subcommand('status', 'Show the progress of a quorum recovery on this host.').action((options: Options) =>
       runCommand(() => status(options)),
     ),
-  );
-  command.addCommand(
-    subcommand(
-      'undo',
-      'Undo a quorum recovery by restoring the previous data. Data written since the recovery is moved to the set-aside directory.',
-    )
-      .option(
-        '--confirm <text>',
-        'confirmation text that was used for the recovery, for example n1-g2 (default: prompt for it)',
-      )
-      .action((options: Options) => runCommand(() => undo(options))),
   );
   command.addCommand(
     subcommand(
@@ -162,7 +146,7 @@ const apply = async (options: Options): Promise<void> => {
       ...pickPlan(recoveryPlan),
     };
     const state = await recoverMember(deps, { ...request, clusterToken });
-    await recordCompletedRecovery(host, { kind: 'recover', parameters: { ...request, clusterToken } });
+    await recordCompletedRecovery(host, { ...request, clusterToken });
     print(options, { ok: true, state }, `\n${describeState(state)}${formatNextSteps(host, state)}`);
   });
 };
@@ -179,32 +163,6 @@ const pickPlan = (
 const readInterruptedRecovery = async ({ paths }: RecoverHost): Promise<RecoveryState | null> => {
   const state = await readRecoveryState(paths.dataDir);
   return state === null || state.phase === 'done' || state.phase === 'undone' ? null : state;
-};
-
-const describeUndoRisks = (name: string): string =>
-  `${describeUndoStartOrder(name)}\n${describeDisarmedHostRisk('the other replicas')}\n`;
-
-const undo = async (options: Options): Promise<void> => {
-  const host = await loadHost(options);
-  await withDataDirLock(host, async () => {
-    const state = await readRecoveryState(host.paths.dataDir);
-    if (state?.phase === 'done') {
-      if (options.confirm === undefined) process.stderr.write(describeUndoRisks(state.memberName));
-      await requireConfirmation(options.confirm, `${state.memberName}-g${state.toGeneration}`);
-    }
-    const undone = await undoRecovery(await createRecoveryDeps(host, options));
-    await recordCompletedRecovery(host, { kind: 'undo', parameters: { ...undone, clusterToken: '' } });
-    const setAsideNote =
-      undone.undoneFolder === null
-        ? ''
-        : `\nthe data of generation ${undone.toGeneration} was moved to ${join(host.paths.dataDir, 'set-aside', undone.undoneFolder)}`;
-    const orderNote = undone.unreviewedUndo ? describeUndoRisks(undone.memberName) : '';
-    print(
-      options,
-      { ok: true, state: undone },
-      `recovery undone: this host is back at cluster generation ${undone.fromGeneration} with its previous data${setAsideNote}\n${orderNote}`,
-    );
-  });
 };
 
 const dismiss = async (options: Options): Promise<void> => {
@@ -259,7 +217,6 @@ Next steps:
   3. On each new or wiped host, run: quorated join --invite qri_… --name NAME
 
 Replicas from before the recovery exit with an error when they start. Rejoin them with "quorated join … --force".
-To undo the recovery, stop quorated and run: quorated recover undo --confirm ${state.memberName}-g${state.toGeneration}
 The previous data is stored in ${join(paths.dataDir, 'set-aside', state.folder ?? '')}
 `;
 

@@ -18,7 +18,6 @@ import { type FollowDeps, fetchCaKey, fetchClusterKey, followJoin } from '../mod
 import { writeLocalReplicaRecord } from '../modules/cluster/membership/local-replica-record';
 import { writeIdentity } from '../modules/cluster/supervisor/identity';
 import { startSuspensionService } from '../modules/cluster/suspension/service';
-import { settleUndoneRecovery } from '../modules/compute/vms/restore/unconfirm-vm-records';
 import { recordPushedJoinSuccess } from './pushed-join-options';
 import { reconcileLocalCa, resolveClusterKey, saveReceivedClusterKey } from './reconcile-keys';
 import type { ReplicaContext } from './replica-context';
@@ -44,7 +43,6 @@ export const completeStartup = async (deps: ServeDeps): Promise<void> => {
     await finishJoin(deps, pendingJoin.joinId);
   runLog.step(WAITING_FOR_ETCD_STEP);
   await supervisor.ready(signal);
-  context.undoGate.blockUntilOwnReview();
   const { retry, retryOrDefer, retryOrDeferAlways } = createStartupRetry({
     signal,
     background: context.signal,
@@ -95,12 +93,8 @@ export const completeStartup = async (deps: ServeDeps): Promise<void> => {
   }
   await retryOrDefer('create the setup secret', () => context.access.ensureSetup(signal));
   await retryOrDefer('finish a pending restore', () => markRestoreDone(context));
-  // The other replicas wait for the review of an undo. Root can only intervene if this replica keeps its vote.
-  const retryRecovery = context.undoGate.hasOwnUndo() ? retryOrDeferAlways : retryOrDefer<void>;
-  await retryRecovery('finish a pending recovery', async () => {
-    await context.undoGate.reviewOwnUndo(signal);
+  await retryOrDefer('finish a pending recovery', async () => {
     await reviewLossyRecovery(context, signal);
-    await settleUndoneRecovery(context, signal);
     await auditRecoveryAtStartup(context, (entry) =>
       context.auditLog.append(entry, undefined, { signal: context.signal }),
     );

@@ -18,7 +18,6 @@ const MARKER_KINDS: readonly StoredKind[] = [
   'backups/continuous-lock',
   'backups/lock',
   'compute/allocation-guard',
-  'compute/claims-closed',
   'compute/claims-open',
   'compute/nodes-alive',
   'jobs/cancels',

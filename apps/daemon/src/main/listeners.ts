@@ -79,7 +79,7 @@ export const openListeners = async (
   const replicaServer = await openReplicaListener(deps, {
     ...recoveryHandlers,
     pkiDir: prepared.pkiDir,
-    admitsNodes: () => !isUnfinalized(context.journal.current()) && context.undoGate.mayServeNodes(),
+    admitsNodes: () => !isUnfinalized(context.journal.current()),
     ca: context.ca,
     trustPem: prepared.trust.pem,
     generation: prepared.identity.generation,

@@ -2,7 +2,7 @@
 // and a node's membership use real certificates. The tests run in order and share the cluster.
 
 // @module-tag extended
-import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { cp, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createNodeMembership } from '@quorate/agent/node-membership';
 import { CreateApiTokenOutputSchema } from '@quorate/core/api/access';
@@ -17,7 +17,7 @@ import { createClusterKey, saveClusterKey } from '@quorate/pki/cluster-key';
 import { createLeaf } from '@quorate/pki/leaf';
 import { pinnedTlsOptions } from '@quorate/pki/pinned-tls';
 import type { ClusterCa, KeyAndCert } from '@quorate/pki/types';
-import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { runInProcess } from '../cli/testing/run-in-process';
 import { readIdentity } from '../modules/cluster/supervisor/identity';
 import { createLocalReplica, type LocalReplica, type Run, runEtcdctl } from './testing/local-replica';
@@ -97,6 +97,26 @@ const recover = async (generation: number): Promise<void> => {
   await serve(recovered);
 };
 
+const getCopyDir = ({ poolsDir }: LocalReplica): string => join(poolsDir, 'generation-1');
+/** Starts all replicas with the data that they had before the first test. */
+const resetCluster = async (): Promise<void> => {
+  await stop(recovered, first, second);
+  for (const replica of [recovered, first, second]) {
+    await rm(replica.dataDir, { recursive: true });
+    await cp(getCopyDir(replica), replica.dataDir, { recursive: true });
+  }
+  await serve(recovered, first, second);
+};
+
+const dismissOnSecond = async () => {
+  await stop(second);
+  const configFile = join(second.poolsDir, 'quorate.yaml');
+  await writeFile(configFile, JSON.stringify({ data_dir: second.dataDir, etcd: { name: 'n2' } }));
+  const result = await runInProcess('recover', 'dismiss', '--config', configFile);
+  await serve(second);
+  return result;
+};
+
 beforeAll(async () => {
   ca = await createClusterCa({ now: Date.now });
   const clusterKey = createClusterKey();
@@ -113,6 +133,9 @@ beforeAll(async () => {
   await recovered.call('mutation', 'access.init', { userName: 'ada', password: 'correct horse battery staple' });
   revoked = await createApiToken('leaked');
   valid = await createApiToken('monitoring');
+  await stop(recovered, first, second);
+  for (const replica of [recovered, first, second]) await cp(replica.dataDir, getCopyDir(replica), { recursive: true });
+  await serve(recovered, first, second);
 }, 180_000);
 afterAll(async () => {
   for (const replica of [recovered, first, second]) await replica?.remove();
@@ -124,8 +147,7 @@ it('rejects credentials on all old replicas once a node of the new generation re
   const sinceMs = (await readIdentity(recovered.dataDir))?.generationSinceMs ?? 0;
   nodeLeaf = await createNodeLeaf(ca, 2, sinceMs);
   await recovered.call('mutation', 'access.tokens.revoke', { id: revoked.token.id });
-  await recovered.call('mutation', 'recovery.undo', { confirm: 'n0-g2' });
-  expect(await runs.get(recovered)?.end).toBe('restart');
+  await stop(recovered);
   await clearQuorumHistory();
   await serve(first, second);
   await present(first, await createNodeLeaf(await createClusterCa({ now: Date.now }), 2, sinceMs));
@@ -162,23 +184,16 @@ it('keeps rejecting credentials after all old replicas have restarted', TEST, as
   expect([await probe(first, revoked), await probe(second, revoked)]).toEqual([503, 503]);
 });
 
-it('applies the revocations after the undo, and ignores a replayed certificate', TEST, async () => {
-  runs.set(recovered, recovered.start(config, options));
-  for (const replica of [first, second, recovered]) {
-    const statuses: number[] = [];
-    const accepts = async (): Promise<boolean> => {
-      statuses.push(await probe(replica, revoked));
-      return (await probe(replica, valid)) === 200;
-    };
-    await expect.poll(accepts, POLL).toBe(true);
-    expect(statuses).not.toContain(200);
-  }
+it('accepts credentials after a dismissal, and ignores a replayed certificate', TEST, async () => {
+  await dismissOnSecond();
+  for (const replica of [first, second]) await expect.poll(() => probe(replica, valid), POLL).toBe(200);
   await present(first, nodeLeaf);
-  expect([await probe(first, valid), await probe(first, revoked), await isReported(first)]).toEqual([200, 401, false]);
+  expect([await probe(first, valid), await isReported(first)]).toEqual([200, false]);
   expect(await first.call('query', 'recovery.plan')).toMatchObject({ toGeneration: 3 });
 });
 
 it('only reports a certificate from a time with quorum, until root dismisses its generation', TEST, async () => {
+  await resetCluster();
   // One replica is down at that time, so only the others know that the cluster had quorum.
   await stop(second);
   await writeFile(join(second.dataDir, 'quorum-history.json'), '');
@@ -189,12 +204,7 @@ it('only reports a certificate from a time with quorum, until root dismisses its
     await expect.poll(() => isReported(replica), POLL).toBe(true);
     expect(await probe(replica, valid)).toBe(200);
   }
-  await stop(second);
-  const configFile = join(second.poolsDir, 'quorate.yaml');
-  await writeFile(configFile, JSON.stringify({ data_dir: second.dataDir, etcd: { name: 'n2' } }));
-  const dismissed = await runInProcess('recover', 'dismiss', '--config', configFile);
-  expect(dismissed).toMatchObject({ code: 0, stdout: expect.stringContaining('dismissed generation 3') });
-  await serve(second);
+  expect(await dismissOnSecond()).toMatchObject({ code: 0, stdout: expect.stringContaining('dismissed generation 3') });
   await present(first, leaf);
   for (const replica of [first, second, recovered]) await expect.poll(() => isReported(replica), POLL).toBe(false);
 });
@@ -223,21 +233,9 @@ it('stops old replicas that the recovered host can reach, although they cannot r
   }
 });
 
-it('ignores the reports of fenced replicas after the undo', TEST, async () => {
-  await recovered.call('mutation', 'recovery.undo', { confirm: 'n0-g4' });
-  expect(await runs.get(recovered)?.end).toBe('restart');
-  runs.set(recovered, recovered.start(config, options));
-  // A replica stays fenced until it has learned of the undo. The daemon retries in the same way.
-  const retry = (replica: LocalReplica) => vi.waitFor(() => serve(replica), { timeout: 120_000, interval: 1_000 });
-  await Promise.all([retry(first), retry(second)]);
-  for (const replica of [first, second, recovered]) {
-    await expect.poll(() => probe(replica, valid), POLL).toBe(200);
-    expect(await isReported(replica)).toBe(false);
-  }
-});
-
 it('rejects credentials on an old replica whose only path to the recovery is a fenced replica', TEST, async () => {
-  await recover(5);
+  await resetCluster();
+  await recover(2);
   await stop(recovered);
   await clearQuorumHistory();
   await Promise.all([serve(first), serveMoved()]);
@@ -250,11 +248,10 @@ it('rejects credentials on an old replica whose only path to the recovery is a f
 });
 
 it('rejects credentials on an old replica whose only path to a restore is a fenced replica', TEST, async () => {
-  await recovered.call('mutation', 'recovery.undo', { confirm: 'n0-g5' });
-  expect(await runs.get(recovered)?.end).toBe('restart');
-  await serve(recovered);
-  await vi.waitFor(() => serve(first), { timeout: 120_000, interval: 1_000 });
-  for (const replica of [first, second]) await expect.poll(() => probe(replica, valid), POLL).toBe(200);
+  await resetCluster();
+  await stop(second);
+  await serveMoved();
+  await expect.poll(async () => JSON.stringify(await getStatus(first)), POLL).toContain(`${second.address}:8444`);
   const snapshot = join(recovered.poolsDir, 'snapshot.db');
   await runEtcdctl(recovered, 'snapshot', 'save', snapshot);
   await stop(recovered, first, second);
@@ -265,8 +262,7 @@ it('rejects credentials on an old replica whose only path to a restore is a fenc
   const etcd = { name: 'n0', peer_url: `https://${address}:2380`, client_url: `https://${address}:2379` };
   await writeFile(configFile, JSON.stringify({ data_dir: dataDir, etcd }));
   const restored = await runInProcess('restore', '--from', snapshot, '--force', '--take-over', '--config', configFile);
-  // The backup is of generation 1, but the number of the undone generation 5 is not reused.
-  expect(restored).toMatchObject({ code: 0, stdout: expect.stringContaining('restored: generation 6') });
+  expect(restored).toMatchObject({ code: 0, stdout: expect.stringContaining('restored: generation 2') });
   // Like a new host, the restored host does not know the old replicas.
   await rm(join(dataDir, 'generation-evidence.json'));
   runs.set(recovered, await recovered.serve(hiddenConfig, options));

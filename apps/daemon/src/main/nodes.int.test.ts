@@ -365,7 +365,6 @@ describe('nodes of a running replica', { timeout: 60_000 }, () => {
     const membership = {
       credentials: async () => joined,
       acceptGeneration: async () => undefined,
-      revertGeneration: async () => undefined,
       onClusterInfo: async () => undefined,
     };
     const { callReplica: ask, dial } = createDialer(
@@ -419,7 +418,6 @@ describe('nodes of a running replica', { timeout: 60_000 }, () => {
     const membership = {
       credentials,
       acceptGeneration: obey,
-      revertGeneration: async () => undefined,
       onClusterInfo: async () => undefined,
     };
     createDialer(
@@ -442,7 +440,6 @@ describe('nodes of a running replica', { timeout: 60_000 }, () => {
     const membership = {
       credentials,
       acceptGeneration: obey,
-      revertGeneration: async () => undefined,
       onClusterInfo: async () => undefined,
     };
     createDialer(

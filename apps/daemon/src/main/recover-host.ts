@@ -19,14 +19,9 @@ import { readTrust } from '@quorate/pki/ca-trust';
 import type { ReplicaPaths } from '../config/paths';
 import { fetchGeneration } from '../modules/backup/recovery/fence';
 import { readLatestOtherGeneration } from '../modules/backup/recovery/generation-evidence';
-import {
-  OFFLINE_REQUESTER,
-  openRecoveryJournal,
-  type RecoveryJournal,
-  type RecoveryRequest,
-} from '../modules/backup/recovery/journal';
+import { OFFLINE_REQUESTER, openRecoveryJournal, type RecoveryJournal } from '../modules/backup/recovery/journal';
 import { findRebuildPauseWarning } from '../modules/backup/recovery/rebuild-member';
-import type { RecoverDeps } from '../modules/backup/recovery/recover-member';
+import type { RecoverDeps, RecoveryParams } from '../modules/backup/recovery/recover-member';
 import { readRecoveryState } from '../modules/backup/recovery/recovery-state';
 import { resumeRecoveryAtBoot } from '../modules/backup/recovery/run-recovery';
 import { reportSurvivor } from '../modules/backup/recovery/survivor';
@@ -172,24 +167,14 @@ const acceptsConnections = async (url: string, signal: AbortSignal): Promise<boo
   ).ok;
 };
 
-/** A finished recovery or undo. */
-type CompletedRecovery = {
-  readonly kind: RecoveryRequest['kind'];
-  readonly parameters: Omit<RecoveryRequest['parameters'], 'losses'> & { readonly losses: readonly string[] };
-};
-
 /**
- * Records a recovery or undo that a command completed. The next start reports it in the same way as a recovery that was
+ * Records a recovery that a command completed. The next start reports it in the same way as a recovery that was
  * requested through the API.
  */
-export const recordCompletedRecovery = async (
-  { paths }: RecoverHost,
-  { kind, parameters }: CompletedRecovery,
-): Promise<void> => {
+export const recordCompletedRecovery = async ({ paths }: RecoverHost, parameters: RecoveryParams): Promise<void> => {
   const journal = await openRecoveryJournal({ dataDir: paths.dataDir, clock: systemClock, failpoint: () => undefined });
   const { memberName, peerUrl, clusterToken, fromGeneration, toGeneration, losses } = parameters;
   await journal.recordCompleted({
-    kind,
     by: OFFLINE_REQUESTER,
     parameters: { memberName, peerUrl, clusterToken, fromGeneration, toGeneration, losses: [...losses] },
   });
@@ -208,8 +193,8 @@ export const readReachedRevision = async (dataDir: string): Promise<bigint> => {
 };
 
 /**
- * Returns the generation and the first revision of this host's latest recovery that produced data, even if the recovery
- * was undone.
+ * Returns the generation and the first revision of this host's latest recovery that produced data, even if version 0.5.0
+ * has undone it.
  */
 export const readLastRecovery = async (
   dataDir: string,
@@ -267,7 +252,7 @@ export const createRecoverDeps = async (
 /**
  * Continues a recovery that was requested through the API. Call this before anything reads etcd's data.
  *
- * @throws AppError `RECOVERY_UNFINISHED` if a command started a recovery and did not finish it.
+ * @throws AppError `RECOVERY_UNFINISHED` if a command has partly moved the data.
  */
 export const resumeRecovery = (
   host: RecoverHost,

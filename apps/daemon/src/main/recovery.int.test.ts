@@ -1,9 +1,8 @@
 // Tests quorum recovery through the API with four in-process replicas. The tests run in order and share the cluster.
 
 // @module-tag extended
-import { mkdir, readFile } from 'node:fs/promises';
+import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { CreateApiTokenOutputSchema } from '@quorate/core/api/access';
 import { ClusterStatusSchema } from '@quorate/core/api/cluster';
 import { ListJoinTokensOutputSchema } from '@quorate/core/api/join-tokens';
 import { RecoveryPlanSchema, RecoveryReportSchema, RecoveryStatusSchema } from '@quorate/core/api/recovery';
@@ -24,8 +23,6 @@ const replicas: LocalReplica[] = [];
 const runs = new Map<LocalReplica, Run>();
 let recovering: LocalReplica;
 let otherSurvivor: LocalReplica;
-let revoked: Awaited<ReturnType<typeof createApiToken>>;
-let valid: Awaited<ReturnType<typeof createApiToken>>;
 
 beforeAll(async () => {
   const ca = await createClusterCa({ now: Date.now });
@@ -62,18 +59,6 @@ const getClusterStatus = async (replica: LocalReplica) =>
   ClusterStatusSchema.parse(await replica.call('query', 'cluster.status'));
 const listTokenNames = async (replica: LocalReplica) =>
   ListJoinTokensOutputSchema.parse(await replica.call('query', 'joinTokens.list')).tokens.map(({ name }) => name);
-const createApiToken = async (name: string) =>
-  CreateApiTokenOutputSchema.parse(
-    await replicaAt(0).call('mutation', 'access.tokens.create', { name, role: 'viewer' }),
-  );
-
-/** Returns the HTTP status of a request that needs no quorum, or 0 if the replica does not respond. */
-const probe = async ({ address }: LocalReplica, { plaintext }: { readonly plaintext: string }): Promise<number> => {
-  const headers = { authorization: `Bearer ${plaintext}` };
-  const response = await fetch(`http://${address}:8080/v1/recovery`, { headers }).catch(() => null);
-  await response?.arrayBuffer();
-  return response?.status ?? 0;
-};
 
 /** Starts the next run after a run has ended with a restart, as `quorated serve` does. */
 const serveAgain = async (replica: LocalReplica): Promise<void> => {
@@ -84,10 +69,6 @@ const serveAgain = async (replica: LocalReplica): Promise<void> => {
 describe('quorum recovery with two running survivors out of four', () => {
   it('is rejected while the cluster has quorum', { timeout: 60_000 }, async () => {
     await replicaAt(0).call('mutation', 'joinTokens.create', { kind: 'cluster', name: 'kept' });
-    // Without an administrator, a rejected request would get `SETUP_NEEDED`.
-    await replicaAt(0).call('mutation', 'access.init', { userName: 'ada', password: 'correct horse battery staple' });
-    revoked = await createApiToken('leaked');
-    valid = await createApiToken('monitoring');
     await expect.poll(async () => (await getClusterStatus(replicaAt(0))).quorum.reachable, POLL_OPTIONS).toBe(4);
     expect(await getRecoveryStatus(replicaAt(0))).toMatchObject({
       lostForMs: null,
@@ -165,7 +146,7 @@ describe('quorum recovery with two running survivors out of four', () => {
       .toContain('RECOVERED_SINGLE_REPLICA');
   });
 
-  it("is recorded in the new generation's audit log, and can be undone", { timeout: 60_000 }, async () => {
+  it("is recorded in the new generation's audit log", { timeout: 60_000 }, async () => {
     const audit = await recovering.call('query', 'audit.list', { action: 'recovery' });
     expect(audit).toMatchObject({
       entries: [
@@ -175,60 +156,5 @@ describe('quorum recovery with two running survivors out of four', () => {
     await expect
       .poll(async () => JSON.stringify(await recovering.call('query', 'events.list', {})), POLL_OPTIONS)
       .toContain('cluster.recovered');
-    expect(await getRecoveryStatus(recovering)).toMatchObject({
-      undoRejection: null,
-      undoConfirmation: `${getName(recovering)}-g2`,
-    });
-    await recovering.call('mutation', 'access.tokens.revoke', { id: revoked.token.id });
-    await recovering.call('mutation', 'recovery.undo', { confirm: `${getName(recovering)}-g2` });
-    expect(await runs.get(recovering)?.end).toBe('restart');
-    runs.set(recovering, recovering.start(config, options));
-    await expect
-      .poll(async () => (await getRecoveryStatus(recovering).catch(() => null))?.recovery, POLL_OPTIONS)
-      .toMatchObject({ kind: 'undo', outcome: 'done' });
-    expect(JSON.parse(await readFile(join(recovering.dataDir, 'identity.json'), 'utf8'))).toMatchObject({
-      generation: 1,
-    });
-    // The replica still knows the former members, and never reuses generation 2.
-    expect(await getPlan(recovering)).toMatchObject({
-      fromGeneration: 1,
-      toGeneration: 3,
-      missing: expect.arrayContaining(['n2', 'n3']),
-    });
-  });
-
-  it('rejects a revoked token after the undo, while there is no quorum', { timeout: 180_000 }, async () => {
-    expect([await probe(recovering, revoked), await probe(recovering, valid)]).toEqual([401, 200]);
-    const startWaiting = async (replica: LocalReplica): Promise<void> => {
-      runs.set(replica, replica.start(config, options));
-      // Root can use the admin socket.
-      await expect.poll(() => getRecoveryStatus(replica), POLL_OPTIONS).toMatchObject({ generation: 1 });
-      expect(await probe(replica, revoked)).toBe(503);
-      await expect
-        .poll(async () => (await getClusterStatus(replica)).healthChecks.map(({ code }) => code), POLL_OPTIONS)
-        .toContain('UNDO_REVOCATIONS_PENDING');
-    };
-    await startWaiting(otherSurvivor);
-    // The other survivor remembers the undo, even if it restarts while the recovered host is down.
-    for (const replica of [recovering, otherSurvivor]) await runs.get(replica)?.stop();
-    await startWaiting(otherSurvivor);
-    // A replica that has never reached the recovered host learns of the undo from the other survivor.
-    await startWaiting(replicaAt(2));
-  });
-
-  it('accepts the other credentials again once there is a quorum', { timeout: 180_000 }, async () => {
-    runs.set(recovering, recovering.start(config, options));
-    const statuses = new Set<number>();
-    const isRejected = async (): Promise<boolean> => {
-      const status = await probe(otherSurvivor, revoked);
-      statuses.add(status);
-      return status === 401;
-    };
-    await expect.poll(isRejected, { ...POLL_OPTIONS, interval: 10 }).toBe(true);
-    expect(statuses).not.toContain(200);
-    for (const replica of [recovering, otherSurvivor, replicaAt(2)]) {
-      await expect.poll(() => probe(replica, valid), POLL_OPTIONS).toBe(200);
-      expect(await probe(replica, revoked)).toBe(401);
-    }
   });
 });

@@ -9,7 +9,6 @@ import type { Closer } from '@quorate/kit/closer';
 import { createExternalGate } from '@quorate/kit/external-gate';
 import { createAccessModule } from '../modules/access/module';
 import type { RecoveryJournal } from '../modules/backup/recovery/journal';
-import { createUndoGate, type UndoGate, type UnreviewedUndos } from '../modules/backup/recovery/undo-gate';
 import type { Journal } from '../modules/backup/restore/journal';
 import {
   describeRunningRestore,
@@ -69,26 +68,19 @@ export const createReplicaContext = (options: RunOptions, deps: ReplicaContextDe
   const { clock, self, stores } = base;
   const { exposition, sampler, writeWindow } = instrumented;
   const monitors = createMonitors(options, deps, baseContext);
-  let undoGate: UndoGate | null = null;
-  const getAwaitedReplica = (): string | null => undoGate?.getAwaitedReplica() ?? null;
-  const observer: Observer = createReplicaObserver(options, deps, { ...baseContext, monitors, getAwaitedReplica });
+  const observer: Observer = createReplicaObserver(options, deps, { ...baseContext, monitors });
   const serviceContext = {
     ...base,
     observer,
     ...createUrlGetters(observer, host, base.config),
   } satisfies ServiceContext;
-  const recovery = deps.recoveryJournal.current();
-  const undoneAtMs = recovery?.kind === 'undo' ? (recovery.steps.at(-1)?.atMs ?? 0) : 0;
   const access = createAccessModule(serviceContext, {
     accessTokenMs: options.accessTokenMs,
     announceSetup: (notice) => options.onSetupSecret?.({ ...notice, publicUrl: self().publicUrl }),
     awaitsRestore: mustCompleteRestore(deps.journal.current()),
-    dataSinceMs: Math.max(getDataSwitchTime(deps.journal.current()), undoneAtMs),
+    dataSinceMs: getDataSwitchTime(deps.journal.current()),
     hasher: options.hasher,
   });
-  // After an undo, this host authenticates with the cache file, which must have the last revocation.
-  if (recovery?.kind === 'recover') deps.closer.push('access cache', access.saveCache);
-  undoGate = createUndoGate({ ...serviceContext, access, report: deps.runLog.step }, deps.unreviewedUndos);
   const revokedCertificates = createRevocations({
     ...base,
     store: stores.revocations,
@@ -102,7 +94,6 @@ export const createReplicaContext = (options: RunOptions, deps: ReplicaContextDe
     revokedCertificates,
     ...reported.accessors,
     access,
-    undoGate,
     /** The journals of this host's latest recovery and latest restore. */
     recoveryJournal: deps.recoveryJournal,
     journal: deps.journal,
@@ -144,7 +135,6 @@ type ReplicaContextDeps = {
   /** The journals of this host's latest restore and latest recovery. */
   readonly journal: Journal;
   readonly recoveryJournal: RecoveryJournal;
-  readonly unreviewedUndos: UnreviewedUndos;
   readonly closer: Closer;
   readonly runLog: RunLog;
   readonly agentState: ServiceContext['agentState'];
@@ -292,10 +282,8 @@ const createReplicaObserver = (
     backupMonitor,
     reported,
     monitors,
-    getAwaitedReplica,
   }: BaseContext & {
     readonly monitors: ReturnType<typeof createMonitors>;
-    readonly getAwaitedReplica: UndoGate['getAwaitedReplica'];
   },
 ): Observer => {
   const { config, paths } = base;
@@ -331,7 +319,6 @@ const createReplicaObserver = (
         jobBacklog: pendingWork.highBacklog(),
         keyShare: pendingWork.highKeyShare(),
         ...deps.lineage(),
-        awaitedUndoReplica: getAwaitedReplica(),
         etcdRestarting: describeRestart(deps.supervisorState()),
         ...reported.getFacts(),
         links: sampler.links(),

@@ -67,6 +67,5 @@ const createReplicaMembership = (run: AgentRun): Membership => ({
   // These callbacks have nothing to store. The replica keeps that state itself, and its certificate is valid only for
   // its own generation.
   acceptGeneration: async () => undefined,
-  revertGeneration: async () => undefined,
   onClusterInfo: async () => undefined,
 });

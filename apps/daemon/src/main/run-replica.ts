@@ -26,9 +26,8 @@ import { lazy } from '@quorate/kit/lazy';
 import type { GenerationCheckResult } from '../modules/backup/recovery/fence';
 import { createGenerationMonitor, type GenerationMonitor } from '../modules/backup/recovery/generations';
 import { openRecoveryJournal, type RecoveryJournal } from '../modules/backup/recovery/journal';
-import { assertNoUnfinishedRecovery } from '../modules/backup/recovery/recovery-state';
+import { discardUnfinishedRecovery } from '../modules/backup/recovery/recovery-state';
 import { findRecoveryOfGeneration } from '../modules/backup/recovery/service';
-import { readUnreviewedUndos } from '../modules/backup/recovery/undo-gate';
 import type { Journal } from '../modules/backup/restore/journal';
 import { describeRunningRestore, isSwitchingData } from '../modules/backup/restore/journal-status';
 import { openJournalAndResumeRestore } from '../modules/backup/restore/service';
@@ -155,9 +154,8 @@ const startAndServe = async (baseOptions: RunOptions, run: RunContext): Promise<
     clock: systemClock,
     failpoint: baseOptions.failpoint,
   });
-  // A recovery that a command started must be finished by that command. One that was requested through the API is
-  // resumed below.
-  if (recoveryJournal.current()?.outcome !== 'open') await assertNoUnfinishedRecovery(paths.dataDir);
+  // Only a recovery that was requested through the API is resumed below.
+  if (recoveryJournal.current()?.outcome !== 'open') await discardUnfinishedRecovery(paths.dataDir);
   const handlers: ListenerHandlers = { services: null, replica: null, restore: null, recovery: null, addresses: null };
   await openAdminSocket(
     { options: baseOptions, handlers, closer },
@@ -275,7 +273,7 @@ const joinAndServe = async (options: RunOptions, run: RunContext, runState: RunS
   const replicaUrls = cachedMembers.flatMap(({ replicaUrl }) => replicaUrl ?? []);
   const replica = { pkiDir: prepared.pkiDir, generation: prepared.identity.generation, replicaUrls };
   const changes = context.observer.feed.watch(signal);
-  context.undoGate.afterFiltersHeld(() => void runState.agent?.connect(replica, host, changes));
+  void runState.agent?.connect(replica, host, changes);
   // Both checks contact the other replicas. They run concurrently, so that a replica that is down costs only one
   // timeout.
   let staleDataCheck: Promise<void> | null = staleData.check(signal);
@@ -355,7 +353,6 @@ const createContext = async (
     savedSettings: await readSavedSettings(paths.dataDir, prepared.identity.clusterId),
     journal: runState.journal,
     recoveryJournal: runState.recoveryJournal,
-    unreviewedUndos: await readUnreviewedUndos(paths.dataDir, prepared.identity),
     permissionProblems: runState.permissionProblems,
     ...run,
     supervisorState: () => runState.supervisor?.state.get() ?? null,

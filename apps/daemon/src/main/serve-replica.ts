@@ -61,8 +61,8 @@ export const serveReplica = async (deps: ServeDeps): Promise<void> => {
   const ensureModulesStarted = (): void => {
     handlers.services ??= startModules(context, modules, { ...deps, isStopping: () => signal.aborted });
   };
-  // After a restore or an undo, `completeStartup` starts the access service. The admin socket must work before that.
-  if (!access.isAwaitingRestore() && !context.undoGate.hasOwnUndo()) access.start(backgroundSignal);
+  // After a restore, `completeStartup` starts the access service. The admin socket must work before that.
+  if (!access.isAwaitingRestore()) access.start(backgroundSignal);
   const canStartModules = () => access.authenticate.isKnown() || access.getBlockReason() !== null;
   const startedAtMs = systemClock.monotonic();
   const observe = async (callSignal: AbortSignal): Promise<void> => {
@@ -169,7 +169,7 @@ const beginServing = async (
   alerts.watch();
   certs.follow(() => renewCertificates(deps));
   context.setServing();
-  runLog.step(context.undoGate.getWaitingStep() ?? 'ready');
+  runLog.step('ready');
   await recordDataVolume(context);
   const { name, memberId, publicUrl } = context.self();
   // An administrator needs the URL and the CA fingerprint to adopt this host into another cluster.

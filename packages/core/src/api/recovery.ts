@@ -53,8 +53,6 @@ export type RecoveryPlanOutput = z.output<typeof RecoveryPlanSchema>;
 
 /** The latest recovery on this host. */
 export const RecoverySchema = z.object({
-  /** Whether this is a recovery or the undo of a recovery. */
-  kind: z.enum(['recover', 'undo']),
   by: z.string(),
   requestedAt: z.string(),
   /** `open` means in progress. `failed` means that the operation was aborted and the host is unchanged. */
@@ -93,10 +91,6 @@ export const RecoveryStatusSchema = z.object({
   rejection: z.string().nullable(),
   /** Null if this host has never run a recovery. */
   recovery: RecoverySchema.nullable(),
-  /** The reason why the recovery cannot be undone, or null if it can. */
-  undoRejection: z.string().nullable(),
-  /** The text that the user must enter to undo the recovery, or null if there is nothing to undo. */
-  undoConfirmation: z.string().nullable(),
 });
 export type RecoveryStatus = z.output<typeof RecoveryStatusSchema>;
 
@@ -109,7 +103,4 @@ export const ApplyRecoveryInputSchema = z.object({
     .boolean()
     .default(false)
     .describe('Proceed even if the plan shows another option that would lose less data.'),
-});
-export const UndoRecoveryInputSchema = z.object({
-  confirm: ConfirmSchema.describe('The replica name and generation of the recovery to undo, for example "n1-g2".'),
 });

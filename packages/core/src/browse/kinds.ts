@@ -207,7 +207,6 @@ const KINDS = {
   'compute/claims': { category: 'internal', restored: 'deleted' },
   'compute/node-leases': { category: 'internal', restored: 'deleted' },
   'compute/claims-open': { category: 'internal', restored: 'deleted' },
-  'compute/claims-closed': { category: 'internal', restored: 'deleted' },
   // The review of a restore copies these two kinds from the replaced data.
   'compute/ha-suspension': { category: 'internal' },
   'compute/ha-permits': { category: 'internal' },

@@ -37,10 +37,6 @@ export type NodeJoinResponse = z.infer<typeof NodeJoinResponseSchema>;
  */
 export const NodeGenerationSchema = z.object({
   generation: z.number().int().positive(),
-  /** A later generation whose recovery was undone, so that `generation` is the current one again. */
-  undoneGeneration: z.number().int().positive().nullable(),
-  /** True until the replica has blocked new HA claims for a recovery that it has undone. Other replicas read this. */
-  hasUnsettledUndo: z.boolean().optional(),
   /** The replica's version, which a node checks before it joins. */
   quorateVersion: z.string(),
 });

@@ -319,8 +319,7 @@ export const clusterErrors = {
     http: 409,
     trpc: 'CONFLICT',
     exit: 78,
-    remedy:
-      'Run the same "quorated recover apply …" command again to resume the recovery, or roll it back with "quorated recover undo".',
+    remedy: 'Run the same "quorated recover apply …" command again to resume the recovery.',
   },
   RECOVERY_KIT_UNREADABLE: {
     http: 400,

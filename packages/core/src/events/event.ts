@@ -8,6 +8,7 @@ export const EVENT_TYPES = [
   'cluster.restore-aborted',
   'cluster.restore-accepted',
   'cluster.recovered',
+  // Only version 0.5.0 has written this type.
   'cluster.recovery-undone',
   'cluster.taken-over',
   'settings.changed',

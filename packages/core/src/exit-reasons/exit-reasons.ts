@@ -82,7 +82,7 @@ export const exitReasons = {
     ends: 'run',
     when: 'The cluster was recovered or restored to a new generation while this replica had no quorum',
     decidedBy: 'The quorum of the new generation. Replicas that kept their own quorum continue to run',
-    duration: 'Until the replica rejoins, or the recovery or restore is undone',
+    duration: 'Until the replica rejoins, or the restore is rolled back',
     recovery: 'The replica automatically requests to rejoin, subject to membership.rejoin',
   },
   removed: {
@@ -171,7 +171,7 @@ export const exitReasons = {
   },
   recovered: {
     ends: 'run',
-    when: 'This replica becomes a single-member cluster after a loss of quorum, or that recovery is undone',
+    when: 'This replica becomes a single-member cluster after a loss of quorum',
     decidedBy: 'An administrator, after 20 seconds without quorum',
     duration: 'A few seconds',
     recovery: 'Automatic',

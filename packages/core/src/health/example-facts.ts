@@ -123,7 +123,6 @@ export const exampleFacts: { readonly [Code in HealthCheckCode]: HealthCheckFact
     hasOther: true,
   },
   NEWER_GENERATION_REPORTED: { generation: 1, holder: 'node-1', newerGeneration: 2, isBlocking: true },
-  UNDO_REVOCATIONS_PENDING: { name: 'quorate-1', recoveredReplica: 'quorate-0' },
   ETCD_RESTARTING: { name: 'quorate-1', restarts: 1, reason: 'r', remedy: null },
   ETCD_BINARY_INCOMPATIBLE: {
     name: 'quorate-1',

@@ -73,7 +73,6 @@ export type HealthCheckFacts = AddressFacts &
       readonly reason: string;
       readonly remedy: string | null;
     };
-    /** `recoveredReplica` has undone its recovery, and can be the same as `name`. */
     /** `isBlocking` is true if this replica rejects all credentials because of the report. */
     NEWER_GENERATION_REPORTED: {
       readonly generation: number;
@@ -81,7 +80,6 @@ export type HealthCheckFacts = AddressFacts &
       readonly newerGeneration: number;
       readonly isBlocking: boolean;
     };
-    UNDO_REVOCATIONS_PENDING: { readonly name: string; readonly recoveredReplica: string };
     TLS_FILES_INVALID: { readonly name: string; readonly reason: string };
     CA_KEY_MISSING: { readonly name: string };
     HOST_DOWN: SilentHostFacts;

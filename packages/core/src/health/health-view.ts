@@ -41,8 +41,6 @@ export type HealthView = {
     readonly majorityHash: string;
     readonly majority: readonly string[];
   }[];
-  /** Set while this replica rejects credentials until that replica has applied the revocations of its undo. */
-  readonly awaitedUndoReplica?: string | null | undefined;
   /** Null unless this replica's etcd is crashing repeatedly. */
   readonly etcdRestarting: Omit<HealthCheckFacts['ETCD_RESTARTING'], 'name'> | null;
   /** The reasons that other daemons gave for their etcd being unavailable, by member ID. */

@@ -36,8 +36,6 @@ export const evaluateLocalReplica = (view: HealthView): HealthCheck[] => {
     checks.push(
       buildHealthCheck('NEWER_GENERATION_REPORTED', { generation: view.generation, ...view.reportedGeneration }),
     );
-  if (view.awaitedUndoReplica)
-    checks.push(buildHealthCheck('UNDO_REVOCATIONS_PENDING', { name, recoveredReplica: view.awaitedUndoReplica }));
   checks.push(...evaluateAddress(view, name));
   if (view.virtualIpProblem !== null)
     checks.push(buildHealthCheck('VIRTUAL_IP_FAILING', { name, reason: view.virtualIpProblem }));

@@ -5,7 +5,7 @@
  * A code does not compile unless it has an entry here and its facts are declared.
  */
 
-import { describeNewerGenerationRemedy, describeUndoRemedy } from '../recovery/generation';
+import { describeNewerGenerationRemedy } from '../recovery/generation';
 import { describeChangeCounts, listReviewWarnings } from '../restore/review-text';
 import { formatBytes, formatTime } from '../text/format';
 import { addressMessages } from './address-messages';
@@ -93,7 +93,7 @@ const quorumMessages = {
     impact: 'The cluster has no redundancy. If the disk of this replica fails, the cluster data will be lost.',
     evidence: `recovered from generation ${fromGeneration} at ${formatTime(at)}; 1 voter`,
     remedy:
-      'Add replicas now. Run "quorate cluster join-token create", then run "quorated join --invite qri_… --force" on each new or old host. Until you do, you can roll back the recovery with "quorate recover undo" if the failed hosts return with their data.',
+      'Add replicas now. Run "quorate cluster join-token create", then run "quorated join --invite qri_… --force" on each new or old host.',
     subject: name,
   }),
 } satisfies Partial<{ [Code in HealthCheckCode]: Entry<Code> }>;
@@ -177,15 +177,6 @@ const memberMessages = {
     evidence: `this cluster is at generation ${generation}, but ${holder} has a certificate of generation ${newerGeneration}`,
     remedy: describeNewerGenerationRemedy(),
     subject: null,
-  }),
-  UNDO_REVOCATIONS_PENDING: ({ name, recoveredReplica }) => ({
-    severity: 'critical',
-    title: `${name} rejects all credentials until the revocations of an undone recovery are applied.`,
-    impact:
-      'API tokens, sessions and join tokens do not work on this replica, and it starts no HA VM. Root can still run commands.',
-    evidence: `${recoveredReplica} has undone a quorum recovery, and has not applied its revocations yet`,
-    remedy: describeUndoRemedy({ name, recoveredReplica }),
-    subject: name,
   }),
   HOST_DOWN: describeHostDown,
   NODE_NOT_READY: describeNodeNotReady,

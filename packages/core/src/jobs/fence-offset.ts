@@ -1,6 +1,6 @@
 /**
  * A fencing token is the etcd revision of a job's claim plus an offset that is stored in etcd. Revisions alone are not
- * enough, because they go back when a restore or a recovery is undone, and they repeat when the same snapshot is
+ * enough, because they go back when a restore is undone, and they repeat when the same snapshot is
  * restored twice. See `modules/jobs/fencing/DESIGN.md` in the daemon.
  */
 import { maxRevision, REVISIONS_SKIPPED } from '../restore/revision-bump';

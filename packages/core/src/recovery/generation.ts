@@ -22,10 +22,6 @@ export type GenerationMark = z.output<typeof GenerationMarkSchema>;
 export const isSameGeneration = (a: GenerationMark, b: GenerationMark): boolean =>
   a.generation === b.generation && a.sinceMs === b.sinceMs;
 
-/** A replica that has undone a recovery, and the ID of the review that it has yet to store. */
-export const PeerUndoSchema = z.object({ name: z.string().max(255), reviewId: z.string().max(64) });
-export type PeerUndo = z.output<typeof PeerUndoSchema>;
-
 /** Says that a replica has verified a certificate of a newer generation. */
 const GenerationReportSchema = z.object({
   /** The name of the node, or the URL of the replica, that presented the certificate. */
@@ -43,7 +39,7 @@ const GenerationReportSchema = z.object({
 export type GenerationReport = z.output<typeof GenerationReportSchema>;
 
 /**
- * The generations that were undone, rolled back or dismissed together: those that started from `fromMs` to `toMs`,
+ * The generations that were rolled back or dismissed together: those that started from `fromMs` to `toMs`,
  * inclusive, and whose number is at most `generation`.
  */
 const AbandonedGenerationsSchema = z.object({
@@ -119,10 +115,6 @@ export const GenerationResponseSchema = z.object({
   revocationList: z.string().max(1_000_000).optional(),
   /** True if the caller's certificate is revoked, which means that its member was removed. */
   hasLeft: z.boolean().optional(),
-  /** The ID of the review that the responder has yet to store for a recovery that it has undone. */
-  undoReviewId: z.string().max(64).optional(),
-  /** Another replica's undo for which the responder waits. */
-  awaitedUndo: PeerUndoSchema.optional(),
   evidence: GenerationEvidenceSchema.optional(),
   /** The replica URLs of the members of earlier generations. */
   formerUrls: z.array(z.string().max(256)).max(MAX_FORMER_URLS).optional(),
@@ -133,14 +125,10 @@ export type GenerationResponse = z.output<typeof GenerationResponseSchema>;
 
 /**
  * With `isCompeting`, the caller reports that it keeps running next to a newer generation, so both sides know of the
- * conflict. `undoReviewId` says about the caller what the response says about the responder. `awaitedReplica` and
- * `awaitedReviewId` are the fields of the caller's `awaitedUndo`. `evidence` and `announcement` are JSON.
+ * conflict. `evidence` and `announcement` are JSON.
  */
 export const GenerationQuerySchema = z.object({
   isCompeting: z.stringbool().default(false),
-  undoReviewId: z.string().max(64).optional(),
-  awaitedReplica: PeerUndoSchema.shape.name.optional(),
-  awaitedReviewId: PeerUndoSchema.shape.reviewId.optional(),
   evidence: z.string().transform(tryParseJson).pipe(GenerationEvidenceSchema).optional(),
   announcement: z.string().transform(tryParseJson).pipe(AnnouncementSchema).optional(),
 });
@@ -151,15 +139,13 @@ export type GenerationCaller = {
   readonly generation: number;
   /** Whether the caller has quorum and has outlived a newer generation. */
   readonly isCompeting: boolean;
-  readonly undoReviewId?: string | undefined;
-  readonly awaitedUndo?: PeerUndo | undefined;
   readonly evidence?: GenerationEvidence | undefined;
   readonly announcement?: Announcement | undefined;
 };
 
 /** Says what root can do after a node or a replica has presented a certificate of a newer generation. */
 export const describeNewerGenerationRemedy = (): string =>
-  'To keep the newer cluster, run "quorated join --invite qri_… --force" on each replica of this cluster. If its recovery was undone, start the recovered host. If the newer cluster is permanently gone, stop quorated on one replica, run "quorated recover dismiss" as root, start quorated, and repeat the revocations.';
+  'To keep the newer cluster, run "quorated join --invite qri_… --force" on each replica of this cluster. If the newer cluster is permanently gone, stop quorated on one replica, run "quorated recover dismiss" as root, start quorated, and repeat the revocations.';
 
 /**
  * Warns of disarmed hosts that restored or recovered data does not know. Every confirmation of an operation that can lose
@@ -170,17 +156,7 @@ export const describeDisarmedHostRisk = (target: string): string =>
 
 /** Warns of the old replicas that a recovery on the replica `name` cannot fence, and says what to do with them. */
 export const describeOldQuorumRisk = (name: string): string =>
-  `If a majority of the old voters starts and cannot reach ${name}, it forms a separate cluster that accepts credentials that you revoke after the recovery. Keep the old hosts stopped until they can reach ${name}, or wipe their data if you will not undo the recovery.`;
-
-/** Says in which order to start the hosts after the recovery of the replica `name` is undone. */
-export const describeUndoStartOrder = (name: string): string =>
-  `Start the other replicas only while ${name} is running and reachable. Until they learn of the undo, they accept credentials that were revoked after the recovery, and they do not know whether HA was suspended.`;
-
-/** Says what root can do while the replica `name` waits for the revocations of an undone recovery. */
-export const describeUndoRemedy = ({ name, recoveredReplica }: Record<'name' | 'recoveredReplica', string>): string =>
-  name === recoveredReplica
-    ? `Run "quorate cluster status" as root on ${name}, and make sure that the cluster has quorum and its database is not full. The log of ${name} shows any other error.`
-    : `Start ${recoveredReplica}. If it is permanently lost, run "quorate cluster member remove ${recoveredReplica}" as root on ${name}, or "quorate recover plan" if there is no quorum. Then repeat the revocations.`;
+  `If a majority of the old voters starts and cannot reach ${name}, it forms a separate cluster that accepts credentials that you revoke after the recovery. Keep the old hosts stopped until they can reach ${name}, or wipe their data.`;
 
 type GenerationView = {
   readonly generation: number;

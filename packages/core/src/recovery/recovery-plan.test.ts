@@ -159,7 +159,7 @@ describe('planRecovery', () => {
     ]);
   });
 
-  it('never reuses a generation, even one whose recovery was undone', () => {
+  it('never reuses a generation, even one whose recovery was aborted', () => {
     const again = planRecovery({ local: report('n1'), reports: [], others: [], usedGeneration: 4 });
     expect(again).toMatchObject({ fromGeneration: 1, toGeneration: 5, confirmation: 'n1-g5' });
   });

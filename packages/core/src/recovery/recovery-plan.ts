@@ -26,7 +26,7 @@ export type RecoveryFacts = {
   readonly reports: readonly SurvivorReport[];
   readonly others: readonly OtherMember[];
   /**
-   * The highest generation that any recovery on this host has created, including undone ones. Zero if there is none.
+   * The highest generation that any recovery on this host has created, including aborted ones. Zero if there is none.
    */
   readonly usedGeneration: number;
 };
@@ -61,7 +61,7 @@ export const planRecovery = (facts: RecoveryFacts): RecoveryPlan => {
     .map(({ name, id }) => name || id)
     .sort();
   const mostRecent = survivors[0] ?? local;
-  // Never reuse a generation, or replicas from an undone recovery could be mistaken for members of this one.
+  // Never reuse a generation, or replicas from an abandoned recovery could be mistaken for members of this one.
   const toGeneration = Math.max(local.generation, facts.usedGeneration) + 1;
   return {
     memberName: local.memberName,

@@ -9,9 +9,7 @@ export const RECOVERY_PHASE_TEXT: Readonly<Record<(typeof RECOVERY_PHASES)[numbe
   clearing: 'moving the old data',
   cleared: 'installing the recovered data',
   done: 'done',
-  undoing: 'undoing',
-  returning: 'restoring the old data',
-  undone: 'undone',
+  undone: 'aborted',
 };
 
 /** Returns the label that the CLIs print for a phase of a cluster restore. */

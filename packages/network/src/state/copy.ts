@@ -72,7 +72,7 @@ type Revision = Pick<StateVersion, 'clusterId' | 'generation' | 'revision'>;
 
 /**
  * Revisions are comparable only within one generation of one cluster. Even a lower generation is not older, because
- * the agent is connected to one generation at a time, and returns to a lower one when a recovery is undone.
+ * the agent is connected to one generation at a time, and a restore on a new host can have a lower number.
  */
 export const isOlder = (state: Revision, than: Revision): boolean =>
   state.clusterId === than.clusterId &&

@@ -292,7 +292,6 @@ const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
   'restore.start': `{"name":"${SNAPSHOT}","confirm":"${SNAPSHOT}"}`,
   'restore.undo': `{"confirm":"${HEX_ID}"}`,
   'recovery.start': '{"confirm":"quorate-0-g2"}',
-  'recovery.undo': '{"confirm":"quorate-0-g2"}',
 };
 
 /** Example query strings, by the last two segments of the path. */

@@ -84,8 +84,6 @@ export const recoveryStatus = (overrides: Partial<RecoveryStatus> = {}): Recover
   neededMs: 20_000,
   rejection: null,
   recovery: null,
-  undoRejection: 'there is no recovery to undo',
-  undoConfirmation: null,
   ...overrides,
 });
 
@@ -93,7 +91,6 @@ export const recoveryStatus = (overrides: Partial<RecoveryStatus> = {}): Recover
 export const recovered = (
   overrides: Partial<NonNullable<RecoveryStatus['recovery']>> = {},
 ): NonNullable<RecoveryStatus['recovery']> => ({
-  kind: 'recover',
   by: 'ada',
   requestedAt: '2026-05-28T20:27:40.000Z',
   outcome: 'done',
@@ -118,8 +115,6 @@ export const fakeRecovery = (record: <T>(name: string, args: unknown[], result: 
   plan: async () => recoveryPlan(),
   apply: async (input, by) =>
     record('recoveryApply', [input, by], recoveryStatus({ recovery: recovered({ outcome: 'open', phase: null }) })),
-  undo: async (input, by) =>
-    record('recoveryUndo', [input, by], recoveryStatus({ recovery: recovered({ kind: 'undo', outcome: 'open' }) })),
 });
 
 /** Creates the fake recovery operations of the replica listener. */

@@ -34,6 +34,13 @@ const ACCEPTED_CHANGES: readonly string[] = [
   ...['etcd/compute/projects', 'manifest/Project'].flatMap((schema) =>
     RETIRED_BUDGETS.map((budget) => `${schema}.spec.budgets.${budget}: was removed`),
   ),
+  // These belong to the undo of a quorum recovery. `requireSupportedData` rejects data in which they still matter.
+  'data/awaited-undos.json: was removed',
+  'data/recovery/requests.json.kind: was removed',
+  'data/recovery/state.json.phase: no longer accepts "undoing"',
+  'data/recovery/state.json.phase: no longer accepts "returning"',
+  'data/recovery/state.json.unreviewedUndo: was removed',
+  'data/recovery/state.json.undoneFolder: was removed',
 ];
 
 /** The secrets of the frozen clusters. They protect only the fixtures, and later versions need them to read those. */

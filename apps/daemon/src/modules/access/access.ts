@@ -92,8 +92,6 @@ export const createAccessService = (deps: AccessDeps) => {
     getBlockReason: gate.getBlockReason,
     /** Rejects all credentials with the given error until the returned function is called. */
     blockCredentials: gate.block,
-    /** Resolves when the view has reached a revision that the local etcd member has applied. */
-    reload: gate.reload,
     authenticate: createAuthenticator({
       view: { ...view, isKnown: () => view.isKnown() && !gate.isBlocked() },
       getBlockReason: gate.getBlockReason,
@@ -121,8 +119,6 @@ export const createAccessService = (deps: AccessDeps) => {
     projectMembers: createProjectMembersService({ view, stores, clock, checkRoles }),
     /** Loads the view from the cache file, so that callers can be authenticated before etcd is available. */
     loadCache: cache.load,
-    /** Writes the latest changes to the cache file without the usual delay. */
-    saveCache: cache.save,
     /** Starts watching etcd, updating the cache file and saving last-used times, until `signal` aborts. Idempotent. */
     start: (signal: AbortSignal): void => {
       if (gate.getWatchLoop() !== null) return;

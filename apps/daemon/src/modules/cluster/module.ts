@@ -62,7 +62,6 @@ export type ClusterContext = ContextOf<
     readonly observer: Observer;
     readonly suspension: SuspensionService;
     readonly pendingWork: PendingWorkMonitor;
-    readonly undoGate: { readonly getAwaitedReplica: () => string | null };
   };
 
 /** The installation on this host and the replica's lifecycle, which `main` owns. */
@@ -125,7 +124,6 @@ export const openClusterModule = (context: ClusterContext, deps: ClusterDeps) =>
     getJoinReport: join.getJoinReport,
     undoJoin: join.undo,
     boundWork: context.pendingWork.boundWork,
-    getAwaitedReplica: context.undoGate.getAwaitedReplica,
     etcdExit: () => classifyEtcdExit(keeperState()),
     createToken,
   });

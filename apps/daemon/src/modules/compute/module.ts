@@ -1,4 +1,4 @@
-import { lazy } from '@quorate/kit/lazy';
+/** The entry point of the compute module, which manages nodes, storage pools, images, networks, VMs and VM backups. */
 import type { ContextOf } from '../../platform/context';
 import type { Parsing } from '../../platform/parsing/service';
 import type { SnapshotContext } from '../backup/snapshots/context';
@@ -28,8 +28,6 @@ import { startHistoryTrimming } from './projects/history';
 import { renderProjectMetrics } from './projects/metrics';
 import { createRequestBudgets } from './projects/request-budgets';
 import { createProjectsService } from './projects/service';
-import { startUndoGuard } from './recovery/undo-guard';
-import { hasUnsettledUndo } from './recovery/undone-recovery-effects';
 import { createSafetyService } from './safety/service';
 import { createSecurityGroupsService } from './security-groups/service';
 import { startSiteService } from './site/service';
@@ -52,7 +50,6 @@ type ComputeContext = ContextOf<
   | typeof startComputeHealth
   | typeof startComputeHistory
   | typeof startHistoryTrimming
-  | typeof startUndoGuard
   | typeof withThisReplica
 > &
   Pick<SnapshotContext, 'backupPolicy' | 'paths'>;
@@ -126,7 +123,6 @@ const startVmServices = (
     networks,
     backups: backups.forVms,
     readReplicatedPool: storageGuards.readPool,
-    mayGrantClaims: guardUndoneRecoveries(context, links),
     reportUnmanaged: (facts) => health.publish({ VM_UNMANAGED: facts }),
     queue,
   });
@@ -269,17 +265,6 @@ const withStorageGuard = (nodes: NodesApi, { requireNoStorage }: ComputeDeps['st
     return nodes.delete(input, mutation);
   },
 });
-
-/** The guard starts when a node connects, so that a cluster without nodes does not follow its own status. */
-const guardUndoneRecoveries = (context: ComputeContext, links: NodesService['links']) => {
-  const options = {
-    getLease: () => ({ ...context.clusterSettings.getLease(), grantedMs: context.config.node.lease }),
-    hasUnsettledUndo: () => hasUnsettledUndo(context),
-  };
-  const getGuard = lazy(() => startUndoGuard(context, options));
-  links.onConnected(() => void getGuard());
-  return (signal: AbortSignal): Promise<boolean> => getGuard()(signal);
-};
 
 const startProjects = (context: ComputeContext, queue: JobsModule['queue'], links: NodesService['links']) => {
   const budgets = createRequestBudgets(context);

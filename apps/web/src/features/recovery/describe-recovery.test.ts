@@ -3,7 +3,6 @@ import { describe, expect, it } from 'vitest';
 import { describeSurvivor, getRecoveryDisabledReason, getRecoveryStage, secondsToWait } from './describe-recovery';
 
 const recovery: NonNullable<RecoveryStatus['recovery']> = {
-  kind: 'recover',
   by: 'ada',
   requestedAt: '2026-11-21T03:00:00.000Z',
   outcome: 'done',
@@ -24,8 +23,6 @@ const status = (overrides: Partial<RecoveryStatus> = {}): RecoveryStatus => ({
   neededMs: 20_000,
   rejection: null,
   recovery: null,
-  undoRejection: 'there is no recovery to undo',
-  undoConfirmation: null,
   ...overrides,
 });
 const survivor = (overrides: Partial<Survivor> = {}): Survivor => ({
@@ -76,31 +73,15 @@ describe('getRecoveryStage and secondsToWait', () => {
     ['the quorum is lost', {}, 'lost'],
     ['a recovery failed', { recovery: { ...recovery, outcome: 'failed' } }, 'lost'],
     ['a recovery was requested', { recovery: { ...recovery, outcome: 'open', phase: null } }, 'in-progress'],
-    [
-      'this replica runs as the only voter',
-      { lostForMs: null, generation: 2, recovery, undoRejection: null },
-      'recovered',
-    ],
+    ['this replica runs as the only voter', { lostForMs: null, generation: 2, recovery }, 'recovered'],
     ['the recovered replica has restarted and is not serving yet', { generation: 2, recovery }, 'recovered'],
-    ['replicas have joined since the recovery', { lostForMs: null, generation: 2, recovery }, 'has-quorum'],
-    ['quorum is lost again after replicas joined', { generation: 2, recovery: { ...recovery, isPast: true } }, 'lost'],
     [
-      'the replicas that joined were removed again',
-      { lostForMs: null, generation: 2, recovery: { ...recovery, isPast: true }, undoRejection: null },
-      'recovered',
-    ],
-    ['the quorum of a later generation is lost', { generation: 3, recovery }, 'lost'],
-    ['the recovery was undone', { recovery: { ...recovery, kind: 'undo', phase: 'undone' } }, 'undone'],
-    [
-      'the quorum is lost again after the old voters were back',
-      { recovery: { ...recovery, kind: 'undo', phase: 'undone', isPast: true } },
-      'lost',
-    ],
-    [
-      'the original voters are back after an undo',
-      { lostForMs: null, recovery: { ...recovery, kind: 'undo', phase: 'undone' } },
+      'replicas have joined since the recovery',
+      { lostForMs: null, generation: 2, recovery: { ...recovery, isPast: true } },
       'has-quorum',
     ],
+    ['quorum is lost again after replicas joined', { generation: 2, recovery: { ...recovery, isPast: true } }, 'lost'],
+    ['the quorum of a later generation is lost', { generation: 3, recovery }, 'lost'],
   ] as const)('%s', (_title, overrides, stage) => {
     expect(getRecoveryStage(status(overrides))).toBe(stage);
   });

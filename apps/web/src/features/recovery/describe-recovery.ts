@@ -10,25 +10,15 @@ import type { Tone } from '../../ui/tone';
  *
  * `has-quorum`: The cluster has quorum.
  * `lost`: Quorum is lost, and no recovery is running or has completed for this loss.
- * `in-progress`: A recovery or its undo is running.
+ * `in-progress`: A recovery is running.
  * `recovered`: The cluster was recovered from this replica, and no other replica has joined yet.
- * `undone`: The recovery was undone, and the original data is in place again.
  */
-export type RecoveryStage = 'has-quorum' | 'lost' | 'in-progress' | 'recovered' | 'undone';
+export type RecoveryStage = 'has-quorum' | 'lost' | 'in-progress' | 'recovered';
 
 /** Returns the wizard's stage for a recovery status. */
-export const getRecoveryStage = ({ recovery, lostForMs, generation, undoRejection }: RecoveryStatus): RecoveryStage => {
+export const getRecoveryStage = ({ recovery, lostForMs, generation }: RecoveryStatus): RecoveryStage => {
   if (recovery?.outcome === 'open') return 'in-progress';
-  const isDone = recovery?.outcome === 'done';
-  const isForCurrentLoss = lostForMs !== null && recovery?.isPast === false;
-  if (
-    isDone &&
-    recovery.kind === 'recover' &&
-    recovery.toGeneration === generation &&
-    (undoRejection === null || isForCurrentLoss)
-  )
-    return 'recovered';
-  if (isDone && recovery.kind === 'undo' && isForCurrentLoss) return 'undone';
+  if (recovery?.outcome === 'done' && recovery.toGeneration === generation && !recovery.isPast) return 'recovered';
   return lostForMs === null ? 'has-quorum' : 'lost';
 };
 

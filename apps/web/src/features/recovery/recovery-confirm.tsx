@@ -54,8 +54,8 @@ export const RecoveryConfirm = ({ status, plan, currentUser }: RecoveryConfirmPr
         <li>{describeOldQuorumRisk(plan.memberName)}</li>
         <li>{describeDisarmedHostRisk(plan.memberName)}</li>
         <li>
-          The recovery runs on a copy of the data and verifies that the copy starts. The original data is kept, so you
-          can undo the recovery until another replica joins.
+          The recovery runs on a copy of the data and verifies that the copy starts. The original data is kept, but the
+          recovery cannot be undone.
         </li>
         <li>The dashboard is unavailable while {plan.memberName} restarts. It then reconnects automatically.</li>
       </ul>

@@ -34,19 +34,13 @@ export const RecoveryPanel = ({ currentUser }: { readonly currentUser: CurrentUs
   if (stage === 'has-quorum') return <HasQuorumPanel />;
   return (
     <>
-      {stage === 'undone' && <RecoveryUndoneNotice name={status.name} />}
       {status.recovery?.outcome === 'failed' && !status.recovery.isPast && (
         <Notice tone="warning" role="status" title="The last recovery attempt failed">
           <p className="wrap-anywhere">{status.recovery.problem}</p>
           <p className="text-soft">Nothing was changed. {status.name} is still using its existing data.</p>
         </Notice>
       )}
-      <RecoveryWizard
-        status={status}
-        stage={stage === 'undone' ? 'lost' : stage}
-        isUnreachable={query.isError}
-        currentUser={currentUser}
-      />
+      <RecoveryWizard status={status} stage={stage} isUnreachable={query.isError} currentUser={currentUser} />
     </>
   );
 };
@@ -73,13 +67,4 @@ const HasQuorumPanel = () => (
       </p>
     </div>
   </Panel>
-);
-
-const RecoveryUndoneNotice = ({ name }: { readonly name: string }) => (
-  <Notice tone="info" role="status" title="The recovery was undone">
-    <p>
-      {name} is using its original data again. Start the other replicas now. The cluster resumes normal operation when a
-      majority of the voters is running.
-    </p>
-  </Notice>
 );

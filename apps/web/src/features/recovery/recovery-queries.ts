@@ -20,9 +20,7 @@ const POLL_PLAN_MS = 5_000;
 export const recoveryStatusQuery = (trpc: Trpc) =>
   trpc.recovery.status.queryOptions(undefined, {
     refetchInterval: ({ state }) =>
-      state.data !== undefined && ['has-quorum', 'undone'].includes(getRecoveryStage(state.data))
-        ? POLL_PLAN_MS
-        : POLL_STATUS_MS,
+      state.data !== undefined && getRecoveryStage(state.data) === 'has-quorum' ? POLL_PLAN_MS : POLL_STATUS_MS,
     refetchIntervalInBackground: true,
   });
 

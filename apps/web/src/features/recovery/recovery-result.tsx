@@ -1,24 +1,13 @@
 'use client';
 
 import type { RecoveryStatus } from '@quorate/core/api/recovery';
-import { describeDisarmedHostRisk, describeUndoStartOrder } from '@quorate/core/recovery/generation';
-import { Undo2 } from 'lucide-react';
-import { useState } from 'react';
-import { ConfirmDialog } from '../../components/confirm-dialog';
-import type { CurrentUser } from '../../components/page-context';
 import { PageLink } from '../../components/page-link';
 import { formatCount } from '../../lib/format';
-import { Button } from '../../ui/button';
 import { Fact } from '../../ui/fact';
 import { Notice } from '../../ui/notice';
 
-type RecoveryResultProps = { readonly status: RecoveryStatus; readonly currentUser: CurrentUser };
-
-/**
- * The last step of the quorum recovery wizard. It shows the result, explains how to add replicas and offers to undo the
- * recovery.
- */
-export const RecoveryResult = ({ status, currentUser }: RecoveryResultProps) => {
+/** The last step of the quorum recovery wizard. It shows the result and explains how to add replicas. */
+export const RecoveryResult = ({ status }: { readonly status: RecoveryStatus }) => {
   const { recovery, name, lostForMs } = status;
   return (
     <>
@@ -52,48 +41,6 @@ export const RecoveryResult = ({ status, currentUser }: RecoveryResultProps) => 
           </Fact>
         </dl>
       )}
-      <UndoRecoveryButton status={status} currentUser={currentUser} />
     </>
-  );
-};
-
-const UndoRecoveryButton = ({ status, currentUser }: RecoveryResultProps) => {
-  const [isConfirming, setIsConfirming] = useState(false);
-  const { name, undoConfirmation, undoRejection } = status;
-  const disabledReason =
-    currentUser.role === 'admin'
-      ? undoRejection
-      : `This action requires the admin role. Your role is ${currentUser.role}.`;
-  return (
-    <div>
-      <Button icon={Undo2} disabledReason={disabledReason} onClick={() => setIsConfirming(true)}>
-        Undo recovery…
-      </Button>
-      {isConfirming && (
-        <ConfirmDialog
-          title="Undo the recovery?"
-          name={undoConfirmation}
-          verb="Undo recovery"
-          icon={Undo2}
-          disabledReason={disabledReason}
-          request={(api) => api.recovery.undo.mutate}
-          input={{ confirm: undoConfirmation ?? '' }}
-          refresh={(trpc) => [trpc.recovery.status.queryFilter()]}
-          awaitRefresh
-          errorTitle="Failed to undo the recovery"
-          onClose={() => setIsConfirming(false)}
-        >
-          <ul aria-label="Consequences" className="flex list-disc flex-col gap-1 pl-5">
-            <li>
-              {name} returns to its data from before the recovery. Data written since the recovery is moved to the
-              set-aside directory.
-            </li>
-            <li>The cluster will have no quorum until a majority of the original voters is running.</li>
-            <li>{describeUndoStartOrder(name)}</li>
-            <li>{describeDisarmedHostRisk('the other replicas')}</li>
-          </ul>
-        </ConfirmDialog>
-      )}
-    </div>
   );
 };

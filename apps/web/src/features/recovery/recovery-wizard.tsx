@@ -19,7 +19,7 @@ import { SurvivorList } from './survivor-list';
 
 type RecoveryWizardProps = {
   readonly status: RecoveryStatus;
-  readonly stage: Exclude<RecoveryStage, 'has-quorum' | 'undone'>;
+  readonly stage: Exclude<RecoveryStage, 'has-quorum'>;
   /** True if the replica is not responding at the moment. */
   readonly isUnreachable: boolean;
   readonly currentUser: CurrentUser;
@@ -70,7 +70,7 @@ export const RecoveryWizard = ({ status, stage, isUnreachable, currentUser }: Re
           )}
         </WizardStep>
         <WizardStep number={5} title="Add replicas" state={stage === 'recovered' ? 'active' : 'waiting'}>
-          {stage === 'recovered' && <RecoveryResult status={status} currentUser={currentUser} />}
+          {stage === 'recovered' && <RecoveryResult status={status} />}
         </WizardStep>
       </ol>
     </Panel>

@@ -11,18 +11,15 @@ type GateDeps = {
 };
 
 /** Creates the gate. `AccessDeps` describes `awaitsRestore` and `dataSinceMs`. */
-export const createCredentialGate = (
-  view: Pick<AccessView, 'revision' | 'start' | 'waitForRevision'>,
-  deps: GateDeps,
-) => {
-  let watch: { readonly loop: Loop; readonly lifetime: AbortSignal; readonly stopped: AbortController } | null = null;
+export const createCredentialGate = (view: Pick<AccessView, 'revision' | 'start'>, deps: GateDeps) => {
+  let watch: { readonly loop: Loop; readonly stopped: AbortController } | null = null;
   const blocks = new Set<AppError>();
   let dataSinceMs = deps.dataSinceMs;
   const isAwaitingRestore = (): boolean => deps.awaitsRestore === true && view.revision() === 0n;
   const startWatch = (lifetime: AbortSignal): void => {
     watch?.stopped.abort();
     const stopped = new AbortController();
-    watch = { loop: view.start(AbortSignal.any([lifetime, stopped.signal])), lifetime, stopped };
+    watch = { loop: view.start(AbortSignal.any([lifetime, stopped.signal])), stopped };
   };
   return {
     startWatch,
@@ -40,14 +37,6 @@ export const createCredentialGate = (
       // The access tokens of the replaced data have higher revisions, and would be trusted without their sessions.
       dataSinceMs = deps.clock.now();
       return () => void blocks.delete(reason);
-    },
-    reload: async (revision: bigint, signal: AbortSignal): Promise<void> => {
-      // A watch reports only the revisions that change an access record, so the view must be read again.
-      if (watch !== null) startWatch(watch.lifetime);
-      while (view.revision() < revision) {
-        signal.throwIfAborted();
-        await view.waitForRevision(revision, signal);
-      }
     },
   };
 };

@@ -1,5 +1,5 @@
 /**
- * Writes one audit entry and one event for a quorum recovery or its undo, as soon as the resulting cluster accepts
+ * Writes one audit entry and one event for a quorum recovery, as soon as the resulting cluster accepts
  * writes. The dismissal of a newer generation gets an audit entry in the same way.
  */
 import { mkdir } from 'node:fs/promises';
@@ -36,18 +36,8 @@ export const auditRecovery = async ({
 }: AuditRecoveryDeps): Promise<void> => {
   const request = journal.current();
   if (request === null || request.isReported || request.outcome !== 'done') return;
-  // An undo was already audited when it was requested, but in the data that is now set aside. The current data needs
-  // its own entry.
   await appendAudit(toAuditEntry(request, selfName));
-  recordEvent(
-    request.kind === 'recover'
-      ? { type: 'cluster.recovered', subject: selfName, detail: formatEventDetail(request) }
-      : {
-          type: 'cluster.recovery-undone',
-          subject: selfName,
-          detail: `Undone by ${request.by.name}. The cluster is back at generation ${request.parameters.fromGeneration}.`,
-        },
-  );
+  recordEvent({ type: 'cluster.recovered', subject: selfName, detail: formatEventDetail(request) });
   await journal.markRecorded();
 };
 
@@ -97,20 +87,17 @@ const formatEventDetail = ({ by, parameters: params }: RecoveryRequest): string 
     1_000,
   );
 
-const toAuditEntry = ({ kind, by, parameters: params }: RecoveryRequest, target: string): Entry => {
+const toAuditEntry = ({ by, parameters: params }: RecoveryRequest, target: string): Entry => {
   const { from, requestId, ...actor } = by;
   return {
     actor,
     from,
     requestId,
-    action: kind === 'recover' ? 'recovery.start' : 'recovery.undo',
+    action: 'recovery.start',
     target,
     input: JSON.stringify({ confirm: `${params.memberName}-g${params.toGeneration}` }),
-    before: JSON.stringify({ generation: kind === 'recover' ? params.fromGeneration : params.toGeneration }),
-    after: JSON.stringify({
-      generation: kind === 'recover' ? params.toGeneration : params.fromGeneration,
-      ...(kind === 'recover' ? { losses: params.losses } : {}),
-    }),
+    before: JSON.stringify({ generation: params.fromGeneration }),
+    after: JSON.stringify({ generation: params.toGeneration, losses: params.losses }),
     result: 'done',
     code: null,
   };

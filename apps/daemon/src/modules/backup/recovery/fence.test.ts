@@ -54,8 +54,6 @@ const check = (
       urls: [N1_URL, N2_URL],
       isRestoring: () => false,
       onRevocationList: async () => undefined,
-      onUnreviewedUndo: async () => undefined,
-      onAwaitedUndo: async () => undefined,
       isMember: true,
       quorumHistory: {
         hasQuorum: () => false,
@@ -127,26 +125,6 @@ describe('a replica that was removed while it was offline', () => {
 });
 
 describe('checking the generations of the other replicas', () => {
-  it('reports an unreviewed undo of its own generation while the fence file still exists', async () => {
-    await expect(check({ [N1_URL]: 2 })).rejects.toMatchObject({ code: 'GENERATION_FENCED' });
-    const reports: unknown[] = [];
-    await check(
-      { [N1_URL]: { undoReviewId: 'r1' }, [N2_URL]: 1 },
-      { onUnreviewedUndo: async (url, id) => void reports.push([url, id, await files()]) },
-    );
-    expect([reports, await files()]).toEqual([[[N1_URL, 'r1', ['newer-generation.json']]], []]);
-  });
-
-  it('reports an undo for which another replica of its own generation waits', async () => {
-    const awaitedUndo = { name: 'n4', reviewId: 'r1' };
-    const reports: unknown[] = [];
-    await check(
-      { [N1_URL]: { generation: 2, awaitedUndo }, [N2_URL]: { awaitedUndo: { name: 'n5', reviewId: 'r2' } } },
-      { generation: 2, onAwaitedUndo: async (undo) => void reports.push(undo) },
-    );
-    expect(reports).toEqual([awaitedUndo]);
-  });
-
   it('passes if no replica responds, or none has a newer generation', async () => {
     await check({});
     await check({ [N1_URL]: 1, [N2_URL]: 1 });
@@ -202,7 +180,7 @@ describe('a replica that has seen a newer generation', () => {
     await expect(check({ [N1_URL]: 1 })).rejects.toMatchObject({ code: 'GENERATION_FENCED' });
   });
 
-  it('is no longer fenced when that replica reports that the newer generation was undone', async () => {
+  it('is no longer fenced when that replica reports that the newer generation was rolled back', async () => {
     await check({ [N2_URL]: 1 }, { urls: [] });
     expect(await files()).toEqual([]);
     await check({});

@@ -17,7 +17,6 @@ import {
   hasOutlived,
   isAbandoned,
   isSameGeneration,
-  type PeerUndo,
 } from '@quorate/core/recovery/generation';
 import { formatTime } from '@quorate/core/text/format';
 import type { ReplicaClient } from '@quorate/host/replica-client';
@@ -65,17 +64,9 @@ export type FenceDeps = {
   readonly isMember: boolean;
   /** Receives another replica's list of revoked certificates, before any of those certificates could be trusted. */
   readonly onRevocationList: (list: string) => Promise<void>;
-  /** The ID of the review that this host has yet to store for a recovery that it has undone. */
-  readonly undoReviewId?: string | undefined;
-  /** Receives the `undoReviewId` of another replica of this generation. */
-  readonly onUnreviewedUndo: (url: string, reviewId: string) => Promise<void>;
-  /** Another replica's undo for which this replica waits. */
-  readonly awaitedUndo?: PeerUndo | undefined;
-  /** Receives the `awaitedUndo` of another replica of this generation. */
-  readonly onAwaitedUndo: (undo: PeerUndo) => Promise<void>;
   /** What this replica knows about newer generations. */
   readonly evidence?: GenerationEvidence | undefined;
-  /** Receives each response, after the undos in all responses. */
+  /** Receives each response. */
   readonly onPeerResponse?: (response: PeerResponse) => Promise<void>;
   /** The newer replicas that have announced themselves since the last check. They count like responses. */
   readonly announced?: readonly PeerResponse[];
@@ -110,9 +101,8 @@ export const checkGeneration = async (deps: FenceDeps, signal: AbortSignal): Pro
   );
   signal.throwIfAborted();
   const received = responses.filter((response): response is PeerResponse => response.generation !== undefined);
-  // A response is more recent than an announcement, after which the recovery may have been undone.
+  // A response is more recent than an announcement.
   received.push(...(deps.announced ?? []).filter(({ url }) => received.every((response) => response.url !== url)));
-  // The undos must be saved before the fence file is removed.
   await passOnReports(deps, received);
   assertNotRemoved(deps, received);
   const newest = received
@@ -151,10 +141,10 @@ export const checkGeneration = async (deps: FenceDeps, signal: AbortSignal): Pro
   }
   if (savedFence === null) return result;
   const fencingPeerGeneration = received.find(({ url }) => url === savedFence.url)?.generation ?? null;
-  // The fence is obsolete if the newer generation was undone (`quorated recover undo`), if this replica has joined it,
-  // or if this replica's quorum outlived it. A replica that was added to the undone generation never responds again.
-  const isUndone = isAbandoned(savedFence, deps.evidence?.abandoned ?? []) && !deps.urls.includes(savedFence.url);
-  const isObsolete = savedFence.generation <= deps.generation || fencingPeerGeneration !== null || isUndone;
+  // The fence is obsolete if the newer generation was given up, if this replica has joined it, or if this replica's
+  // quorum outlived it. A replica that was added to an abandoned generation never responds again.
+  const isGone = isAbandoned(savedFence, deps.evidence?.abandoned ?? []) && !deps.urls.includes(savedFence.url);
+  const isObsolete = savedFence.generation <= deps.generation || fencingPeerGeneration !== null || isGone;
   const { generation, sinceMs, startedAtMs = savedFence.metAtMs } = savedFence;
   const savedGeneration = { generation, sinceMs, ageMs: Math.max(0, Math.round(evidence.nowMs - startedAtMs)) };
   if (isObsolete || hasOutlived(savedGeneration, evidence)) {
@@ -167,11 +157,6 @@ export const checkGeneration = async (deps: FenceDeps, signal: AbortSignal): Pro
 const passOnReports = async (deps: FenceDeps, received: readonly PeerResponse[]): Promise<void> => {
   for (const { revocationList } of received)
     if (revocationList !== undefined) await deps.onRevocationList(revocationList);
-  for (const { url, generation, undoReviewId, awaitedUndo } of received) {
-    if (generation !== deps.generation) continue;
-    if (undoReviewId !== undefined) await deps.onUnreviewedUndo(url, undoReviewId);
-    if (awaitedUndo !== undefined) await deps.onAwaitedUndo(awaitedUndo);
-  }
   for (const response of received) await deps.onPeerResponse?.(response);
 };
 
@@ -196,7 +181,7 @@ const assertNotRemoved = (deps: FenceDeps, received: readonly PeerResponse[]): v
  * The `isCompeting` parameter says that this replica has quorum and has outlived a newer generation.
  */
 export const fetchGeneration = async (
-  deps: Pick<FenceDeps, 'client' | 'clusterId' | 'undoReviewId' | 'awaitedUndo' | 'evidence'> & {
+  deps: Pick<FenceDeps, 'client' | 'clusterId' | 'evidence'> & {
     readonly announcement?: Announcement;
     readonly quorumHistory?: Pick<QuorumHistory, 'hasQuorum' | 'outlived'>;
   },
@@ -205,11 +190,6 @@ export const fetchGeneration = async (
 ): Promise<GenerationResponse | null> => {
   const isCompeting = deps.quorumHistory?.hasQuorum() === true && deps.quorumHistory.outlived().length > 0;
   const query = new URLSearchParams({ isCompeting: String(isCompeting) });
-  if (deps.undoReviewId !== undefined) query.set('undoReviewId', deps.undoReviewId);
-  if (deps.awaitedUndo !== undefined) {
-    query.set('awaitedReplica', deps.awaitedUndo.name);
-    query.set('awaitedReviewId', deps.awaitedUndo.reviewId);
-  }
   if (deps.evidence !== undefined) query.set('evidence', JSON.stringify(deps.evidence));
   if (deps.announcement !== undefined) query.set('announcement', JSON.stringify(deps.announcement));
   const path = `/v1/replica/generation?${query}`;

@@ -24,10 +24,8 @@ import { systemClock } from '@quorate/kit/clock';
 import { z } from 'zod';
 import type { ServiceContext } from '../../../platform/context';
 import type { AccessService } from '../../access/access';
-import { readIdentity } from '../../cluster/supervisor/identity';
 import { recordDismissal } from './audit-recovery';
 import { type QuorumHistory, readLatestOutlivedGeneration } from './quorum-history';
-import { readRecoveryState } from './recovery-state';
 
 // @stored data/generation-evidence.json
 export const StoredSchema = GenerationEvidenceSchema.extend({
@@ -94,18 +92,7 @@ const mergeEvidence = (stored: Stored, update: EvidenceUpdate, ownSinceMs = 0): 
   };
 };
 
-/** Returns the generations that the undo of this host's own recovery has abandoned. */
-const readOwnUndo = async (dataDir: string, generation: number): Promise<AbandonedGenerations[]> => {
-  const state = await readRecoveryState(dataDir);
-  if (state?.phase !== 'undone' || state.fromGeneration !== generation || state.undoneFolder === null) return [];
-  const undone = await readIdentity(join(dataDir, 'set-aside', state.undoneFolder)).catch(() => null);
-  if (undone === null || undone.generationSinceMs === null) return [];
-  // The undo also discards the generations of any restores that followed the recovery.
-  const toMs = undone.generationSinceMs;
-  return [{ generation: undone.generation, fromMs: Math.min(state.startedAtMs, toMs), toMs }];
-};
-
-/** Loads the evidence, and blocks all credentials if an earlier run did. Throws like `readRecoveryState`. */
+/** Loads the evidence, and blocks all credentials if an earlier run did. */
 export const openGenerationEvidence = async (
   { access, clusterId, generation, generationSinceMs, logger, observer, paths: { dataDir } }: EvidenceContext,
   quorumHistory: Pick<QuorumHistory, 'hadQuorumAt' | 'outlived'>,
@@ -159,10 +146,7 @@ export const openGenerationEvidence = async (
       .catch((error: unknown) => logger.warn({ err: error }, 'failed to save the evidence of other generations'));
     return lastWrite;
   };
-  await merge({
-    abandoned: await readOwnUndo(dataDir, generation),
-    formerUrls: previous.generation === generation ? [] : previous.memberUrls,
-  });
+  await merge({ formerUrls: previous.generation === generation ? [] : previous.memberUrls });
   return {
     /** Adds evidence, which applies immediately. Resolves when it is saved. The next call retries a failed write. */
     merge,

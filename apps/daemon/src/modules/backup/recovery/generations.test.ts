@@ -1,6 +1,6 @@
 // Tests which generations a fenced replica reports, and what cancels a report. The monitors call each other directly.
 
-import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { isAppError } from '@quorate/core/errors/app-error';
@@ -9,11 +9,9 @@ import type { RestorePhase } from '@quorate/core/restore/operation';
 import { ORIGINAL_CLUSTER } from '@quorate/core/suspension/lineage';
 import { silentLogger } from '@quorate/kit/logger';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { writeIdentity } from '../../cluster/supervisor/identity';
 import { createLocalStateFile } from '../../cluster/suspension/local-state';
 import { dismissNewerGeneration } from './generation-evidence';
 import { createGenerationMonitor, type GenerationMonitor } from './generations';
-import { recoveryDirPath, writeRecoveryState } from './recovery-state';
 
 const CLUSTER_ID = '0123456789abcdef';
 const RESTORED_AT_MS = Date.now() - 60_000;
@@ -77,7 +75,6 @@ const createReplica = async (options: ReplicaOptions = {}) => {
     self: () => ({ name: 'self', replicaUrl: 'self' }),
     signal: stopping.signal,
     suspension: { record: () => null },
-    undoGate: { getOwnReviewId: () => undefined, getAwaitedUndo: () => undefined },
   } as unknown as Parameters<typeof createGenerationMonitor>[0]);
   if (hasQuorum) {
     monitor.untilFenced().catch(() => undefined);
@@ -147,33 +144,6 @@ it.each([1, 2, 3])('drops the report after joining generation %i, which started 
   const rejoined = await createReplica({ dataDir, generation, sinceMs: RESTORED_AT_MS + 1, peers: { other } });
   await rejoined.check();
   expect(rejoined.reportedGeneration()).toBeNull();
-});
-
-it('cancels the report of a restore when the recovery before it is undone', async () => {
-  const dataDir = await createDataDir();
-  const folder = join(dataDir, 'set-aside', 'undone');
-  for (const dir of [folder, recoveryDirPath(dataDir)]) await mkdir(dir, { recursive: true });
-  const member = { v: 1, memberName: 'self', peerUrl: 'https://self:2380' } as const;
-  const undone = { clusterId: CLUSTER_ID, generation: 3, generationSinceMs: RESTORED_AT_MS };
-  await writeIdentity(folder, { ...member, ...undone, joinId: null, hasServed: true });
-  await writeRecoveryState(dataDir, {
-    ...member,
-    phase: 'undone',
-    startedAtMs: 0,
-    fromGeneration: 1,
-    toGeneration: 2,
-    losses: [],
-    summary: null,
-    folder: null,
-    undoneFolder: 'undone',
-  });
-  const other = await createReplica();
-  other.reportNewerGeneration({ ...REPORT, sinceMs: RESTORED_AT_MS - 1_000 });
-  other.reportNewerGeneration({ ...REPORT, generation: 3 });
-  await (await createReplica({ dataDir, peers: { other } })).check();
-  expect(other.reportedGeneration()).toBeNull();
-  other.reportNewerGeneration(LATER);
-  expect(other.reportedGeneration()).toMatchObject({ holder: 'later', isBlocking: true });
 });
 
 it('does not report a suspended copy', async () => {

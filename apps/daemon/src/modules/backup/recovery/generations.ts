@@ -35,7 +35,6 @@ import {
 } from './fence';
 import { type EvidenceUpdate, type GenerationEvidenceStore, openGenerationEvidence } from './generation-evidence';
 import { openQuorumHistory, type QuorumHistory } from './quorum-history';
-import type { UndoGate } from './undo-gate';
 
 const CHECK_INTERVAL_MS = 5_000;
 const SAVE_INTERVAL_MS = 15_000;
@@ -60,7 +59,6 @@ type GenerationMonitorContext = Pick<
   readonly cachedMembers: readonly KnownMember[];
   /** The journal of this host's latest cluster restore. */
   readonly journal: { readonly current: () => RestoreRecord | null };
-  readonly undoGate: Pick<UndoGate, 'awaitPeer' | 'awaitRelayed' | 'getAwaitedUndo' | 'getOwnReviewId'>;
   readonly suspension: Pick<SuspensionService, 'record'>;
   readonly isEtcdRunning: () => boolean;
   /** Returns false while this replica is joining or its data is waiting to be replaced. */
@@ -177,12 +175,6 @@ export const createGenerationMonitor = async (context: GenerationMonitorContext)
       // keeps running, so it is a rival.
       if (caller.isCompeting && caller.generation !== generation)
         recordCompetingReplica(caller.name, caller.generation);
-      // The caller asks before it starts its etcd, so this replica is blocked before the caller gives it a quorum.
-      if (caller.undoReviewId !== undefined && caller.generation === generation)
-        void context.undoGate.awaitPeer({ name: caller.name, reviewId: caller.undoReviewId });
-      if (caller.awaitedUndo !== undefined && caller.generation === generation)
-        void context.undoGate.awaitRelayed(caller.awaitedUndo);
-      // This comes after the undos, whose wait must start before the block of an undone generation ends.
       if (caller.evidence !== undefined && caller.generation === generation) mergeAndPassOn(caller.evidence);
       if (noteAnnouncement(context, state, caller)) checkLoop?.wake();
       return describeSelf(context, state);
@@ -218,8 +210,6 @@ const describeSelf = (
     isFinal: !canRollBack && (context.gate.isKnown() ? context.gate.isOpen() : suspension?.hold === null),
     lineage: suspension?.lineage,
     outlived: [...quorumHistory.outlived()],
-    undoReviewId: context.undoGate.getOwnReviewId(),
-    awaitedUndo: context.undoGate.getAwaitedUndo(),
     evidence: evidence.get(),
     formerUrls: [...evidence.formerUrls()],
     ...(list === null ? {} : { revocationList: list }),
@@ -349,14 +339,6 @@ const createFenceDeps = async (context: GenerationMonitorContext, state: Monitor
         ? { ...quorumHistory, hadQuorumAt: () => false, outlived: () => [] }
         : quorumHistory,
     onRevocationList: context.revokedCertificates.mergeList,
-    undoReviewId: context.undoGate.getOwnReviewId(),
-    onUnreviewedUndo: async (url, reviewId) => {
-      const known = [...context.observer.members(), ...context.cachedMembers];
-      const name = known.find(({ replicaUrl }) => replicaUrl === url)?.name;
-      if (name) await context.undoGate.awaitPeer({ name, reviewId });
-    },
-    awaitedUndo: context.undoGate.getAwaitedUndo(),
-    onAwaitedUndo: context.undoGate.awaitRelayed,
     evidence: evidence.get(),
     onPeerResponse: (response) => evidence.merge(toEvidenceUpdate(context, state, response)),
     isMember: await context.isMember(),

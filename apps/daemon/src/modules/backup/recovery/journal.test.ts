@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { auditRecovery } from './audit-recovery';
 import { openRecoveryJournal, type RecoveryRequest } from './journal';
-import { describeRecovery, findUndoBlocker } from './status';
+import { describeRecovery } from './status';
 
 const REQUESTER: RecoveryRequest['by'] = {
   kind: 'session',
@@ -45,7 +45,7 @@ describe('the recovery journal', () => {
   it('persists the request, every step and the outcome', async () => {
     const journal = await open();
     expect(journal.current()).toBeNull();
-    await journal.begin({ kind: 'recover', by: REQUESTER, parameters: PARAMS });
+    await journal.begin({ by: REQUESTER, parameters: PARAMS });
     await Promise.all([journal.note('one'), journal.note('two')]);
     expect((await open()).current()).toMatchObject({
       outcome: 'open',
@@ -63,24 +63,24 @@ describe('the recovery journal', () => {
   it('marks a recovery as past only after it has finished', async () => {
     const journal = await open();
     await journal.markPast();
-    await journal.begin({ kind: 'recover', by: REQUESTER, parameters: PARAMS });
+    await journal.begin({ by: REQUESTER, parameters: PARAMS });
     await journal.markPast();
     expect((await open()).current()).toMatchObject({ isPast: false });
     await journal.end('done', null);
     await journal.markPast();
     expect((await open()).current()).toMatchObject({ outcome: 'done', isPast: true });
-    await journal.begin({ kind: 'undo', by: REQUESTER, parameters: PARAMS });
+    await journal.begin({ by: REQUESTER, parameters: PARAMS });
     expect((await open()).current()).toMatchObject({ isPast: false });
   });
 
   it('records an operation of the offline command as already done', async () => {
     const journal = await open();
-    await journal.recordCompleted({ kind: 'undo', by: REQUESTER, parameters: PARAMS });
-    expect((await open()).current()).toMatchObject({ kind: 'undo', outcome: 'done', isReported: false });
+    await journal.recordCompleted({ by: REQUESTER, parameters: PARAMS });
+    expect((await open()).current()).toMatchObject({ outcome: 'done', isReported: false });
   });
 
   it('throws DATA_DIR_CORRUPT for an unreadable file instead of treating it as empty', async () => {
-    await (await open()).recordCompleted({ kind: 'recover', by: REQUESTER, parameters: PARAMS });
+    await (await open()).recordCompleted({ by: REQUESTER, parameters: PARAMS });
     const file = join(dataDir, 'recovery', 'requests.json');
     await writeFile(file, (await readFile(file, 'utf8')).slice(0, 20));
     await expect(open()).rejects.toMatchObject({ code: 'DATA_DIR_CORRUPT' });
@@ -100,7 +100,7 @@ describe('auditRecovery', () => {
   };
 
   it('records the requester, the source address and the possible data loss once', async () => {
-    await (await open()).recordCompleted({ kind: 'recover', by: REQUESTER, parameters: PARAMS });
+    await (await open()).recordCompleted({ by: REQUESTER, parameters: PARAMS });
     expect(await audit()).toEqual([
       expect.objectContaining({
         action: 'recovery.start',
@@ -118,24 +118,16 @@ describe('auditRecovery', () => {
     expect(await audit()).toEqual([]);
   });
 
-  it('records an undo', async () => {
-    await (await open()).recordCompleted({ kind: 'undo', by: REQUESTER, parameters: PARAMS });
-    expect(await audit()).toEqual([
-      expect.objectContaining({ action: 'recovery.undo', before: '{"generation":2}', after: '{"generation":1}' }),
-      { type: 'cluster.recovery-undone', subject: 'n1', detail: 'Undone by ada. The cluster is back at generation 1.' },
-    ]);
-  });
-
   it('records nothing for a recovery that is in progress or has failed', async () => {
     const journal = await open();
-    await journal.begin({ kind: 'recover', by: REQUESTER, parameters: PARAMS });
+    await journal.begin({ by: REQUESTER, parameters: PARAMS });
     expect(await audit()).toEqual([]);
     await journal.end('failed', 'disk full');
     expect(await audit()).toEqual([]);
   });
 
   it('retries at the next startup if the audit entry could not be written', async () => {
-    await (await open()).recordCompleted({ kind: 'recover', by: REQUESTER, parameters: PARAMS });
+    await (await open()).recordCompleted({ by: REQUESTER, parameters: PARAMS });
     const failing = {
       selfName: 'n1',
       appendAudit: () => Promise.reject(new Error('no quorum')),
@@ -147,22 +139,9 @@ describe('auditRecovery', () => {
 });
 
 describe('recovery status', () => {
-  const undoBlocker = async (overrides: Partial<Parameters<typeof findUndoBlocker>[0]> = {}) =>
-    findUndoBlocker({ dataDir, journal: await open(), voters: () => 1, generation: 2, ...overrides });
-
-  it('explains why a recovery cannot be undone', async () => {
-    expect(await undoBlocker()).toMatch(/no recovery/);
-    const journal = await open();
-    await journal.begin({ kind: 'recover', by: REQUESTER, parameters: PARAMS });
-    expect(await undoBlocker()).toMatch(/still in progress/);
-    await journal.end('done', null);
-    expect(await undoBlocker({ generation: 3 })).toMatch(/restored or recovered again/);
-    expect(await undoBlocker()).toMatch(/no longer on this host/);
-  });
-
   it('describes the recovery in the format of the API', async () => {
     const journal = await open();
-    await journal.begin({ kind: 'recover', by: REQUESTER, parameters: PARAMS });
+    await journal.begin({ by: REQUESTER, parameters: PARAMS });
     const request = journal.current();
     if (request === null) throw new Error('expected a recovery in the journal');
     expect(await describeRecovery(dataDir, request)).toMatchObject({

@@ -1,5 +1,5 @@
 /**
- * The journal of the latest quorum recovery or undo on this host, stored in `<data_dir>/recovery/requests.json`. It
+ * The journal of the latest quorum recovery on this host, stored in `<data_dir>/recovery/requests.json`. It
  * records who requested the operation (through the running daemon, or offline as root), its parameters and its
  * progress. While the outcome is `open`, every startup of this replica resumes the operation. The state of the data
  * directories is tracked only in `recovery/state.json`.
@@ -39,7 +39,6 @@ export const OFFLINE_REQUESTER: RecoveryRequester = {
 // @stored data/recovery/requests.json
 export const RecoveryRequestSchema = z.object({
   v: z.literal(1),
-  kind: z.enum(['recover', 'undo']),
   by: RecoveryRequesterSchema,
   requestedAtMs: z.number(),
   /** The parameters of the recovery. */
@@ -66,15 +65,15 @@ export const RecoveryRequestSchema = z.object({
   isPast: z.boolean().default(false),
   steps: z.array(z.object({ atMs: z.number(), text: z.string() })),
 });
-/** A requested recovery or undo, as it is stored in the journal. */
+/** A requested recovery, as it is stored in the journal. */
 export type RecoveryRequest = z.output<typeof RecoveryRequestSchema>;
 
 /** Reads and durably updates the latest recovery request. */
 export type RecoveryJournal = {
   readonly current: () => RecoveryRequest | null;
-  readonly begin: (params: Pick<RecoveryRequest, 'kind' | 'by' | 'parameters'>) => Promise<void>;
+  readonly begin: (params: Pick<RecoveryRequest, 'by' | 'parameters'>) => Promise<void>;
   /** Records an operation that has already completed. */
-  readonly recordCompleted: (params: Pick<RecoveryRequest, 'kind' | 'by' | 'parameters'>) => Promise<void>;
+  readonly recordCompleted: (params: Pick<RecoveryRequest, 'by' | 'parameters'>) => Promise<void>;
   /** Appends a progress message. */
   readonly note: (text: string) => Promise<void>;
   readonly end: (outcome: 'done' | 'failed', problem: string | null) => Promise<void>;
@@ -116,15 +115,10 @@ export const openRecoveryJournal = async ({ dataDir, clock, failpoint }: Deps): 
     return done;
   };
   const createStep = (text: string) => ({ atMs: clock.now(), text });
-  const createRecord = ({ kind, by, parameters: params }: Pick<RecoveryRequest, 'kind' | 'by' | 'parameters'>) => {
-    const steps = [
-      createStep(
-        `${by.name} requested ${kind === 'recover' ? 'recovery as a single-replica cluster on this host' : 'a rollback to the data from before the recovery'}`,
-      ),
-    ];
+  const createRecord = ({ by, parameters: params }: Pick<RecoveryRequest, 'by' | 'parameters'>) => {
+    const steps = [createStep(`${by.name} requested recovery as a single-replica cluster on this host`)];
     return {
       v: 1 as const,
-      kind,
       by,
       requestedAtMs: clock.now(),
       parameters: params,
@@ -165,11 +159,13 @@ const readJournal = async (file: string): Promise<RecoveryRequest | null> => {
   const text = await readFileIfExists(file);
   if (text === null) return null;
   try {
-    return RecoveryRequestSchema.parse(JSON.parse(text));
+    const stored = JSON.parse(text);
+    // Version 0.5.0 could undo a recovery. `requireSupportedData` rejects an undo that has not finished.
+    return stored.kind === 'undo' ? null : RecoveryRequestSchema.parse(stored);
   } catch (cause) {
     throw new AppError('DATA_DIR_CORRUPT', {
       message: `cannot parse the recovery record ${file}`,
-      hint: 'Run "quorated recover status". If the status is "done" or "undone", you can delete this file.',
+      hint: 'Run "quorated recover status". If the status is "done" or "aborted", you can delete this file.',
       cause,
       data: { file },
     });

@@ -12,8 +12,8 @@ import { readWal, type WalSummary } from '@quorate/etcd/wal';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { type RecoverDeps, recoverMember, undoRecovery } from './recover-member';
-import { assertNoUnfinishedRecovery, readRecoveryState } from './recovery-state';
+import { type RecoverDeps, recoverMember } from './recover-member';
+import { discardUnfinishedRecovery } from './recovery-state';
 import { reportSurvivor } from './survivor';
 
 const NEVER = new AbortController().signal;
@@ -109,7 +109,7 @@ const readActiveData = async () => {
   }
 };
 
-describe('recoverMember and undoRecovery', () => {
+describe('recoverMember', () => {
   it('keeps all data, including uncommitted entries, in a new single-member cluster with a much higher revision', async () => {
     expect(walSummary.lastIndex).toBeGreaterThan(walSummary.commitIndex);
     const state = await recoverMember(deps(), PARAMS);
@@ -126,72 +126,33 @@ describe('recoverMember and undoRecovery', () => {
     expect(progressLines.join('\n')).toMatch(/replayed the write-ahead log up to index \d+: revision \d+, 31 keys/);
   });
 
-  it('blocks startup after a crash at any step, and finishes when it is run again', async () => {
+  it('finishes after a crash at any step, and blocks startup while the data is partly moved', async () => {
     for (const step of ['copied', 'restored', 'verified', 'clearing', 'cleared', 'installed']) {
       await expect(recoverMember(deps(`recover:${step}`), PARAMS), step).rejects.toThrow(Killed);
-      await expect(assertNoUnfinishedRecovery(dataDir), step).rejects.toMatchObject({ code: 'RECOVERY_UNFINISHED' });
+      if (['copied', 'restored', 'verified'].includes(step)) continue;
+      await expect(discardUnfinishedRecovery(dataDir), step).rejects.toMatchObject({ code: 'RECOVERY_UNFINISHED' });
     }
     expect((await recoverMember(deps(), { ...PARAMS, losses: ['not asked again'] })).losses).toEqual(['perhaps']);
-    await assertNoUnfinishedRecovery(dataDir);
+    await discardUnfinishedRecovery(dataDir);
     expect(await generation()).toBe(2);
     expect(await readActiveData()).toMatchObject({ known: 30, tail: true });
   });
 
-  it.each(['started', 'verified', 'clearing', 'installed'])(
-    'can be undone after a crash at "%s"',
-    { tags: ['extended'] },
-    async (step) => {
-      await expect(recoverMember(deps(`recover:${step}`), PARAMS)).rejects.toThrow(Killed);
-      await undoRecovery(deps());
-      await assertNoUnfinishedRecovery(dataDir);
-      expect(await generation()).toBe(1);
-      expect(await readFile(join(dataDir, 'pki', 'peer.crt'), 'utf8')).toBe('old');
-      expect(await readWal(join(dataDir, 'etcd'))).toMatchObject({
-        memberId: walSummary.memberId,
-        lastIndex: walSummary.lastIndex,
-        commitIndex: walSummary.commitIndex,
-      });
-    },
-  );
-
-  it('blocks startup after a crash at any step of the undo, and finishes the undo when it is run again', {
-    tags: ['extended'],
-  }, async () => {
-    await recoverMember(deps(), PARAMS);
-    for (const step of ['undoing', 'returning', 'returned']) {
-      await expect(undoRecovery(deps(`recover:${step}`)), step).rejects.toThrow(Killed);
-      await expect(assertNoUnfinishedRecovery(dataDir)).rejects.toMatchObject({
-        message: expect.stringContaining('undo'),
-      });
-      await expect(recoverMember(deps(), PARAMS)).rejects.toMatchObject({ code: 'RECOVERY_UNFINISHED' });
-    }
-    const undone = await undoRecovery(deps());
+  it.each(['started', 'verified'])('can be discarded after a crash at "%s"', { tags: ['extended'] }, async (step) => {
+    await expect(recoverMember(deps(`recover:${step}`), PARAMS)).rejects.toThrow(Killed);
+    await discardUnfinishedRecovery(dataDir);
     expect(await generation()).toBe(1);
-    expect((await readWal(join(dataDir, 'etcd'))).memberId).toBe(walSummary.memberId);
-    expect(await readdir(join(dataDir, 'set-aside', undone.undoneFolder ?? ''))).toContain('member');
-    expect(await readRecoveryState(dataDir)).toMatchObject({ phase: 'undone', toGeneration: 2 });
-    await expect(undoRecovery(deps())).rejects.toMatchObject({ code: 'NOT_FOUND' });
+    expect(await readFile(join(dataDir, 'pki', 'peer.crt'), 'utf8')).toBe('old');
+    expect(await readWal(join(dataDir, 'etcd'))).toMatchObject({
+      memberId: walSummary.memberId,
+      lastIndex: walSummary.lastIndex,
+      commitIndex: walSummary.commitIndex,
+    });
   });
 
-  it('does not reuse the revisions of a restore or a recovery that was undone', async () => {
+  it('does not reuse the revisions of a restore that was undone', async () => {
     await recoverMember(deps(null, { reached: 1_000_000_020n }), PARAMS);
     expect((await readActiveData()).revision).toBe(2_000_000_020n);
-    const { undoneFolder: folder } = await undoRecovery(deps());
-    const next = await recoverMember(deps(), { ...PARAMS, toGeneration: 3 });
-    expect((await readActiveData()).revision).toBe(3_000_000_020n);
-    // The revocations of generation 2 have not been applied, so every later state must still name its data.
-    expect(next.unreviewedUndo).toMatchObject({ folder });
-    expect((await undoRecovery(deps())).unreviewedUndo).toMatchObject({ folder });
-  });
-
-  it('rejects an undo and changes nothing if the old data is missing', { tags: ['extended'] }, async () => {
-    const { folder } = await recoverMember(deps(), PARAMS);
-    await rm(join(dataDir, 'set-aside', folder ?? ''), { recursive: true });
-    await expect(undoRecovery(deps())).rejects.toMatchObject({
-      code: 'NOT_FOUND',
-      message: expect.stringContaining(`set-aside/${folder}`),
-    });
-    expect(await generation()).toBe(2);
   });
 
   it('leaves the data in place if etcdutl rejects the database', { tags: ['extended'] }, async () => {
@@ -202,7 +163,6 @@ describe('recoverMember and undoRecovery', () => {
       memberId: walSummary.memberId,
       commitIndex: walSummary.commitIndex,
     });
-    await undoRecovery(deps());
     expect(await generation()).toBe(1);
   });
 });
@@ -236,6 +196,6 @@ describe('the recovery state file', () => {
   it('throws DATA_DIR_CORRUPT if it is unreadable instead of being treated as absent', async () => {
     await mkdir(join(dataDir, 'recovery'));
     await writeFile(join(dataDir, 'recovery', 'state.json'), '{"v":1');
-    await expect(assertNoUnfinishedRecovery(dataDir)).rejects.toMatchObject({ code: 'DATA_DIR_CORRUPT' });
+    await expect(discardUnfinishedRecovery(dataDir)).rejects.toMatchObject({ code: 'DATA_DIR_CORRUPT' });
   });
 });

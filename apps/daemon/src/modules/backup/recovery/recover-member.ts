@@ -1,5 +1,5 @@
 /**
- * Performs a quorum recovery, which makes this host the only member of a new generation, and undoes it. This file
+ * Performs a quorum recovery, which makes this host the only member of a new generation. This file
  * defines the order of the steps and maintains `recovery/state.json`. The caller must have checked that the recovery is
  * allowed (`@quorate/core/recovery/recovery-plan`) and must hold the lock on the data directory.
  *
@@ -13,13 +13,13 @@ import { maxRevision } from '@quorate/core/restore/revision-bump';
 import { reapOrphan } from '@quorate/etcd/orphan';
 import { syncDirectory } from '@quorate/kit/atomic-file';
 import type { Clock } from '@quorate/kit/clock';
-import { hasSetAsideData, restoreSetAside, setAside, setAsideFolderName } from '@quorate/kit/set-aside';
+import { setAside, setAsideFolderName } from '@quorate/kit/set-aside';
 import { type RebuildDeps, rebuildMember, rebuiltMemberDir } from './rebuild-member';
 import {
-  findUnreviewedUndo,
   type RecoveryState,
   readRecoveryState,
   recoveryDirPath,
+  workDirPath,
   writeRecoveryState,
 } from './recovery-state';
 
@@ -60,72 +60,12 @@ export const prepareRecovery = async (deps: RecoverDeps, params: RecoveryParams)
 };
 
 /**
- * Switches back to the data of the old generation, and sets the data of the new generation aside.
- *
- * @throws AppError `NOT_FOUND` if there is nothing to undo.
- */
-export const undoRecovery = async (deps: RecoverDeps): Promise<RecoveryState> => {
-  const { dataDir, etcdDir } = deps.paths;
-  const existing = await readRecoveryState(dataDir);
-  if (existing === null || existing.phase === 'undone')
-    throw new AppError('NOT_FOUND', {
-      message: 'no recovery has been performed on this host',
-      hint: 'There is nothing to undo.',
-    });
-  await reapOrphan(etcdDir);
-  const returning = await beginUndo(deps, existing);
-  if (returning.folder !== null) await restoreSetAside(listGenerationFiles(deps), returning.folder);
-  deps.failpoint('recover:returned');
-  const { startedAtMs, firstRevision, summary, undoneFolder: folder } = returning;
-  const latest =
-    folder === null ? undefined : { startedAtMs, folder, firstRevision, replayedRevision: summary?.revision };
-  const undone = await writeRecoveryState(dataDir, {
-    ...returning,
-    phase: 'undone',
-    folder: null,
-    summary: null,
-    // A recovery that still has an earlier undo to review has never accepted a change.
-    unreviewedUndo: returning.unreviewedUndo ?? latest,
-  });
-  await rm(workDirPath(deps), { recursive: true, force: true });
-  return undone;
-};
-
-/**
- * Advances the undo to the phase `returning`, in which the old data is moved back. The new member is set aside only if
- * the recovery had completed.
- */
-const beginUndo = async (deps: RecoverDeps, existing: RecoveryState): Promise<RecoveryState> => {
-  const { dataDir } = deps.paths;
-  if (existing.phase === 'returning') return existing;
-  if (existing.folder !== null && existing.phase !== 'clearing' && !(await hasSetAsideData(dataDir, existing.folder)))
-    throw new AppError('NOT_FOUND', {
-      message: `cannot restore the data from before the recovery, because set-aside/${existing.folder} no longer exists`,
-      hint: 'There is nothing to undo.',
-    });
-  let state = existing;
-  if (state.phase === 'done') {
-    state = await writeRecoveryState(dataDir, {
-      ...state,
-      phase: 'undoing',
-      undoneFolder: newSetAsideFolder(deps, state.toGeneration),
-    });
-    deps.failpoint('recover:undoing');
-  }
-  if (state.undoneFolder !== null) await setAside(listGenerationFiles(deps), state.undoneFolder);
-  const returning = await writeRecoveryState(dataDir, { ...state, phase: 'returning' });
-  deps.failpoint('recover:returning');
-  return returning;
-};
-
-/**
  * Returns the name of a set-aside folder. Names sort by time, and the generation distinguishes folders from the same
  * second.
  */
 const newSetAsideFolder = (deps: RecoverDeps, generation: number): string =>
   `${setAsideFolderName(deps.clock.now())}-g${generation}`;
 
-const workDirPath = (deps: RecoverDeps): string => join(recoveryDirPath(deps.paths.dataDir), 'work');
 const memberDirPath = (deps: RecoverDeps): string => join(deps.paths.etcdDir, 'member');
 
 /**
@@ -144,11 +84,6 @@ const listGenerationFiles = (deps: RecoverDeps): { dataDir: string; items: strin
 const loadOrCreateState = async (deps: RecoverDeps, params: RecoveryParams): Promise<RecoveryState> => {
   const { dataDir, etcdDir } = deps.paths;
   const existing = await readRecoveryState(dataDir);
-  if (existing?.phase === 'undoing' || existing?.phase === 'returning')
-    throw new AppError('RECOVERY_UNFINISHED', {
-      message: 'a previous recovery on this host has been only partly undone',
-      hint: 'Run "quorated recover undo" again to finish undoing the recovery.',
-    });
   if (existing !== null && existing.phase !== 'done' && existing.phase !== 'undone') return existing;
   await assertSameFileSystem(dataDir, etcdDir);
   await reapOrphan(etcdDir);
@@ -165,9 +100,7 @@ const loadOrCreateState = async (deps: RecoverDeps, params: RecoveryParams): Pro
     losses: [...params.losses],
     summary: null,
     firstRevision: existing?.firstRevision,
-    unreviewedUndo: findUnreviewedUndo(existing, fromGeneration) ?? undefined,
     folder: null,
-    undoneFolder: null,
   });
   deps.failpoint('recover:started');
   return state;
@@ -191,7 +124,7 @@ const rebuild = async (
   const reached = maxRevision([deps.reached ?? 0n, BigInt(state.firstRevision ?? 0)]);
   const result = await rebuildMember(deps, {
     etcdDir: deps.paths.etcdDir,
-    workDir: workDirPath(deps),
+    workDir: workDirPath(deps.paths.dataDir),
     name,
     peerUrl,
     clusterToken,
@@ -220,13 +153,13 @@ const setOldDataAside = async (deps: RecoverDeps, state: RecoveryState): Promise
 
 const install = async (deps: RecoverDeps, state: RecoveryState): Promise<RecoveryState> => {
   const member = memberDirPath(deps);
-  const rebuilt = rebuiltMemberDir(workDirPath(deps));
+  const rebuilt = rebuiltMemberDir(workDirPath(deps.paths.dataDir));
   if (await exists(rebuilt)) await moveDirectory(rebuilt, member);
   deps.failpoint('recover:installed');
   await deps.writeIdentity(state.toGeneration);
   const done = await writeRecoveryState(deps.paths.dataDir, { ...state, phase: 'done' });
   deps.failpoint('recover:done');
-  await rm(workDirPath(deps), { recursive: true, force: true });
+  await rm(workDirPath(deps.paths.dataDir), { recursive: true, force: true });
   return done;
 };
 

@@ -62,7 +62,6 @@ const createService = async (overrides: Partial<RecoveryServiceDeps> = {}, other
     lossTimer: lostFor(25_000),
     neededMs: 20_000,
     findBlocker: () => null,
-    voters: () => 5,
     getLocalReport: async () => makeReport('n1'),
     surveyCluster: async () => makeSurvey(others),
     canReadWithQuorum: async () => false,
@@ -115,7 +114,6 @@ describe('the preconditions of a recovery', () => {
       rejection: null,
       recovery: null,
       lostForMs: 25_000,
-      undoConfirmation: null,
     });
   });
 });
@@ -184,17 +182,6 @@ describe('starting a recovery', () => {
     await expect(service.apply(CONFIRMED, REQUESTER, NEVER)).rejects.toMatchObject({
       message: 'this replica has stopped its etcd so that n2 can recover the cluster',
     });
-  });
-});
-
-describe('undoing a recovery', () => {
-  it('is rejected if there is no recovery to undo', async () => {
-    const { service } = await createService();
-    await expect(service.undo({ confirm: 'n1-g2' }, REQUESTER)).rejects.toMatchObject({
-      code: 'RECOVERY_REFUSED',
-      message: 'there is no recovery to undo',
-    });
-    expect(calls).toEqual([]);
   });
 });
 

@@ -16,7 +16,6 @@ import type { PeerRecovery, RecoveryOrder } from '@quorate/core/recovery/wire';
 import type { Clock } from '@quorate/kit/clock';
 import type { RecoveryJournal, RecoveryRequester } from './journal';
 import {
-  assertConfirmed,
   assertPlanAccepted,
   buildRecoveryPlan,
   type ClusterSurvey,
@@ -28,7 +27,7 @@ import type { QuorumLossTimer } from './quorum-loss-timer';
 import type { RecoverDeps } from './recover-member';
 import { prepareRequestedRecovery } from './run-recovery';
 import { createStandAside, type StandAside, type StandAsideDeps } from './stand-aside';
-import { describeRecovery, findUndoBlocker } from './status';
+import { describeRecovery } from './status';
 
 export type RecoveryServiceDeps = Omit<StandAsideDeps, 'findStopBlocker'> & {
   readonly clock: Pick<Clock, 'now' | 'sleep'>;
@@ -44,7 +43,6 @@ export type RecoveryServiceDeps = Omit<StandAsideDeps, 'findStopBlocker'> & {
   readonly neededMs: number;
   /** Returns what else prevents a recovery on this replica, or null if nothing does. */
   readonly findBlocker: () => string | null;
-  readonly voters: () => number;
   readonly surveyCluster: (signal: AbortSignal) => Promise<ClusterSurvey>;
   readonly order: (url: string, order: RecoveryOrder, signal: AbortSignal) => Promise<PeerRecovery>;
   /**
@@ -60,17 +58,16 @@ export type RecoveryService = StandAside & {
   readonly report: (signal: AbortSignal) => Promise<RecoveryReport>;
   readonly plan: (signal: AbortSignal) => Promise<RecoveryPlanOutput>;
   readonly apply: (input: ApplyInput, requester: RecoveryRequester, signal: AbortSignal) => Promise<RecoveryStatus>;
-  readonly undo: (input: { readonly confirm: string }, requester: RecoveryRequester) => Promise<RecoveryStatus>;
   readonly status: () => Promise<RecoveryStatus>;
   /**
-   * Returns whether a recovery or an undo is about to switch the data. In that case, no other replica can take over
+   * Returns whether a recovery is about to switch the data. In that case, no other replica can take over
    * leadership.
    */
   readonly isSwitching: () => boolean;
 };
 
 /**
- * Creates the quorum recovery service. Its `apply` and `undo` methods throw `RECOVERY_REFUSED` or
+ * Creates the quorum recovery service. Its `apply` method throws `RECOVERY_REFUSED` or
  * `CONFIRMATION_REQUIRED` if the operation is not allowed.
  */
 export const createRecoveryService = (deps: RecoveryServiceDeps): RecoveryService => {
@@ -101,10 +98,6 @@ export const createRecoveryService = (deps: RecoveryServiceDeps): RecoveryServic
       } finally {
         isStarting = false;
       }
-      return status();
-    },
-    undo: async ({ confirm }, requester) => {
-      await startUndo(deps, { confirm, by: requester });
       return status();
     },
     status,
@@ -141,7 +134,7 @@ const startRecovery = async (deps: RecoveryServiceDeps, request: ApplyRequest, s
   const { memberName, fromGeneration, toGeneration, losses } = plan;
   const clusterToken = `${deps.clusterToken.slice(0, 200)}-recovered-${deps.clock.now().toString(36)}`;
   const params = { memberName, peerUrl: deps.peerUrl, clusterToken, fromGeneration, toGeneration, losses };
-  await deps.journal.begin({ kind: 'recover', by: request.by, parameters: params });
+  await deps.journal.begin({ by: request.by, parameters: params });
   if (plan.pauseWarning !== null) await deps.journal.note(plan.pauseWarning);
   for (const { name, id } of others) await deps.journal.note(`${name || id} has stopped its etcd for the recovery`);
   void rebuildAndRestart(deps, { others, recoverDeps }).catch((thrown: unknown) => {
@@ -210,27 +203,8 @@ const rebuildAndRestart = async (
   deps.restartSoon();
 };
 
-const startUndo = async (
-  deps: RecoveryServiceDeps,
-  { confirm, by: requester }: { readonly confirm: string; readonly by: RecoveryRequester },
-): Promise<void> => {
-  const blocker = await findUndoBlocker(deps);
-  const latest = deps.journal.current();
-  if (blocker !== null || latest === null)
-    throw rejectionError(
-      blocker ?? 'no recovery has been performed on this host',
-      'Check "quorate recover status". You can also run "quorated recover undo" as root on the host.',
-    );
-  const { memberName, toGeneration } = latest.parameters;
-  assertConfirmed(confirm, `${memberName}-g${toGeneration}`);
-  await deps.journal.begin({ kind: 'undo', by: requester, parameters: latest.parameters });
-  deps.restartSoon();
-};
-
 const buildStatus = async (deps: RecoveryServiceDeps, rejection: string | null): Promise<RecoveryStatus> => {
-  const undoRejection = await findUndoBlocker(deps);
   const latest = deps.journal.current();
-  const canConfirm = latest?.kind === 'recover' && latest.outcome === 'done';
   return {
     name: deps.selfName,
     generation: deps.generation,
@@ -238,7 +212,5 @@ const buildStatus = async (deps: RecoveryServiceDeps, rejection: string | null):
     neededMs: deps.neededMs,
     rejection,
     recovery: latest === null ? null : await describeRecovery(deps.dataDir, latest),
-    undoRejection: undoRejection,
-    undoConfirmation: canConfirm ? `${latest.parameters.memberName}-g${latest.parameters.toGeneration}` : null,
   };
 };

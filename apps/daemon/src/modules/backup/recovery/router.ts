@@ -7,7 +7,6 @@ import {
   RecoveryPlanSchema,
   RecoveryReportSchema,
   RecoveryStatusSchema,
-  UndoRecoveryInputSchema,
 } from '@quorate/core/api/recovery';
 import type { Actor } from '../../../platform/rpc/actor';
 import { t } from '../../../platform/rpc/init';
@@ -17,7 +16,7 @@ import type { RecoveryService } from './recovery-service';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
-    readonly recovery: Pick<RecoveryService, 'apply' | 'plan' | 'report' | 'status' | 'undo'>;
+    readonly recovery: Pick<RecoveryService, 'apply' | 'plan' | 'report' | 'status'>;
   }
 }
 
@@ -78,22 +77,6 @@ const start = adminProcedure
     ctx.services.recovery.apply(input, toRequester(ctx.actor, ctx.requestId), signal ?? ctx.closing),
   );
 
-const undo = adminProcedure
-  .meta({
-    rest: {
-      method: 'POST',
-      path: '/v1/recovery/undo',
-      status: 202,
-      summary: 'Undo a quorum recovery on this replica and restore its previous data',
-      tag: 'cluster',
-    },
-    record: 'audit-only',
-    writes: () => 0,
-  })
-  .input(UndoRecoveryInputSchema.strict())
-  .output(RecoveryStatusSchema)
-  .mutation(({ ctx, input }) => ctx.services.recovery.undo(input, toRequester(ctx.actor, ctx.requestId)));
-
 const toRequester = ({ kind, name, id, role, from }: Actor, requestId: string): RecoveryRequester => ({
   kind,
   name,
@@ -103,4 +86,4 @@ const toRequester = ({ kind, name, id, role, from }: Actor, requestId: string): 
   requestId,
 });
 
-export const recoveryRouter = t.router({ status, report, plan, start, undo });
+export const recoveryRouter = t.router({ status, report, plan, start });

@@ -9,9 +9,8 @@ import { silentLogger } from '@quorate/kit/logger';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { openRecoveryJournal, type RecoveryJournal } from './journal';
 import type { RecoverDeps } from './recover-member';
-import { assertNoUnfinishedRecovery, readRecoveryState } from './recovery-state';
+import { readRecoveryState } from './recovery-state';
 import { prepareRequestedRecovery, resumeRecoveryAtBoot } from './run-recovery';
-import { findUndoBlocker } from './status';
 
 const REQUESTER = {
   kind: 'session',
@@ -94,9 +93,9 @@ beforeEach(async () => {
 
 const open = (): Promise<RecoveryJournal> =>
   openRecoveryJournal({ dataDir, clock: systemClock, failpoint: () => undefined });
-const requestOperation = async (kind: 'recover' | 'undo' = 'recover'): Promise<RecoveryJournal> => {
+const requestOperation = async (): Promise<RecoveryJournal> => {
   const journal = await open();
-  await journal.begin({ kind, by: REQUESTER, parameters: PARAMS });
+  await journal.begin({ by: REQUESTER, parameters: PARAMS });
   return journal;
 };
 /** Simulates the recovery step of a replica's startup. */
@@ -109,7 +108,6 @@ const generation = async (): Promise<unknown> =>
   JSON.parse(await readFile(join(dataDir, 'identity.json'), 'utf8')).generation;
 const countKeys = () =>
   withEtcd(join(dataDir, 'etcd'), async (client) => Number((await client.range({ prefix: 'known/' })).count));
-const undoBlocker = async () => findUndoBlocker({ dataDir, journal: await open(), voters: () => 1, generation: 2 });
 
 describe('a recovery requested through the running daemon', () => {
   it('is prepared next to the old data and installed at the next startup', async () => {
@@ -118,7 +116,7 @@ describe('a recovery requested through the running daemon', () => {
     expect(await generation()).toBe(1);
     expect(await readRecoveryState(dataDir)).toMatchObject({ phase: 'verified', summary: { keys: '20' } });
     expect((await start()).current()).toMatchObject({ outcome: 'done' });
-    expect([await generation(), await countKeys(), await undoBlocker()]).toEqual([2, 20, null]);
+    expect([await generation(), await countKeys()]).toEqual([2, 20]);
   });
 
   it('is finished by the next startup after a crash at each step', async () => {
@@ -146,6 +144,9 @@ describe('a recovery requested through the running daemon', () => {
     await requestOperation();
     expect((await start()).current()).toMatchObject({ outcome: 'done' });
     expect(await readRecoveryState(dataDir)).toEqual(before);
+    // The offline command writes the journal only at its end.
+    await rm(join(dataDir, 'recovery', 'requests.json'));
+    expect((await start()).current()).toMatchObject({ outcome: 'done', parameters: { toGeneration: 2 } });
   });
 
   it('is aborted if the rebuild fails, and the replica keeps its old data', async () => {
@@ -160,44 +161,16 @@ describe('a recovery requested through the running daemon', () => {
   it('is aborted if it fails at startup before any data has moved', async () => {
     await requestOperation();
     expect((await start(deps(null, { etcd: '/bin/false' }))).current()).toMatchObject({ outcome: 'failed' });
-    await assertNoUnfinishedRecovery(dataDir);
+    expect(await readRecoveryState(dataDir)).toMatchObject({ phase: 'undone' });
     expect(await generation()).toBe(1);
   });
 
-  it('leaves an unfinished recovery to the offline command if the journal has no request', async () => {
+  it('discards the copy of an interrupted offline recovery that has moved no data', async () => {
     const journal = await requestOperation();
     await prepareRequestedRecovery({ journal, recoverDeps: deps() });
     await rm(join(dataDir, 'recovery', 'requests.json'));
-    await expect(start()).rejects.toMatchObject({ code: 'RECOVERY_UNFINISHED' });
-  });
-});
-
-describe('undoing a recovery', () => {
-  beforeEach(async () => {
-    await requestOperation();
     await start();
-  });
-
-  it('is finished by the next startup after a crash at each step', async () => {
-    await requestOperation('undo');
-    for (const step of ['undoing', 'returning', 'returned']) {
-      await expect(start(deps(`recover:${step}`)), step).rejects.toThrow(Killed);
-      stopping = new AbortController();
-    }
-    expect((await start()).current()).toMatchObject({ kind: 'undo', outcome: 'done' });
-    expect([await generation(), await countKeys()]).toEqual([1, 20]);
-    expect(await undoBlocker()).toMatch(/no recovery/);
-  });
-
-  it('fails if the old data is missing, and keeps the new generation', async () => {
-    const { folder } = (await readRecoveryState(dataDir)) ?? {};
-    await rm(join(dataDir, 'set-aside', folder ?? ''), { recursive: true });
-    expect(await undoBlocker()).toMatch(/no longer on this host/);
-    await requestOperation('undo');
-    expect((await start()).current()).toMatchObject({
-      outcome: 'failed',
-      problem: expect.stringContaining('set-aside'),
-    });
-    expect([await generation(), await countKeys()]).toEqual([2, 20]);
+    expect([await generation(), await readdir(join(dataDir, 'recovery'))]).toEqual([1, ['state.json']]);
+    expect(await readRecoveryState(dataDir)).toMatchObject({ phase: 'undone' });
   });
 });

@@ -63,7 +63,7 @@ type RecoveryOptions = {
 
 /** Creates the quorum recovery service and starts measuring how long the quorum has been lost. */
 export const startRecoveryService = (context: RecoveryContext, options: RecoveryOptions): RecoveryService => {
-  const { recoveryJournal, client, observer, signal: stopSignal } = context;
+  const { recoveryJournal, client, signal: stopSignal } = context;
   const lossTimer = createQuorumLossTimer(systemClock);
   void trackQuorumLoss(context, lossTimer);
   return createRecoveryService({
@@ -79,7 +79,6 @@ export const startRecoveryService = (context: RecoveryContext, options: Recovery
     lossTimer,
     neededMs: options.neededMs ?? DEFAULT_QUORUM_LOSS_MS,
     findBlocker: () => options.findBlocker() ?? checkNotOnlyVoter(context),
-    voters: () => observer.feed.get().quorum.voters,
     getLocalReport: options.getLocalReport,
     surveyCluster: (signal) => surveyCluster(context, options, signal),
     canReadWithQuorum: (signal) =>
@@ -176,7 +175,7 @@ const surveyCluster = async (
 };
 
 /**
- * Writes the audit entry and the event for a completed recovery or undo, and the audit entries for dismissals, after
+ * Writes the audit entry and the event for a completed recovery, and the audit entries for dismissals, after
  * the replica has started serving. A failure is logged, and the next startup retries.
  */
 export const auditRecoveryAtStartup = async (
@@ -205,12 +204,6 @@ export const findRecoveryOfGeneration = (
   generation: number,
 ): { readonly atMs: number; readonly fromGeneration: number } | null => {
   const latest = journal.current();
-  if (
-    latest === null ||
-    latest.kind !== 'recover' ||
-    latest.outcome !== 'done' ||
-    latest.parameters.toGeneration !== generation
-  )
-    return null;
+  if (latest === null || latest.outcome !== 'done' || latest.parameters.toGeneration !== generation) return null;
   return { atMs: latest.requestedAtMs, fromGeneration: latest.parameters.fromGeneration };
 };

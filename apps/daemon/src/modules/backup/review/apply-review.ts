@@ -34,10 +34,7 @@ export type ReviewDeps = {
   readonly clock: Pick<Clock, 'now'>;
   readonly logger: Pick<Logger, 'warn'>;
 };
-export type DataSwitch = Pick<
-  ReviewInput,
-  'targetRevision' | 'isPartial' | 'lostRevisions' | 'newerRevisions' | 'endsNewerSessions'
-> & {
+export type DataSwitch = Pick<ReviewInput, 'targetRevision' | 'isPartial' | 'lostRevisions'> & {
   /** The ID of the operation, which is the same on every replica. */
   readonly id: string;
   /** The etcd database file of the data that was replaced, or null if there is none. */
@@ -168,11 +165,7 @@ const writeReview = async (
 ): Promise<ReviewRecord> => {
   const { etcd, signal } = context;
   const { id } = options;
-  if (previous?.data) {
-    const input = { previous: previous.data, only: previous.only, newerRevisions: options.newerRevisions ?? [] };
-    const { writes, newer } = await keepHaSuspension(etcd, input, signal);
-    await writeInBatches(context, writes, newer);
-  }
+  if (previous?.data) await writeInBatches(context, keepHaSuspension(previous.data, previous.only), null);
   const target = await readLiveData(etcd, signal, describedAt);
   if (existing === null && (previous === null || options.isPartial))
     await writeInBatches(context, await assumeLostSuspension(etcd, previous?.data ?? target, signal), null);
@@ -183,7 +176,7 @@ const writeReview = async (
     target,
     only: previous?.only ?? null,
     lostRevisions: previous === null || options.isPartial ? (options.lostRevisions ?? null) : null,
-    newerRevisions: [...(options.newerRevisions ?? []), ...sinceReview],
+    newerRevisions: sinceReview,
   });
   // The list comes first. After the writes, the restored data no longer shows what stays revoked.
   const entries = plan.changes.map(({ sortKey, change }) => ({

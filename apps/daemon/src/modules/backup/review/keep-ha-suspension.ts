@@ -5,14 +5,7 @@ import { z } from 'zod';
 import { keysForKind } from '../../../platform/store/keys';
 import { type RecordsEtcd, readAll } from '../../../platform/store/records';
 import { type DataSet, parseRecord } from './data-sets';
-import type { RecordWrite, RevisionGap } from './keep-revocations';
-
-type Input = {
-  readonly previous: DataSet;
-  /** For a later voter, the keys that it has changed. It adds only permits, because the holds may have changed since. */
-  readonly only: ReadonlySet<string> | null;
-  readonly newerRevisions: readonly RevisionGap[];
-};
+import type { RecordWrite } from './keep-revocations';
 
 const PERMITS = keysForKind('compute/ha-permits').prefix;
 const STATE = keysForKind('compute/ha-suspension').getKey('state');
@@ -21,40 +14,20 @@ const VMS = keysForKind('compute/vms').prefix;
 const HaVmSchema = z.object({ spec: z.object({ ha: z.literal(true) }) });
 const AgentSchema = z.object({ facts: z.object({ agentId: z.string() }) });
 const ConfirmationSchema = z.object({ offInGeneration: z.number() });
-const StateSchema = z.looseObject({ holds: z.array(z.looseObject({ holder: z.string() })) });
 
 /** A confirmation that a node is off is void in other data, so it must not replace a permit there. */
 const isPermit = (kv: KeyValue | undefined): boolean =>
   kv?.key.startsWith(PERMITS) === true && parseRecord(ConfirmationSchema, kv) === null;
 
-const mergeHolds = (previous: KeyValue, newer: KeyValue | undefined): Uint8Array => {
-  const kept = parseRecord(StateSchema, newer);
-  if (kept === null || kept.holds.length === 0) return previous.value;
-  const holders = new Set(kept.holds.map(({ holder }) => holder));
-  const added = (parseRecord(StateSchema, previous)?.holds ?? []).filter(({ holder }) => !holders.has(holder));
-  return Buffer.from(JSON.stringify({ ...kept, holds: [...kept.holds, ...added] }));
-};
-
 /**
- * Returns the writes that copy the permits and holds of the replaced data. Permits and holds that were written to `etcd`
- * since the two data sets diverged stay in force. `newer` has those records. Throws the errors of an etcd read.
+ * Returns the writes that copy the permits and holds of the replaced data.
+ *
+ * @param only - For a later voter, the keys that it has changed. It adds only permits, because the holds may have changed.
  */
-export const keepHaSuspension = async (
-  etcd: RecordsEtcd,
-  { previous, only, newerRevisions }: Input,
-  signal: AbortSignal,
-): Promise<{ writes: RecordWrite[]; newer: DataSet }> => {
-  const read = (prefix: string) => readAll(etcd, { prefix, pageSize: 1_000, signal });
-  const stored = newerRevisions.length === 0 ? [] : [...(await read(PERMITS)), ...(await read(STATE))];
-  // The end of a gap is ignored, so that a repeated attempt keeps the holds that an earlier attempt has merged.
-  const isNewer = ({ modRevision }: KeyValue): boolean => newerRevisions.some(({ from }) => modRevision > from);
-  const newer = new Map(stored.filter(isNewer).map((kv) => [kv.key, kv]));
-  const writes: RecordWrite[] = [...previous.values()]
-    .filter((kv) => isPermit(kv) && (only?.has(kv.key) ?? true) && !isPermit(newer.get(kv.key)))
-    .map(({ key, value }) => ({ key, value }));
-  const state = previous.get(STATE);
-  if (state !== undefined && only === null) writes.push({ key: STATE, value: mergeHolds(state, newer.get(STATE)) });
-  return { writes, newer };
+export const keepHaSuspension = (previous: DataSet, only: ReadonlySet<string> | null): RecordWrite[] => {
+  const permits = [...previous.values()].filter((kv) => isPermit(kv) && (only?.has(kv.key) ?? true));
+  const state = only === null ? previous.get(STATE) : undefined;
+  return [...permits, ...(state === undefined ? [] : [state])].map(({ key, value }) => ({ key, value }));
 };
 
 /**

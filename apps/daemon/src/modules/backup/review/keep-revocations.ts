@@ -30,8 +30,6 @@ export type MergeInput = DataSets & {
   readonly gaps: readonly RevisionGap[];
   /** Returns false for a key that must stay as it is, because an earlier merge has already handled it. */
   readonly isSelected: (key: string) => boolean;
-  /** Also deletes the sessions that were created in a gap. */
-  readonly endsNewerSessions?: boolean | undefined;
 };
 export type MergeResult = { readonly writes: readonly RecordWrite[]; readonly changes: readonly RecordChange[] };
 
@@ -77,7 +75,7 @@ export const keepRevocations = (input: MergeInput): MergeResult & { readonly has
       ...merged.flatMap(({ write }) => write ?? []),
       ...admins.writes,
       ...merged.flatMap(({ marker }) => marker ?? []),
-      ...deleteEnded(input.endsNewerSessions ? { ...input, gaps: [] } : input, 'access/sessions'),
+      ...deleteEnded(input, 'access/sessions'),
       ...deleteEnded(input, 'access/setup'),
       ...certificates,
       ...copyMissing(input, 'access/used-nonces', USED_NONCE_SECONDS),

@@ -183,17 +183,6 @@ describe('credentials that a restore has withheld', () => {
   });
 });
 
-describe('the undo of a recovery, while the old replicas have served', () => {
-  it('ends the sessions that they have created, and lists their new credentials', () => {
-    const earlier = toDataSet({ 'access/sessions/earlier': {} });
-    const newer = toDataSet({ 'access/sessions/newer': {}, ...apiToken('newer') }, 50n);
-    const options = { newerRevisions: [{ from: 1n, to: 1_000n }], endsNewerSessions: true };
-    const { data, lines } = switchData(earlier, new Map([...earlier, ...newer]), options);
-    expect([...data.keys()].map(keyToPath)).toEqual(['access/sessions/earlier', 'access/api-tokens/newer']);
-    expect(lines).toEqual(['api-token ci (newer) added!']);
-  });
-});
-
 describe('a restore whose newer state is lost', () => {
   const lost = () => switchData(null, toDataSet(user('ada')), { lostRevisions: { from: 1n, to: 1_000n } });
 

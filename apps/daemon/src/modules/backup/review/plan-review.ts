@@ -31,8 +31,6 @@ export type ReviewInput = {
   readonly lostRevisions?: RevisionGap | null;
   /** The revisions of writes to `target` that are newer than `current`. Their records stay as they are. */
   readonly newerRevisions?: readonly RevisionGap[];
-  /** Ends the sessions among those writes too, because a revoked credential may have created them. */
-  readonly endsNewerSessions?: boolean;
   /** Limits the comparison to these keys. */
   readonly only?: ReadonlySet<string> | null;
 };
@@ -53,12 +51,12 @@ const NEWER_STATES = ['known', 'partial', 'lost'] as const;
 
 /** Returns the changes of a switch between two data sets, and the writes that keep revocations in force. */
 export const planReview = (input: ReviewInput): ReviewPlan => {
-  const { current, target, only = null, lostRevisions = null, endsNewerSessions } = input;
+  const { current, target, only = null, lostRevisions = null } = input;
   if (current === null) return planWithoutNewerState(target, lostRevisions);
   const isSelected = (key: string): boolean => only?.has(key) ?? true;
   const { gap, remainingGap } = readGap(current, input);
   const gaps = [...(gap === null ? [] : [gap]), ...(input.newerRevisions ?? [])];
-  const credentials = keepRevocations({ current, target, gaps, isSelected, endsNewerSessions });
+  const credentials = keepRevocations({ current, target, gaps, isSelected });
   const nodes = keepNodesRemoved({ current, target, gaps, isSelected });
   const settings = keepSettings({ current, target, gaps, isSelected });
   const pending = readPendingReview(current);

@@ -233,24 +233,3 @@ it('does not replace the permit of a disarmed node with a confirmation from the 
   await review({ previousDatabase: await saveDatabase(previous) });
   expect(await readHaRecord('ha-permits/n3')).toEqual({ offInGeneration: null });
 });
-
-it.each([[[]], [[{ holder: 'job' }]]])(
-  'keeps the holds and permits of replicas that served during an undone recovery, and adds the holds %j',
-  async (holds) => {
-    const toRecords = (id: string, own: readonly object[]) => ({
-      'compute/ha-suspension/state': { id, holds: own },
-      'compute/ha-permits/n1': { offInGeneration: null, agentId: id },
-    });
-    await write(previous, toRecords('recovered', holds));
-    const { revision: from } = await restored.client.range({ prefix: keys.reviewState });
-    await write(restored, toRecords('serving', [{ holder: 'administrator' }]));
-    const options = { previousDatabase: await saveDatabase(previous), newerRevisions: [{ from, to: from + 2n }] };
-    // The second review finds the records as a repeated attempt does.
-    for (const id of [ID, NEXT_ID]) {
-      await review({ ...options, id });
-      const expected = { id: 'serving', holds: [{ holder: 'administrator' }, ...holds] };
-      expect(await readHaRecord('ha-suspension/state')).toEqual(expected);
-      expect(await readHaRecord('ha-permits/n1')).toMatchObject({ agentId: 'serving' });
-    }
-  },
-);

@@ -83,7 +83,6 @@ export type ClusterFacts = {
   readonly competingReplicas: HealthView['competingReplicas'];
   readonly reportedGeneration?: HealthView['reportedGeneration'];
   readonly etcdRestarting: HealthView['etcdRestarting'];
-  readonly awaitedUndoReplica?: HealthView['awaitedUndoReplica'];
   /** The reason why a responding replica's etcd is not serving, by member ID. */
   readonly peerErrors: HealthView['peerErrors'];
   /** The disks of this replica. */

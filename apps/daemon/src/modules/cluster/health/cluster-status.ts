@@ -122,7 +122,6 @@ const toHealthView = (
         !members.some(({ name, role }) => name === join.joiner.name && role !== 'learner'),
     )
     .map((join) => ({ name: join.joiner.name, reason: join.undoneReason ?? '', atMs: join.updatedAtMs })),
-  awaitedUndoReplica: facts.awaitedUndoReplica,
   etcdRestarting: facts.etcdRestarting,
   incompatibleEtcd: facts.incompatibleEtcd,
   etcdData: members.flatMap(({ id, name, isSelf }) => {

@@ -67,7 +67,6 @@ export type ObserverDeps = {
     | 'recovered'
     | 'competingReplicas'
     | 'reportedGeneration'
-    | 'awaitedUndoReplica'
     | 'etcdRestarting'
     | 'incompatibleEtcd'
     | 'etcdData'

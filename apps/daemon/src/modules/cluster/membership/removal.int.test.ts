@@ -74,13 +74,6 @@ describe('previewMemberRemoval', () => {
     expect(previewMemberRemoval(members, id)).toMatchObject({ verdict });
   });
 
-  it('warns of disarmed hosts only for the replica whose undone recovery is awaited', () => {
-    const describeRemoval = (id: string) =>
-      previewMemberRemoval(voters(5), id, { awaitedReplica: 'name-c' }).consequences.join(' ');
-    expect(describeRemoval('c')).toContain('first power off every host');
-    expect(describeRemoval('b')).not.toContain('power off');
-  });
-
   it('fails with MEMBER_NOT_FOUND for an unknown ID', () => {
     expect(() => previewMemberRemoval(voters(3), 'ff')).toThrow(expect.objectContaining({ code: 'MEMBER_NOT_FOUND' }));
   });

@@ -8,7 +8,6 @@ import { toQuorumMember } from '@quorate/core/cluster/quorum';
 import type { QuorumReport, RemovalPreview } from '@quorate/core/cluster/reports';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { type BoundWork, describeBoundWork } from '@quorate/core/jobs/waits-for';
-import { describeDisarmedHostRisk } from '@quorate/core/recovery/generation';
 import type { EtcdClient } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
@@ -44,8 +43,6 @@ const CHANGE_TIMEOUT_MS = 2_000;
 
 type PreviewFacts = {
   readonly boundWork?: readonly BoundWork[];
-  /** The replica that has undone a recovery and has not stored its review yet, or null. */
-  readonly awaitedReplica?: string | null;
 };
 
 /**
@@ -56,7 +53,7 @@ type PreviewFacts = {
 export const previewMemberRemoval = (
   members: readonly Member[],
   id: string,
-  { boundWork = [], awaitedReplica = null }: PreviewFacts = {},
+  { boundWork = [] }: PreviewFacts = {},
 ): RemovalPreview => {
   const { reasons: _, ...preview } = previewRemoval(members.map(toQuorumMember), id);
   const member = members.find((candidate) => candidate.id === id);
@@ -67,10 +64,6 @@ export const previewMemberRemoval = (
   if (work !== undefined)
     consequences.push(
       `The following work is assigned to ${member.name} and will not run until a replica with that name joins: ${describeBoundWork(work)}.`,
-    );
-  if (member.name === awaitedReplica)
-    consequences.push(
-      `Only ${member.name} knows whether HA was suspended before its recovery was undone. ${describeDisarmedHostRisk('this cluster')}`,
     );
   return { member, ...preview, consequences };
 };

@@ -51,8 +51,6 @@ type MembershipContext = StandbysContext &
 type MembershipServiceDeps = Pick<MembershipDeps, 'onChange' | 'getJoinReport' | 'undoJoin'> & {
   /** Returns the work that is currently assigned to specific replicas. */
   readonly boundWork: () => readonly BoundWork[];
-  /** Returns the replica that has undone a recovery and has not stored its review yet, or null. */
-  readonly getAwaitedReplica: () => string | null;
   /** Returns why the etcd process of this replica exited. */
   readonly etcdExit: () => 'member-removed' | 'other-reason' | 'not-exited';
   readonly createToken: JoinTokens['create'];
@@ -105,7 +103,7 @@ export const createMembershipService = (context: MembershipContext, deps: Member
     demoteMember: standbys.demote,
     openStandbyTunnel: standbys.openStandbyTunnel,
     previewRemoval: (id: string): RemovalPreview =>
-      previewMemberRemoval(members(), id, { boundWork: deps.boundWork(), awaitedReplica: deps.getAwaitedReplica() }),
+      previewMemberRemoval(members(), id, { boundWork: deps.boundWork() }),
     removeMember: remove,
     /** Returns the leader and the possible successors. A null `to` previews the best successor. */
     previewLeadership: (to: string | null): LeadershipPreview => previewLeadership(members(), to),

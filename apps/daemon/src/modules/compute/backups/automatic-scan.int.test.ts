@@ -8,7 +8,7 @@ import { createProjectsStore } from '../definitions/project';
 import { createVmsStore } from '../definitions/vm';
 import type { VmBackupRecord } from '../definitions/vm-backup';
 import { putDeletion } from '../projects/deletions';
-import { enqueueDueScan, requestAutomaticScans } from './automatic-scan';
+import { enqueueDueScan } from './automatic-scan';
 import type { BackupsDeps } from './deps';
 import { belongsToProject } from './scan';
 
@@ -35,14 +35,12 @@ const checkScans = async (generation: number, nodes: string[]): Promise<unknown[
   return payloads;
 };
 
-it('scans once for each node after each restore, and after an undone recovery', async () => {
+it('scans once for each node after each restore', async () => {
   expect(await checkScans(1, ['n1'])).toEqual([]);
   expect(await checkScans(2, ['n1'])).toEqual([{ nodes: ['n1'] }]);
   expect(await checkScans(2, ['n1'])).toEqual([]);
   expect(await checkScans(2, ['n1', 'n2'])).toEqual([{ nodes: ['n2'] }]);
   expect(await checkScans(3, ['n1', 'n2'])).toEqual([{ nodes: ['n1', 'n2'] }]);
-  await requestAutomaticScans(server.client, 1, signal);
-  expect(await checkScans(1, ['n1'])).toEqual([{ nodes: ['n1'] }]);
 });
 
 it('gives a backup only to the project that created it, unless the request accepts another', async () => {

@@ -8,7 +8,6 @@ import { runLoop } from '@quorate/kit/loop';
 import { z } from 'zod';
 import { keysForKind } from '../../../platform/store/keys';
 import { createRecords } from '../../../platform/store/records';
-import { commit } from '../../../platform/store/txn';
 import { buildVmJob } from '../vm-job';
 import type { BackupsDeps } from './deps';
 
@@ -36,14 +35,6 @@ const putState = (etcd: EtcdClient, { generation, nodes }: { generation: number;
     key: STATE_KEYS.getKey(STATE_NAME),
     value: openState(etcd).codec.encode({ v: 1, generation, nodes }),
   }) as const;
-
-/** Requests the scans for data that has returned to an earlier state without a new generation. */
-export const requestAutomaticScans = async (etcd: EtcdClient, generation: number, signal: AbortSignal) => {
-  for (let isStored = false; !isStored; ) {
-    const compares = [unchanged(await openState(etcd).get(STATE_NAME, { signal }))];
-    isStored = (await commit({ etcd }, { compares, then: [putState(etcd, { generation, nodes: [] })] }, { signal })).ok;
-  }
-};
 
 /** Enqueues a scan if a connected node needs one. Returns false if another replica has changed the state first. */
 export const enqueueDueScan = async (deps: ScanDeps, signal: AbortSignal): Promise<boolean> => {

@@ -159,7 +159,7 @@ export const VmRecordSchema = z.object({
     })
     .optional(),
   /**
-   * Set when a recovery is undone. A signed copy with a higher order is newer than this record.
+   * Set when an unconfirmed record is changed. A signed copy with a higher order is newer than this record.
    */
   validUpToFence: z
     .string()

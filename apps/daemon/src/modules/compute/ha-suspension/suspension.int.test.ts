@@ -114,7 +114,6 @@ const mayOpenDisks = async (node: string): Promise<void> => {
     gate,
     generation: 1,
     signal,
-    mayGrantClaims: async () => true,
   };
   const stored = await vms().get('web', signal);
   if (stored === null) throw new Error('the VM has no record');
@@ -321,12 +320,6 @@ it('waits for no node after a restore of data without HA VMs, or if the newer st
   await recordVm('web');
   await reviewLostState({ keepsData: true });
   expect(await openCluster(2).readStates()).toEqual(['armed', 'armed', 'armed']);
-});
-
-it('forgets what the nodes have reported when an undone recovery deletes the pins', async () => {
-  const { id, readStates } = await suspendWithVm();
-  await claims().close(LEASE_SECONDS, signal);
-  expect([await readPins(id), await readStates()]).toEqual([[], ['suspending', 'unknown', 'disarming']]);
 });
 
 it('starts no HA VM before the review of a restore has copied the permits', async () => {

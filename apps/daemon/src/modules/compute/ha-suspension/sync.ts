@@ -60,8 +60,6 @@ const isAnotherHost = async (deps: HaDeps, { input, node, signal, stored }: Sync
 /** Returns true if the node may know a suspension that this cluster's data has lost. */
 const mayKnowLostSuspension = async (deps: HaDeps, { input: { roster }, node, signal }: Sync): Promise<boolean> => {
   if (roster !== null && roster.clusterId !== deps.clusterId) return false;
-  // The undo of a recovery returns to the generation in which the node may have joined.
-  if (await deps.store.isReviewRunning(deps.clock.now(), signal)) return true;
   return deps.generation > 1 && !(await deps.listNewNodes(signal)).includes(node);
 };
 

@@ -111,7 +111,7 @@ export const startStateUpdates = (context: StateUpdatesContext, links: Links, re
     if (sender.compareReport(node, report) || !isRegistered) wake();
   });
   links.handle(networkRequests.refresh, async ({ networks }, caller) => {
-    // The review of a recovery or of its undo is written during the startup.
+    // The review of a recovery is written during the startup.
     await context.untilServing(caller.signal);
     if (!reports.get(caller.node)?.identity) await reports.fetch(caller.node);
     await update(caller.signal);

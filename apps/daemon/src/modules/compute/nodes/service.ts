@@ -7,7 +7,7 @@ import { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { createLinks } from '@quorate/agent/client/links';
 import type { NodeInfo } from '@quorate/core/compute/node';
-import { MAX_REVOKED_SERIALS, type NodeGeneration, nodeCalls, nodeRequests } from '@quorate/core/compute/node-wire';
+import { MAX_REVOKED_SERIALS, nodeCalls, nodeRequests } from '@quorate/core/compute/node-wire';
 import { AppError } from '@quorate/core/errors/app-error';
 import { canonicalAddress } from '@quorate/core/text/address';
 import { QUORATE_VERSION } from '@quorate/core/version';
@@ -18,7 +18,6 @@ import type { Wire } from '@quorate/kit/wire';
 import type { ServiceContext } from '../../../platform/context';
 import type { CaRotationService } from '../../cluster/certificates/ca-rotation-service';
 import { createNodesStore, type NodeRecord, type NodesStore } from '../definitions/node';
-import { getUndoneGeneration, hasUnsettledUndo, type UndoneRecoveryContext } from '../recovery/undone-recovery-effects';
 import {
   type AdmissionContext,
   type ClientCertificate,
@@ -33,7 +32,6 @@ import { type PresenceContext, startPresence } from './presence';
 
 type NodesContext = AdmissionContext &
   PresenceContext &
-  UndoneRecoveryContext &
   Pick<ServiceContext, 'replicaUrls' | 'resources'> & {
     readonly isReplacingCa: () => boolean;
     readonly revokedCertificates: {
@@ -71,21 +69,6 @@ const createClusterInfoSender = (context: NodesContext, deps: NodesServiceDeps) 
       context.logger.debug({ node, err: error }, 'failed to send the cluster configuration to a node');
       wire.close();
     }
-  };
-};
-
-/**
- * Reports this replica's generation. Only a replica that has a quorum and is not suspended may call a node back from a
- * later generation.
- */
-const reportGeneration = async (context: NodesContext): Promise<NodeGeneration> => {
-  const isInCharge = context.gate.isOpen() && context.observer.feed.get().quorum.hasQuorum;
-  const undoneGeneration = isInCharge ? await getUndoneGeneration(context) : null;
-  return {
-    generation: context.generation,
-    undoneGeneration,
-    hasUnsettledUndo: await hasUnsettledUndo(context),
-    quorateVersion: QUORATE_VERSION,
   };
 };
 
@@ -205,7 +188,11 @@ export const startNodesService = (context: NodesContext, deps: NodesServiceDeps)
       const all = records && [...records].sort(([a], [b]) => (a < b ? -1 : 1));
       return all?.map(([, { value }]) => getNodeInfo(value)) ?? null;
     },
-    endpoints: { generation: () => reportGeneration(context), join, link },
+    endpoints: {
+      generation: async () => ({ generation: context.generation, quorateVersion: QUORATE_VERSION }),
+      join,
+      link,
+    },
     store,
   };
 };

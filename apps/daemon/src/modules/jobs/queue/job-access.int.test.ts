@@ -220,7 +220,7 @@ describe.each(SYSTEM_QUEUES)('the system queue %s', (name) => {
       enqueue: () => api.jobs.enqueue({ kind: 'http.request', queue: name }),
       schedule: () => api.schedules.put({ name: 'intruder', timing: TIMING, job: { kind: 'mail.send', queue: name } }),
     });
-    const { queues } = apiAs({ role: 'operator', scopes: ['jobs', scope] });
+    const { queues } = apiAs({ role: 'operator', scopes: SCOPES.filter((own) => own === 'jobs' || own === scope) });
     expect(await queues.pause({ name })).toMatchObject({ isPaused: true });
     expect(await queues.resume({ name })).toMatchObject({ isPaused: false });
   });

@@ -12,11 +12,9 @@ import { confirmedRead } from '../../../../platform/store/confirmed-read';
 import { keysForKind } from '../../../../platform/store/keys';
 import { createCodec, createRecords, type RecordsEtcd, tryDecode } from '../../../../platform/store/records';
 import { commit, grantLease } from '../../../../platform/store/txn';
-import { HA_REPORTS } from '../../definitions/ha-suspension';
 
 export const CLAIMS = keysForKind('compute/claims');
 const OPEN = keysForKind('compute/claims-open');
-const CLOSED = keysForKind('compute/claims-closed').getKey('all');
 
 /** `run` identifies the QEMU process. `by` is a random value that distinguishes one write from another. */
 // @stored etcd/compute/claims
@@ -148,29 +146,6 @@ export const createClaimsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGra
         { signal },
       );
     },
-
-    /**
-     * Prevents new processes from acquiring a claim for this many seconds, and deletes all claims. They may name
-     * processes that no longer exist, and a process that is within its deadline acquires its claim again.
-     */
-    close: async (seconds: number, signal: AbortSignal): Promise<void> => {
-      const lease = await grantLease({ etcd }, seconds, { signal });
-      const value = Buffer.from(JSON.stringify({ v: 1, by: randomUUID() }));
-      const then: Op[] = [
-        { kind: 'put', key: CLOSED, value, lease },
-        // VM IDs are ASCII, so they sort before this character.
-        { kind: 'delete', key: CLAIMS.prefix, through: `${CLAIMS.prefix}\uffff` },
-        // Without their pins, disarmed nodes must report again.
-        { kind: 'delete', key: HA_REPORTS.prefix, through: `${HA_REPORTS.prefix}\uffff` },
-      ];
-      for (let isClosed = false; !isClosed; ) {
-        const equals = (await confirmedRead(etcd, () => etcd.get(CLOSED, { signal })))?.modRevision ?? 0n;
-        const compares: Compare[] = [{ kind: 'mod-revision', key: CLOSED, equals }];
-        isClosed = (await commit({ etcd }, { compares, then }, { signal })).ok;
-      }
-    },
-    isClosed: async (signal: AbortSignal): Promise<boolean> =>
-      (await confirmedRead(etcd, () => etcd.get(CLOSED, { signal }))) !== null,
 
     /** Yields each write or deletion of a claim after `list`. Throws `TIMEOUT` if the history was compacted. */
     changesAfter: async function* ({ keys, revision }: ClaimList, signal: AbortSignal) {

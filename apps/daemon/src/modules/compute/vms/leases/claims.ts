@@ -17,8 +17,6 @@ type Deps = Pick<
   'clock' | 'clusterSettings' | 'config' | 'etcd' | 'gate' | 'generation' | 'logger' | 'signal'
 > & {
   readonly store: VmsStore;
-  /** Returns false while the claims of an undone recovery may be in use without this cluster knowing it. */
-  readonly mayGrantClaims: (signal: AbortSignal) => Promise<boolean>;
   /** Returns true if the node may be running an HA VM that a restore has lost, or has assigned to another node. */
   readonly mayRunUnassigned: (id: string, requester: Requester) => Promise<boolean>;
   /** Returns true if the VM has left the node, and the node does not show that it was given the VM again. */
@@ -137,8 +135,6 @@ const trackPreviousClaims = (deps: StoreDeps) => {
    * A disarmed process has no deadline, so the period also lasts until every node that may be disarmed has reported.
    */
   const isReclaimPeriod = async (signal: AbortSignal): Promise<boolean> => {
-    // An undone recovery returns to a generation that has already waited, so it blocks claims with a separate key.
-    if (await claims.isClosed(signal)) return true;
     // The review is read first, because it stores the permits of disarmed nodes before it ends.
     if (await suspension.isReviewRunning(clock.now(), signal)) return true;
     if ((await suspension.listUnknownNodes(generation, signal)).length > 0) return true;
@@ -151,9 +147,7 @@ const trackPreviousClaims = (deps: StoreDeps) => {
     isOpen = true;
     return false;
   };
-  /** `mayGrantClaims` is called first, because it returns true once the recovered replica has blocked new claims. */
-  const havePreviousClaimsExpired = async (signal: AbortSignal): Promise<boolean> =>
-    (await deps.mayGrantClaims(signal)) && !(await isReclaimPeriod(signal));
+  const havePreviousClaimsExpired = async (signal: AbortSignal): Promise<boolean> => !(await isReclaimPeriod(signal));
   const requirePreviousClaimsExpired = async (name: string, signal: AbortSignal): Promise<void> => {
     if (await havePreviousClaimsExpired(signal)) return;
     const [unknownNode] = await suspension.listUnknownNodes(generation, signal);
@@ -245,7 +239,7 @@ const notAssignedError = (node: string): AppError =>
 
 const previousClaimsError = (name: string, ttlSeconds: number): AppError =>
   vmBusyError(
-    `the cluster was restored, recovered or unavailable, so VM ${name} may still be running on another node for up to ${ttlSeconds} s`,
+    `the cluster was restored or recovered, so VM ${name} may still be running on another node for up to ${ttlSeconds} s`,
   );
 
 const disarmedError = (name: string, node: string, reason: string): AppError =>

@@ -64,8 +64,6 @@ export type VmsServiceDeps = {
   >;
   readonly sshKeys: Pick<SshKeysService, 'getKeyLines'>;
   readonly backups: VmBackupsService['forVms'];
-  /** Returns false while the claims of an undone recovery may be in use without this cluster knowing it. */
-  readonly mayGrantClaims: (signal: AbortSignal) => Promise<boolean>;
   /** Returns the pool of replicated storage with its recent state, or null if the cluster has none. */
   readonly readReplicatedPool: (signal: AbortSignal) => Promise<ReplicatedPool | null>;
   readonly reportUnmanaged: Parameters<typeof createUnmanagedVms>[1];

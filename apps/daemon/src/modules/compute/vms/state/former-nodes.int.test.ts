@@ -246,7 +246,7 @@ describe('a record that a user has changed before the real node connects', () =>
 });
 
 describe('after a restore, the claim of a running HA VM', () => {
-  it('is not ended by a failover in a generation that was undone', async () => {
+  it('is not ended by a failover in a generation that was abandoned', async () => {
     await putRecord(former, { ...BEFORE_MOVE, provisional: { order: '1' } });
     giveCopy(former, BEFORE_MOVE, { order: 1n });
     const formerNodes = [{ node: 'n1', ...BEFORE_MOVE, isFailover: true }];

@@ -66,16 +66,16 @@ export const withConfirmedPlacement = (
 };
 
 /**
- * Removes the failovers from a copy of an undone generation. That generation found no claim in its own data, but the
+ * Removes the failovers from a copy of an abandoned generation. That generation found no claim in its own data, but the
  * node may have renewed its claim with this generation all the time.
  */
-export const withoutUndoneFailovers = <T extends Placement & { readonly generation: number }>(
+export const withoutAbandonedFailovers = <T extends Placement & { readonly generation: number }>(
   copy: T,
   { generation, generationSinceMs }: { readonly generation: number; readonly generationSinceMs: number | null },
 ): T => {
   // A cluster that is rebuilt from an old backup can also have a lower number, but it starts after the copy was placed.
-  const isUndone = copy.generation > generation && (copy.placedAtMs ?? 0) >= (generationSinceMs ?? 0);
-  return isUndone ? { ...copy, formerNodes: copy.formerNodes?.filter((entry) => !entry.isFailover) } : copy;
+  const isAbandoned = copy.generation > generation && (copy.placedAtMs ?? 0) >= (generationSinceMs ?? 0);
+  return isAbandoned ? { ...copy, formerNodes: copy.formerNodes?.filter((entry) => !entry.isFailover) } : copy;
 };
 
 /** Returns true if `evidence` shows that the VM has left the node of `placement` since, and cannot be running there. */

@@ -111,7 +111,7 @@ export const startLockDetection = (deps: VmsDeps): void => {
   };
   const everyMs = () => (hasWork ? CHECK_INTERVAL_MS : IDLE_INTERVAL_MS);
   const loop = runLoop({ name: 'vm-move-marks', everyMs, signal, logger, run });
-  // The undo of a quorum recovery makes records unconfirmed while the replica runs.
+  // An unconfirmed record that changes must be checked again.
   store.subscribe(({ after }) => {
     if (!hasWork && after !== undefined && isUnchecked(after)) loop.wake();
   });

@@ -4,7 +4,7 @@ import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
 import { withTimeout } from '@quorate/kit/abort';
 import type { VmsDeps } from './deps';
-import { hasEnded, type Placement, withoutUndoneFailovers } from './former-nodes';
+import { hasEnded, type Placement, withoutAbandonedFailovers } from './former-nodes';
 import { LOCATE_TIMEOUT_MS } from './locator';
 import { readPlacementKey } from './placement-key';
 import { requireClusterKey } from './signed-records';
@@ -55,7 +55,7 @@ export const fetchCopies = async (
     if (found === undefined) return;
     const { spec, status, fence, signed } = found;
     const content = verifyVm(requireClusterKey(deps), { id, node, signed });
-    const verified = typeof content === 'string' ? content : withoutUndoneFailovers(content, deps);
+    const verified = typeof content === 'string' ? content : withoutAbandonedFailovers(content, deps);
     const placementKey = verified === 'invalid-signature' ? await readPlacementKey(deps, signal) : undefined;
     const placement =
       typeof verified === 'string' ? placementKey && verifyPlacement(placementKey, { id, node, signed }) : verified;

@@ -12,7 +12,6 @@ import { createFenceOffsetStore } from '../../../jobs/fencing/store';
 import { getUsedAmounts } from '../../admission/vm-quota';
 import { createVmsStore, type VmRecord } from '../../definitions/vm';
 import { createClaimsStore } from '../leases/claims-store';
-import { unconfirmVmRecords } from '../restore/unconfirm-vm-records';
 import { FAKE_CLUSTER_KEY, fakeNode, runSignedVm } from '../testing/fake-nodes';
 import { createAllocations } from './allocations';
 import type { VmsDeps } from './deps';
@@ -200,18 +199,5 @@ describe('VMs that a node reports', () => {
     await storeVm(spec, 'n1', GENERATION - 1);
     await reconcileNode('n2', { n2: [spec] }, 'stopped');
     expect(await readNodeName('left-before')).toBe('n1');
-  });
-
-  it('update their record after an undone recovery during which they were migrated', async () => {
-    const spec = buildSpec('moved-meanwhile');
-    await storeVm(spec, 'n1', GENERATION);
-    // The claim names a process that the migration has replaced.
-    const claims = createClaimsStore(server.client);
-    const precondition = claims.unclaimed(spec.id);
-    await claims.take({ id: spec.id, node: 'n1', run: 'old', ttlSeconds: 60, precondition }, signal);
-    await unconfirmVmRecords(server.client, { generation: GENERATION, recoveredAtMs: 1_000, claimSeconds: 60 }, signal);
-    await reconcileNode('n2', { n1: [], n2: [spec] }, 'stopped');
-    expect(await readNodeName('moved-meanwhile')).toBe('n2');
-    expect(await createClaimsStore(server.client).isClosed(signal)).toBe(true);
   });
 });

@@ -255,7 +255,6 @@ export const startReplica = (etcd: EtcdClient, options: ReplicaOptions) => {
 /** Fakes the node, pool and network services. Every node has the shared pool. */
 const createFakeServices = ({ nodes, pools: otherPools = [], networks }: ReplicaOptions) => ({
   parsing: { open: () => ({ parse: async <I, O>(parser: Parser<I, O>, input: I) => parser.parse(input) }) },
-  mayGrantClaims: async () => true,
   reportUnmanaged: () => undefined,
   nodes: async () =>
     nodes.map(({ name, isAlive, since, memoryBytes, haProblem, labels = {}, joinedAt = '2020-01-01T00:00:00Z' }) => ({
