@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { findDefaultRouteNic } from './default-route';
 import { createAddressIndex, DEFAULT_NETWORK, type NetworkPlan, planNics } from './network';
-import { findBridgeProblem } from './nic-options';
+import { findBridgeProblem, toClonedNicRequest } from './nic-options';
 
 type Input = Parameters<typeof planNics>[0];
 type Overrides = Partial<Input> & { readonly others?: Input['neighbors'] };
@@ -45,6 +45,13 @@ describe('planNics', () => {
       { mac: '52:54:00:00:00:01', address: '10.92.0.5' },
       { mac: '52:54:00:00:00:02', address: '10.92.0.4' },
     ]);
+  });
+
+  it("does not attach a kept or cloned NIC to a bridge that has taken its network's name", () => {
+    const currentNics = plan([{ network: { ...DEFAULT_NETWORK, name: OFFICE.name } }]);
+    const cloned = currentNics.map((nic, index) => ({ ...toClonedNicRequest(nic, index), network: OFFICE }));
+    expect(() => plan(cloned)).toThrow('overlay network office no longer exists');
+    expect(() => plan([{ network: OFFICE }], { currentNics })).toThrow('overlay network office no longer exists');
   });
 
   it('keeps the MAC and IP address of a NIC that stays in its network', () => {

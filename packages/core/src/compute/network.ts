@@ -9,7 +9,7 @@ import { describeForProject, toFullName } from '../resources/names';
 import { listFloatingAddresses } from './allowed-addresses';
 import { planDefaultRoute } from './default-route';
 import type { Forward } from './forward';
-import { assignSlots, type NicOptionsRequest, planNicOptions } from './nic-options';
+import { assignSlots, type NicOptionsRequest, planNicOptions, requireNetworkType } from './nic-options';
 import { getSlot, type NetworkConfig, type VmNic, type VmSpec } from './vm';
 
 /**
@@ -64,6 +64,8 @@ export const getNatAddresses = (cidr: string): { readonly gateway: string; reado
 
 type NicRequest = NicOptionsRequest & {
   readonly network: NetworkPlan;
+  /** For a copied or restored NIC, the type that its network had. */
+  readonly networkType?: NetworkPlan['type'] | undefined;
   /** Identifies a current NIC, or sets the MAC address of a new NIC. */
   readonly mac?: string | undefined;
   /** The slot of a new NIC. The caller ensures that it is free. */
@@ -132,7 +134,7 @@ export type AddressIndex = ReturnType<typeof createAddressIndex>;
  * Assigns a slot, a MAC address and an IP address to each requested NIC, and validates its port forwards and options.
  *
  * @throws AppError `INVALID_INPUT` for an invalid address or a forward on a bridge, `IN_USE` if an address or port is
- *   taken, or `QUOTA_EXCEEDED` if a network has no free address.
+ *   taken, `QUOTA_EXCEEDED` if a network has no free address, or the error of `requireNetworkType`.
  */
 export const planNics = (input: PlanNicsInput): VmNic[] => {
   const { name, project, requests, currentNics, node, neighbors, addresses, newMac } = input;
@@ -266,11 +268,12 @@ const matchCurrentNics = ({ requests, currentNics, addresses }: PlanNicsInput) =
   };
   return requests.map((request) => {
     const existing = findCurrent(request);
-    const keptAddress = existing?.network.name === request.network.name ? existing.address : null;
+    const staying = existing?.network.name === request.network.name ? existing : undefined;
+    requireNetworkType(request.network, request.networkType ?? staying?.network.type);
     return {
       ...request,
       mac: request.mac ?? existing?.mac,
-      address: request.address ?? keptAddress,
+      address: request.address ?? staying?.address ?? null,
       slot: existing === undefined ? request.slot : getSlot(existing, currentNics.indexOf(existing)),
       options: planNicOptions(request, existing),
     };

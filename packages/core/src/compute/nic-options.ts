@@ -22,6 +22,21 @@ export const ETHERNET_MTU = 1_500;
 /** Returns the VLAN of a NIC, or undefined if the NIC is on the bridge's untagged network. */
 export const getVlan = ({ network, vlan }: Pick<VmNic, 'network' | 'vlan'>): number | undefined => network.vlan ?? vlan;
 
+/**
+ * Checks the network that Quorate has found by name for an existing, copied or restored NIC. A name can be reused, and a
+ * bridge network would connect a guest from an overlay network to the LAN.
+ *
+ * @param type - The type of the NIC's earlier network, or undefined if the user has chosen the network.
+ * @throws AppError `NOT_FOUND`.
+ */
+export const requireNetworkType = (network: NetworkConfig, type: NetworkConfig['type'] | undefined): void => {
+  if (type === undefined || type === network.type) return;
+  throw new AppError('NOT_FOUND', {
+    message: `the NIC's ${type} network ${network.name} no longer exists, and the network with that name has the type ${network.type}`,
+    hint: 'Choose the network with --network for a restore, or with --nic for a move or an adoption. Otherwise, replace the NIC.',
+  });
+};
+
 /** Returns the model of a NIC, which defaults to that of the VM's profile. */
 export const getNicModel = (vm: SomeVmSettings, { model }: Pick<VmNic, 'model'>): NonNullable<VmNic['model']> =>
   model ?? (getVmSettings(vm).profile === 'linux' ? 'virtio' : 'e1000e');
@@ -90,6 +105,7 @@ export const toClonedNicRequest = (nic: VmNic, index: number) => {
   const { network, model, vlan, rateLimitMbps, securityGroups, antiSpoofing } = nic;
   return {
     network: network.name,
+    networkType: network.type,
     forwards: [],
     slot: getSlot(nic, index),
     model,

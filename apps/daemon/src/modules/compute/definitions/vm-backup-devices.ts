@@ -25,7 +25,9 @@ export const BackupDevicesSchema = z.looseObject({
   disks: z.array(DiskOptionsSchema.loose()).max(MAX_DISKS),
   /** In the order of the manifest's `networks`. */
   nics: z.array(NicOptionsSchema.loose()).max(MAX_NICS),
-  /** The pool of each disk, in the same order. */
+  /** The type of each NIC's network. Backups of version 0.5.0 do not have it. */
+  networkTypes: z.array(VmNicSchema.shape.network.shape.type).max(MAX_NICS).optional(),
+  /** The pool of each disk, in the order of `disks`. */
   pools: z.array(ComputeNameSchema).max(MAX_DISKS).optional(),
   ha: z.boolean(),
   /** The names of the PCI and USB devices, which a restore reports and never assigns. */
@@ -44,6 +46,7 @@ export type BackupDevices = z.infer<typeof BackupDevicesSchema>;
 export const toBackupDevices = ({ disks, nics, ha, ...spec }: VmSpec): BackupDevices => ({
   disks: disks.map((disk) => DiskOptionsSchema.parse(disk)),
   nics: nics.map((nic) => NicOptionsSchema.parse(nic)),
+  networkTypes: nics.map(({ network }) => network.type),
   pools: disks.map(({ volume }) => volume.pool.name),
   ha,
   ...(spec.devices && { passthrough: spec.devices.map(({ name }) => ({ name })) }),

@@ -8,6 +8,7 @@ import { vmKind } from '@quorate/core/api/vms';
 import { isPublicImage } from '@quorate/core/catalog/public-images';
 import { requireRestoreComplete } from '@quorate/core/compute/instant-restore';
 import { ipv4ToNumber, listPortableAddresses, type NetworkPlan } from '@quorate/core/compute/network';
+import { requireNetworkType } from '@quorate/core/compute/nic-options';
 import type { MoveMark } from '@quorate/core/compute/pool-calls';
 import { toQuotaLimits, UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/compute/project';
 import { addUsage, findProjectViolations, getVmDemand, getVmUsage } from '@quorate/core/compute/project-limits';
@@ -282,7 +283,10 @@ export const requireTargetNetwork = (
   const find = (fullName: string) => networks.find(({ name }) => name === fullName);
   const reference = findMapping(input, slot) ?? getLocalName(nic.network.name);
   const found = find(resolveNetworkName(reference, input.toProject, (name) => find(name)?.type));
-  if (found !== undefined) return found;
+  if (found !== undefined) {
+    if (findMapping(input, slot) === undefined) requireNetworkType(found, nic.network.type);
+    return found;
+  }
   throw new AppError('NOT_FOUND', {
     message: `project ${input.toProject} has no network ${reference} for NIC ${slot}`,
     hint: `Create that network in the project, or choose another network for the NIC, for example with "--nic ${slot}=default".`,

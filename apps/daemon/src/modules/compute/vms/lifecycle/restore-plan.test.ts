@@ -1,5 +1,5 @@
 import { RestoreVmBackupInputSchema } from '@quorate/core/api/vm-backups';
-import { createAddressIndex, planNics } from '@quorate/core/compute/network';
+import { createAddressIndex, DEFAULT_NETWORK, planNics } from '@quorate/core/compute/network';
 import { UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/compute/project';
 import { VmSpecSchema } from '@quorate/core/compute/vm';
 import { describe, expect, it } from 'vitest';
@@ -38,7 +38,10 @@ const spec = VmSpecSchema.parse({
 const devices = toBackupDevices(spec);
 
 /** `idsOnNode` are the VMs that the only node reports. */
-const plan = (request: object, { idsOnNode = [] as string[], hasMoved = false, pools = ['nas'], vm = spec } = {}) => {
+const plan = (
+  request: object,
+  { idsOnNode = [] as string[], hasMoved = false, pools = ['nas'], vm = spec, stored = {} } = {},
+) => {
   const addresses = createAddressIndex();
   const deps = {
     allocations: { addresses },
@@ -63,10 +66,10 @@ const plan = (request: object, { idsOnNode = [] as string[], hasMoved = false, p
   const template = {
     ...createBackupRecord(1).vm,
     ...owner,
-    networks: ['lan'],
+    networks: vm.nics.map(({ network }) => network.name),
     damage: undefined,
     disks: [],
-    devices: { ...toBackupDevices(vm), pools, disks: pools.map(() => ({})) },
+    devices: { ...toBackupDevices(vm), pools, disks: pools.map(() => ({})), ...stored },
   };
   const restore = { input, template, cluster: cluster as unknown as PlacementState, limits: UNRESTRICTED_PROJECT_SPEC };
   return planRestoredVm(deps as unknown as VmsDeps, restore, new AbortController().signal);
@@ -95,6 +98,19 @@ describe('planning a restore', () => {
     const copy = await plan({}, { idsOnNode: [spec.id], hasMoved: true });
     expect(copy).toMatchObject({ nics: [{ mac: NEW_MAC }], ha: false });
     expect(copy.identity).not.toHaveProperty('id');
+  });
+
+  it.each([
+    ['lan', {}],
+    // A backup of version 0.5.0 does not have the types.
+    ['lan.shop', { networkTypes: undefined }],
+  ])('replaces the overlay network %s with a bridge of its name only on request', async (name, stored) => {
+    const network = { ...DEFAULT_NETWORK, name };
+    const vm = { ...spec, nics: [{ network, mac: MAC, address: null, forwards: [] }] };
+    await expect(plan({}, { vm, stored })).rejects.toThrow('overlay network lan no longer exists');
+    expect((await plan({ nics: [{ network: 'lan' }] }, { vm, stored })).nics).toMatchObject([
+      { network: { type: 'bridge' } },
+    ]);
   });
 
   it('drops the VLAN tag in another network, and gives an additional NIC a free slot', async () => {

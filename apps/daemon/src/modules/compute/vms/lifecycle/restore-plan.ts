@@ -70,7 +70,10 @@ const planRestoredNics = async (deps: VmsDeps, restore: Restore, keepsIdentity: 
       // Allowed addresses belong to a project. They have no effect while a copy is isolated.
       const allowedAddresses = template.project === input.project ? originals[index]?.allowedAddresses : undefined;
       // A backup that is restored into another project gets that project's networks of the same names.
-      return { network: getLocalName(network), address: address ?? undefined, forwards, allowedAddresses };
+      const name = getLocalName(network);
+      // Only the name of an overlay network can include a project.
+      const networkType = devices.networkTypes?.[index] ?? (name === network ? undefined : 'overlay');
+      return { network: name, networkType, address: address ?? undefined, forwards, allowedAddresses };
     });
   const avoided = networks.flatMap((network, index) => {
     const address = originals[index]?.address;

@@ -261,7 +261,7 @@ const planAdoptedNics = async (
     const isFree = (holders ?? []).every((holder) => holder.name === name);
     const keptAddress = address !== null && isFree && target.cidr === nic.network.cidr ? { address } : {};
     const allowedAddresses = listPortableAddresses(nic, { name, project: input.toProject, network: target, addresses });
-    const common = { network: target.name, mac, allowedAddresses, ...keptAddress };
+    const common = { network: target.name, networkType: target.type, mac, allowedAddresses, ...keptAddress };
     if (target.type === 'overlay') return { ...common, slot, model: nic.model, forwards };
     // The NIC keeps the filters that an overlay network always applies.
     const filters = nic.network.type === 'overlay' ? { securityGroups: true, antiSpoofing: true } : {};
