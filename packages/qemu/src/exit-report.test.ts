@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { FILES } from './arguments';
-import { explainExit, formatExitRecord } from './exit-report';
+import { explainExit, formatExitRecord, toExit } from './exit-report';
 
 it.each([
   { result: 'signal', hasLeaseExpired: true, aliveAtBytes: 0, reason: /killed because the HA lease/ },
@@ -17,6 +17,18 @@ it.each([
   await writeFile(join(dir, FILES.log), `${formatExitRecord('run', { result, code: 'killed', status: 'KILL' })}\n`);
   expect(await explainExit(dir, { run: 'run', ...run })).toEqual({
     detail: expect.stringMatching(reason),
-    isHostFault: run.hasLeaseExpired || result === 'oom-kill',
+    isHostFault: true,
   });
+});
+
+it.each([
+  ['an abort', toExit(null, 'SIGABRT'), false],
+  ['an error status', toExit(1, null), false],
+  ['a handled SIGTERM', toExit(0, null), true],
+  ['an exit together with the launcher', null, true],
+])('decides whether the host has caused %s', async (_, exit, isHostFault) => {
+  const dir = await mkdtemp(join(tmpdir(), 'quorate-exit-'));
+  onTestFinished(() => rm(dir, { recursive: true }));
+  if (exit !== null) await writeFile(join(dir, FILES.log), `${formatExitRecord('run', exit)}\n`);
+  expect(await explainExit(dir, { run: 'run', aliveAtBytes: 0 })).toMatchObject({ isHostFault });
 });

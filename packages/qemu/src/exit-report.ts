@@ -71,16 +71,19 @@ export const addQemuOutput = async (error: unknown, dir: string, fromByte: numbe
  */
 export const describeExit = async (dir: string, run: EndedRun): Promise<string> => (await explainExit(dir, run)).detail;
 
-/** Like `describeExit`. `isHostFault` is true if QEMU was killed for its HA lease or for a lack of memory. */
+/** Like `describeExit`. `isHostFault` is false only if the exit record shows that QEMU itself has failed. */
 export const explainExit = async (dir: string, ended: EndedRun) => {
   const exit = await waitForExit(dir, ended.run);
   const tail = await readLines(dir, 0);
   const hostFault = findHostFault(ended, { exit, tail });
   return {
     detail: hostFault ?? (await describeOwnExit(dir, ended, { exit, tail })),
-    isHostFault: hostFault !== null || ended.hasLeaseExpired === true,
+    isHostFault: hostFault !== null || ended.hasLeaseExpired === true || !isOwnFailure(exit),
   };
 };
+
+/** A guest cannot send these signals. QEMU exits with status 0 after it has handled SIGTERM, SIGINT or SIGHUP. */
+const isOwnFailure = (exit: Exit | null): boolean => exit !== null && !['KILL', 'TERM', '0'].includes(exit.status);
 
 type ExitEvidence = { readonly exit: Exit | null; readonly tail: readonly string[] };
 
