@@ -179,7 +179,9 @@ const planRaise = (view: IncidentView, key: string, condition: HealthCheck): Inc
       ? []
       : [{ kind: 'worsen', key, episode: before.episode, condition }];
   if (view.unchangedMs(key) < getGracePeriodMs(condition, status)) return [];
-  const endedMs = before?.untilMs ?? Number.NEGATIVE_INFINITY;
+  // An end in the future comes from a wrong clock, and must not delay the alert until that date.
+  const endedMs =
+    before !== undefined && before.untilMs < nowMs + REPOLL_MS ? before.untilMs : Number.NEGATIVE_INFINITY;
   // Another replica has resolved the incident, and this replica's observation may be older than that.
   if (nowMs - view.unchangedMs(key) < endedMs && nowMs - endedMs < REPOLL_MS) return [];
   const episode = (before?.episode ?? 0) + 1;
