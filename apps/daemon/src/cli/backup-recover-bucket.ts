@@ -95,7 +95,7 @@ const summarizePlan = ({ clusterId, content, steps }: RollbackPlan) => {
 
 const describePlan = (plan: ReturnType<typeof summarizePlan>, atMs: number): string =>
   `Cluster ${plan.clusterId} at ${formatTime(atMs)}: ${pluralize(plan.objects, 'object')}, ${formatBytes(plan.sizeBytes)}
-  latest cluster backup:            ${plan.latestBackup ?? 'none'}
+  latest cluster backup by date:    ${plan.latestBackup ?? 'none'}
   VM backups:                       ${plan.vmBackups}
   deleted objects to restore:       ${plan.deleted}
   overwritten objects to restore:   ${plan.overwritten}

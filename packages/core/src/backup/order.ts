@@ -5,8 +5,11 @@
 import type { Manifest } from './manifest';
 import { isFromFuture, parseSnapshotTime } from './snapshot-name';
 
-/** A backup with a higher `sequence` has newer data. Null means that only the date (Unix milliseconds) is known. */
-type Position = { readonly sequence: bigint | null; readonly atMs: number };
+/**
+ * A backup with a higher `sequence` has newer data. Null means that only the date (Unix milliseconds) is known, and
+ * possibly the upper bound `maxSequence`.
+ */
+type Position = { readonly sequence: bigint | null; readonly maxSequence?: bigint; readonly atMs: number };
 type Cluster = { readonly clusterId: string; readonly generation: number };
 
 /** Sorts backups by their sequence. A backup without one is placed before the first backup with an earlier date. */
@@ -18,7 +21,11 @@ export const sortNewestFirst = <T>(backups: readonly T[], getPosition: (backup: 
   for (const entry of byDate.filter(({ sequence }) => sequence === null)) {
     // A copy has the date of its original, and belongs next to it even if that date is wrong.
     const original = sorted.findLastIndex(({ atMs }) => atMs === entry.atMs);
-    const index = original >= 0 ? original + 1 : sorted.findIndex(({ atMs }) => atMs < entry.atMs);
+    const lastNewer = sorted.findLastIndex(
+      ({ sequence }) => sequence !== null && sequence > (entry.maxSequence ?? sequence),
+    );
+    const index =
+      original >= 0 ? original + 1 : sorted.findIndex(({ atMs }, at) => at > lastNewer && atMs < entry.atMs);
     sorted.splice(index < 0 ? sorted.length : index, 0, entry);
   }
   return sorted.map(({ backup }) => backup);

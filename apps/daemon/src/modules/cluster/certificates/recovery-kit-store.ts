@@ -1,5 +1,6 @@
 // Stores metadata about the latest recovery kit in etcd, so that the cluster can report a missing or outdated kit.
 
+import { pastOrZero } from '@quorate/core/backup/order';
 import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { createRecords, type ReadOptions, type RecordsEtcd } from '../../../platform/store/records';
@@ -29,11 +30,11 @@ export const createRecoveryKitStore = (etcd: RecordsEtcd) => {
   return {
     get: async (read: ReadOptions = {}): Promise<RecoveryKitRecord | null> =>
       (await records.get('', read))?.value ?? null,
-    /** Writes the record, unless another replica has already recorded a newer kit. */
+    /** Writes the record, unless another replica has just recorded a newer kit. A much later date is wrong. */
     put: async (record: RecoveryKitRecord, write: CommitOptions = {}): Promise<void> => {
       for (;;) {
         const existing = await records.get('', { signal: write.signal });
-        if (existing !== null && existing.value.createdAtMs > record.createdAtMs) return;
+        if (pastOrZero(existing?.value.createdAtMs ?? 0, record.createdAtMs) > record.createdAtMs) return;
         const isDone =
           existing === null
             ? await records.create('', record, write)

@@ -176,4 +176,11 @@ describe('the recovery kit record', () => {
     expect((await store.get())?.createdAtMs).toBe(nowMs + 9);
     nowMs += 10;
   });
+
+  it('replaces a record that was written while the clock was ahead', async () => {
+    const store = createRecoveryKitStore(server.client);
+    await store.put(makeRecord(nowMs + 86_400_000));
+    await store.put(makeRecord(nowMs));
+    expect((await store.get())?.createdAtMs).toBe(nowMs);
+  });
 });

@@ -142,6 +142,14 @@ describe('backups from a wrong clock', () => {
     expect(site.vms[0]?.backup?.name).toBe(newer.id);
   });
 
+  it('are newer than an earlier copy of version 0.5.0 whose original has expired', async () => {
+    const vm = await createVm('web');
+    await store(vm, 20, { fence: '10', copyOf: 'backup0000099' });
+    const newer = await store(vm, 2, { fence: '11' });
+    const site = await readVmInventory({ ...deps, nodes: async () => [] } as unknown as SiteDeps, signal);
+    expect(site.vms[0]?.backup?.name).toBe(newer.id);
+  });
+
   it('do not count as recent without a newer backup', async () => {
     const vm = await createVm('web');
     await store(vm, 50, {});

@@ -205,10 +205,14 @@ export const hasSnapshot = (record: VmBackupRecord): record is StoredVmBackup =>
 
 type OrderFields = Pick<Manifest, 'copyOf' | 'fence' | 'sequence' | 'takenAtMs'>;
 
-/** The fencing token orders the backups of 0.5.0, except for a copy, whose token is unrelated to the age of its data. */
+/** The fencing token orders the backups of 0.5.0, except for a copy, whose token is only an upper bound. */
 export const getBackupSequence = ({ sequence, copyOf, fence }: OrderFields): bigint | null =>
   sequence === undefined && copyOf !== undefined ? null : BigInt(sequence ?? fence);
 
 /** Sorts VM backups with the newest data first, whatever their dates are. */
 export const sortVmBackups = <T extends OrderFields>(backups: readonly T[]): T[] =>
-  sortNewestFirst(backups, (backup) => ({ sequence: getBackupSequence(backup), atMs: backup.takenAtMs }));
+  sortNewestFirst(backups, (backup) => ({
+    sequence: getBackupSequence(backup),
+    maxSequence: BigInt(backup.fence),
+    atMs: backup.takenAtMs,
+  }));
