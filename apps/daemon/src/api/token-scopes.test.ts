@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { findScopeWarning, SCOPES } from '@quorate/core/access/role';
 import { isAccessSetting, isSecretSetting, SETTING_KEYS } from '@quorate/core/config/cluster-settings';
-import { requireCreateJob } from '@quorate/core/jobs/job-access';
+import { canReadKind, requireChangeKind, requireCreateJob } from '@quorate/core/jobs/job-access';
 import { describe, expect, it } from 'vitest';
 import { planSettingsUpdate } from '../modules/cluster/settings/plan-update';
 import { checkAccess } from '../platform/rpc/procedures';
@@ -24,7 +24,8 @@ describe("an administrator's token that lists every scope", () => {
   });
 
   it.each([
-    /^(POST|PATCH) .v1.users/,
+    // Single sign-on creates a deleted user again, even if that user was disabled.
+    /^(POST|PATCH|DELETE) .v1.users/,
     /\/grant$/,
     /^POST .v1.(restore|recovery|site.restore|host.join)/,
     /^PUT .v1.(backups.policy|acme|alerts.channels)/,
@@ -45,6 +46,14 @@ describe("an administrator's token that lists every scope", () => {
         planSettingsUpdate({ actor: caller, clusterKey: () => null }, before, { set: {}, unset: [key] });
       expect(() => unsetAs(token)).toThrow('beyond its scopes');
       expect(unsetAs({ ...token, scopes: null }).changedKeys).toEqual([key]);
+    },
+  );
+
+  it.each(['host.replace', 'host.network', 'host.storage', 'vm.backup-change-password'])(
+    'can read a %s job, but cannot retry or cancel it',
+    (kind) => {
+      expect(canReadKind(token, kind)).toBe(true);
+      expect(() => requireChangeKind(token, kind)).toThrow('beyond its scopes');
     },
   );
 

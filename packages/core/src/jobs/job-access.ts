@@ -58,8 +58,11 @@ export const requireReadKind = (caller: JobCaller, kind: string): void =>
  *
  * @throws AppError `FORBIDDEN` if the caller lacks the required role or scope.
  */
-export const requireChangeKind = (caller: JobCaller, kind: string): void =>
-  requirePermission(caller, getKindPermission(kind), `the job kind ${kind}`);
+export const requireChangeKind = (caller: JobCaller, kind: string): void => {
+  const { role, scope } = getKindPermission(kind);
+  // The routes that start an administrator's jobs are closed to tokens with scopes, so a retry must be too.
+  requirePermission(caller, { role, scope: role === 'admin' ? 'unscoped' : scope }, `the job kind ${kind}`);
+};
 
 /** Returns the project that the server stored in a job, or null if the job belongs to the cluster. */
 export const getJobProject = (job: {

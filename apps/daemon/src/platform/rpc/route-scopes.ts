@@ -11,7 +11,6 @@ import { type ProcedureMeta, restTags } from './init';
  * gives access to a host's files, devices or configuration.
  */
 export const SCOPED_ADMIN_ROUTES: ReadonlySet<string> = new Set([
-  'DELETE /v1/users/{id}',
   'POST /v1/project-members/{project}/revoke',
   'DELETE /v1/backups/{name}',
   'POST /v1/backups/{name}/undelete',

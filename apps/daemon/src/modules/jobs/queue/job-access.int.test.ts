@@ -112,7 +112,7 @@ const expectErrors = async (code: string, calls: Record<string, () => Promise<un
 
 describe.each(KINDS)('the job kind $kind', ({ kind, role, scope, queue, command, isDestructive }) => {
   const scopes = scope === 'unscoped' ? null : (['jobs', scope] as const);
-  const allowed = () => apiAs({ role, scopes });
+  const allowed = () => apiAs({ role, scopes: role === 'admin' ? null : scopes });
   const name = kind.replaceAll('.', '-');
   const put = (api: ReturnType<typeof apiAs>, jobKind = kind) =>
     api.schedules.put({ name, timing: TIMING, job: { kind: jobKind } });
