@@ -85,6 +85,7 @@ const formatStatus = ({ certificate }: UploadedCertificate): string =>
     ? 'No certificate is uploaded. To upload one, run "quorate certificate upload".\n'
     : formatKeyValues([
         ['names', certificate.hosts.join(', ')],
+        ['used for', 'its DNS names only; IP addresses get the default certificate'],
         ['issuer', certificate.issuer],
         ['expires', formatTime(certificate.notAfter)],
         ['fingerprint', certificate.fingerprint],

@@ -35,7 +35,7 @@ export const UploadPanel = () => {
   return (
     <Panel
       title="Uploaded certificate"
-      note="For the dashboard and the API"
+      note="For DNS names only, not for IP addresses"
       actions={
         <>
           <Button size="small" icon={Upload} disabledReason={disabledReason ?? acmeReason} onClick={open('upload')}>
