@@ -22,7 +22,7 @@ export const RestoreReadinessSchema = z.object({
   versions: z.object({ quorate: z.string(), etcd: z.string() }),
   /** The reason why the replica cannot restore, such as a missing etcdutl, or null if it can. */
   problem: z.string().nullable(),
-  /** The latest quorum recovery on the host, even if it was undone. Absent if there was none. */
+  /** The latest quorum recovery on the host, even if it was aborted. Absent if there was none. */
   recovered: z
     .object({ generation: z.number().int().positive(), firstRevision: z.string().regex(/^\d{1,19}$/) })
     .optional(),

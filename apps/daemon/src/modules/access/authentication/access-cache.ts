@@ -12,7 +12,6 @@ import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { systemClock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import { type Loop, runLoop } from '@quorate/kit/loop';
-import { createMutex } from '@quorate/kit/mutex';
 import { z } from 'zod';
 import { ApiTokenRecordSchema } from '../definitions/api-token';
 import { GroupRecordSchema } from '../definitions/group';
@@ -86,8 +85,6 @@ export const createAccessCache = ({ view, dataDir, clusterId, logger }: CacheDep
     writtenVersion = version;
     return true;
   };
-  const withLock = createMutex();
-  const save = (signal: AbortSignal): Promise<boolean> => withLock(write, signal);
   const restore = (text: string): void => {
     const lines = text.split('\n').map(tryParseJson);
     // A crash can leave the last line incomplete. Treat that line as not written.
@@ -112,7 +109,6 @@ export const createAccessCache = ({ view, dataDir, clusterId, logger }: CacheDep
         () => undefined,
       );
     },
-    save,
     /** Updates the file whenever the view changes, until `signal` aborts. */
     start: (signal: AbortSignal): Loop =>
       runLoop({
@@ -122,7 +118,7 @@ export const createAccessCache = ({ view, dataDir, clusterId, logger }: CacheDep
         logger,
         wake: view.version.watch(signal),
         run: async () => {
-          if (await save(signal)) await systemClock.sleep(MIN_WRITE_INTERVAL_MS, signal).catch(() => undefined);
+          if (await write()) await systemClock.sleep(MIN_WRITE_INTERVAL_MS, signal).catch(() => undefined);
         },
       }),
   };

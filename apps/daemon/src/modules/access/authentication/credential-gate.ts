@@ -12,19 +12,16 @@ type GateDeps = {
 
 /** Creates the gate. `AccessDeps` describes `awaitsRestore` and `dataSinceMs`. */
 export const createCredentialGate = (view: Pick<AccessView, 'revision' | 'start'>, deps: GateDeps) => {
-  let watch: { readonly loop: Loop; readonly stopped: AbortController } | null = null;
+  let watch: Loop | null = null;
   const blocks = new Set<AppError>();
   let dataSinceMs = deps.dataSinceMs;
   const isAwaitingRestore = (): boolean => deps.awaitsRestore === true && view.revision() === 0n;
-  const startWatch = (lifetime: AbortSignal): void => {
-    watch?.stopped.abort();
-    const stopped = new AbortController();
-    watch = { loop: view.start(AbortSignal.any([lifetime, stopped.signal])), stopped };
-  };
   return {
-    startWatch,
+    startWatch: (signal: AbortSignal): void => {
+      watch = view.start(signal);
+    },
     /** Returns null until `startWatch` has been called. */
-    getWatchLoop: (): Loop | null => watch?.loop ?? null,
+    getWatchLoop: (): Loop | null => watch,
     isAwaitingRestore,
     isBlocked: (): boolean => blocks.size > 0 || isAwaitingRestore(),
     getBlockReason: (): AppError | null =>

@@ -1,4 +1,4 @@
-// Tests quorum recovery and its undo with real etcd and etcdutl. Each test starts from a copy of one survivor's data,
+// Tests quorum recovery with real etcd and etcdutl. Each test starts from a copy of one survivor's data,
 // and a failpoint that throws simulates a crash.
 
 import { cp, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';

@@ -22,7 +22,7 @@ describe('the highest revision and the next generation', () => {
     ]);
   });
 
-  it('skips the revisions and the generation of a recovery that another voter has undone', async () => {
+  it('skips the revisions and the generation of a recovery that another voter has aborted', async () => {
     const fetchReadiness = async () =>
       ({
         versions: { quorate: '0.5.0' },

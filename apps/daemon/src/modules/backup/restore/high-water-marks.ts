@@ -41,7 +41,7 @@ export const findHighestRevision = async (
 };
 
 /**
- * Returns the generation that a restore or an undo starts. The generation of a recovery that was undone on any voter is
+ * Returns the generation that a restore or an undo starts. The generation of a recovery that was aborted on any voter is
  * not reused.
  */
 export const nextGeneration = async (
