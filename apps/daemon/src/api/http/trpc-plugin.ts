@@ -4,14 +4,13 @@ import { getErrorDefinition } from '@quorate/core/errors/codes';
 import { PROJECT_HEADER, ProjectNameSchema } from '@quorate/core/resources/names';
 import type { Logger } from '@quorate/kit/logger';
 import { type FastifyTRPCPluginOptions, fastifyRequestHandler, fastifyTRPCPlugin } from '@trpc/server/adapters/fastify';
-import type { FastifyInstance, FastifyPluginAsync, FastifyRequest, preParsingAsyncHookHandler } from 'fastify';
+import type { FastifyInstance, FastifyPluginAsync, FastifyRequest } from 'fastify';
 import type { ApiContext } from '../../platform/rpc/init';
 import { getCallerIdentity } from '../../platform/rpc/mutation-middleware';
 import { fromTrpcError } from '../../platform/rpc/trpc-error';
 import { type AppRouter, appRouter, declaredProcedures, pulseRouter } from '../router';
 import { BODY_LIMIT_BYTES } from './app';
 import { combinedCalls } from './combined-calls';
-import { restrictLargeBodies } from './large-bodies';
 import { getErrorHeaders, logFailure } from './problem-reply';
 
 /** The maximum number of calls in one tRPC batch. */
@@ -52,17 +51,12 @@ export const registerTrpc = async (fastify: FastifyInstance, deps: TrpcDeps): Pr
         logFailure(deps.logger, fromTrpcError(error), { requestId: req.id, procedure: path ?? null }),
     },
   };
-  const bodyHooks = [restrictLargeBodies(deps.context)];
-  await fastify.register(withHooks(options, bodyHooks, combinedCalls({ ...deps, parseKey })));
+  await fastify.register(withHooks(options, combinedCalls({ ...deps, parseKey })));
 };
 
 /** Wraps the tRPC plugin with body size limits per procedure, the `cluster.watch?pulse` route and combined calls. */
 const withHooks =
-  (
-    options: FastifyTRPCPluginOptions<AppRouter>,
-    bodyHooks: preParsingAsyncHookHandler[],
-    combined: FastifyPluginAsync,
-  ): FastifyPluginAsync =>
+  (options: FastifyTRPCPluginOptions<AppRouter>, combined: FastifyPluginAsync): FastifyPluginAsync =>
   async (scope) => {
     scope.addHook('onRoute', (route) => {
       route.bodyLimit = LARGEST_BODY_BYTES;
@@ -71,7 +65,6 @@ const withHooks =
     scope.addHook('onRequest', async (request) =>
       checkBodySize(request, Number(request.headers['content-length'] ?? 0)),
     );
-    for (const hook of bodyHooks) scope.addHook('preParsing', hook);
     scope.addHook('preValidation', async (request) =>
       checkBodySize(request, typeof request.body === 'string' ? Buffer.byteLength(request.body) : 0),
     );

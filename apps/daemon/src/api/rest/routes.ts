@@ -7,7 +7,6 @@ import { lazy } from '@quorate/kit/lazy';
 import type { FastifyInstance, FastifyPluginAsync, FastifyRequest } from 'fastify';
 import type { ApiContext } from '../../platform/rpc/init';
 import { callProcedure } from '../call-procedure';
-import { restrictLargeBodies } from '../http/large-bodies';
 import { registerAuditExport } from './audit-export';
 import { createDecoders, type Decoders, decodeParams, mergeInputs } from './decode';
 import { sendEvents } from './event-stream';
@@ -36,12 +35,7 @@ const addRoute = (fastify: FastifyInstance, operation: RestOperation, deps: Rest
   fastify.route({
     method: rest.method === 'GET' && type !== 'subscription' ? ['GET', 'HEAD'] : rest.method,
     ...(rest.endsWithPath ? { url: url.replace(/:\w+$/, '*'), config: { declaredAs: url } } : { url }),
-    ...(rest.bodyLimitBytes === undefined
-      ? {}
-      : {
-          bodyLimit: rest.bodyLimitBytes,
-          preParsing: [restrictLargeBodies(deps.context)],
-        }),
+    ...(rest.bodyLimitBytes === undefined ? {} : { bodyLimit: rest.bodyLimitBytes }),
     handler: async (request, reply) => {
       const ctx = await deps.context(request);
       const getRawInput = lazy(async () =>
