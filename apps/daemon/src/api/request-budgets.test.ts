@@ -94,3 +94,14 @@ it('holds a slot until a console is closed', async () => {
   socket.close();
   await expect.poll(requestTicket, { timeout: 30_000 }).toBe(200);
 });
+
+it("does not let a member slow down a migration, which holds one of a node's few slots", async () => {
+  const url = await serve({});
+  const isForbidden = async (caller: object, input: object) => {
+    const init = { method: 'POST', headers: { ...caller, 'content-type': 'application/json' } };
+    return (await fetch(`${url}/v1/vms/web/migrate`, { ...init, body: JSON.stringify(input) })).status === 403;
+  };
+  const slow = { bytesPerSecond: 2 ** 20 };
+  expect(await isForbidden(headers, slow)).toBe(true);
+  expect([await isForbidden(headers, {}), await isForbidden(asAdmin, slow)]).toEqual([false, false]);
+});

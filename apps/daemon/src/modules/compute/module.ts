@@ -194,6 +194,7 @@ export const startComputeModule = (context: ComputeContext, deps: ComputeDeps) =
       publishProblems: health.publish,
       listPools: pools.known,
       isVmBusy: vms.drains.isBusy,
+      findMigrationSource: vms.drains.findMigrationSource,
     },
     guestShutdown: vms.guestShutdown,
     listHostedVms: (host: string, signal: AbortSignal) =>

@@ -40,6 +40,7 @@ import {
 } from '@quorate/core/api/vms';
 import { PlannedMigrationSchema } from '@quorate/core/compute/downtime';
 import { NodeFailureSchema } from '@quorate/core/compute/placement-reports';
+import { AppError } from '@quorate/core/errors/app-error';
 import { type ProcedureMeta, type RestMeta, t } from '../../../platform/rpc/init';
 import { operatorProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
 import { NEW_NAME } from '../../../platform/rpc/project-access';
@@ -206,7 +207,14 @@ export const vmsRouter = t.router({
     'Migrate a VM to another node or storage pool, without downtime unless the request allows it',
   )
     .input(MigrateVmInputSchema.strict())
-    .mutation(({ ctx, input, signal }) => ctx.services.vms.migrate(input, toMutationContext(ctx, signal))),
+    .mutation(({ ctx, input, signal }) => {
+      if (input.bytesPerSecond !== undefined && ctx.actor.budgetOwner !== undefined)
+        throw new AppError('FORBIDDEN', {
+          message: 'a bandwidth limit requires the operator role, because other projects wait for a slow migration',
+          hint: 'Migrate the VM without a bandwidth limit. The limits of the nodes still apply.',
+        });
+      return ctx.services.vms.migrate(input, toMutationContext(ctx, signal));
+    }),
   update: changeProcedure(
     'PATCH',
     VM_PATH,

@@ -29,11 +29,10 @@ const listVms = async ({ resources }: OperationsDeps, signal: AbortSignal): Prom
   (await createVmsStore(resources).read(signal)).all();
 
 /** After a VM's record names its new node, the migration still needs the source, which the record no longer names. */
-const isMigrationFinishing = async (deps: OperationsDeps, signal: AbortSignal): Promise<boolean> => {
-  const moved = (await listVms(deps, signal)).filter(
-    ({ value: { task, node } }) => task?.kind === 'vm.migrate' && !task.isDone && (task.targetNode ?? node) === node,
-  );
-  return (await Promise.all(moved.map(({ value }) => deps.compute.forHosts.isVmBusy(value, signal)))).includes(true);
+const isMigrationFinishing = async (deps: OperationsDeps, source: string, signal: AbortSignal): Promise<boolean> => {
+  const moved = (await listVms(deps, signal)).filter((vm) => isMigratingTo(vm, vm.value.node));
+  const { findMigrationSource } = deps.compute.forHosts;
+  return (await Promise.all(moved.map(({ value }) => findMigrationSource(value, signal)))).includes(source);
 };
 
 /** Each VM is recorded before it is moved or stopped, so that it returns even if the leader fails in between. */
@@ -60,10 +59,11 @@ export const drain: Step = async (deps, { record, visit, host, signal }) => {
 
   const isMarked = host.node.state === 'maintenance';
   if (isMarked && planned.length === 0)
-    return host.isOnline && (await isMigrationFinishing(deps, signal))
+    return host.isOnline && (await isMigrationFinishing(deps, host.name, signal))
       ? { kind: 'wait', detail: 'waiting for a migration to finish' }
       : { kind: 'continue', step: 'prepare' };
-  if (isMarked && idle.length < planned.length) return { kind: 'wait', detail };
+  const busy = planned.find(({ isBusy }) => isBusy);
+  if (isMarked && busy) return { kind: 'wait', detail: `${detail} (${busy.name} is busy)` };
   if (planned.length > 0 && !deps.compute.forHosts.links.connectedNodes().includes(host.name))
     return deps.clock.now() - visit.stepAtMs < RECONNECT_MS
       ? { kind: 'wait', detail: 'waiting for the node to connect' }
@@ -124,6 +124,9 @@ type ReturnResult =
   | { readonly kind: 'pending'; readonly attempts: number }
   | { readonly kind: 'left' | 'failed'; readonly reason: string };
 
+const isMigratingTo = ({ value: { task, node } }: VmResource, target: string): boolean =>
+  task?.kind === 'vm.migrate' && !task.isDone && (task.targetNode ?? node) === target;
+
 const returnVm = async (
   { clock, compute }: OperationsDeps,
   {
@@ -145,7 +148,9 @@ const returnVm = async (
   // A canceled operation must end even if a VM stays busy, for example on a node that has failed.
   const keepWaiting = (reason: string): ReturnResult =>
     record.isCanceled && !wasStopped ? giveUp(reason) : { kind: 'pending', attempts };
-  if (await compute.forHosts.isVmBusy(vm.value, signal)) return keepWaiting('it is busy with another operation');
+  // The VM's project could keep it busy until the step's deadline.
+  const onBusy = wasStopped || isMigratingTo(vm, host.name) ? keepWaiting : giveUp;
+  if (await compute.forHosts.isVmBusy(vm.value, signal)) return onBusy('it is busy with another operation');
   try {
     if (wasStopped) {
       const { state } = (await vms.get(vm.name, signal)).status;

@@ -75,6 +75,11 @@ export const createDrainOperations = (deps: VmsDeps) => {
     /** Returns true if a job is working on the VM, or if its node has not tried its latest change yet. */
     isBusy: async (record: VmRecord, signal: AbortSignal): Promise<boolean> =>
       getOpenChange(record)?.state === 'pending' || isJobActive(await getPendingJob(deps, record, signal)),
+    /** Returns the node from which an active job migrates the VM, or null. */
+    findMigrationSource: async (record: VmRecord, signal: AbortSignal): Promise<string | null> => {
+      const job = await getPendingJob(deps, record, signal);
+      return isJobActive(job) && job.kind === 'vm.migrate' ? String(job.payload.from) : null;
+    },
     /** Lists the VMs that run on a node or may be running there, including those that are migrating to the node. */
     listHostedVms: async (node: string, signal: AbortSignal): Promise<HostedVm[]> => {
       const [vms] = await Promise.all([listVms(deps, node, signal), deps.nodeRecords.read(signal)]);
