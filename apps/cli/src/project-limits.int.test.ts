@@ -157,7 +157,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('a project',
     const metrics = await (await fetch(`http://${ADDRESS}:8080/metrics`, { headers })).text();
     expect.soft(metrics).toContain(`quorate_project_quota_used{project="shop",resource="disk_bytes"} ${2 * MIB}`);
     expect.soft(metrics).toContain(`quorate_project_quota_limit{project="shop",resource="disk_bytes"} ${3 * MIB}`);
-    expect.soft(metrics).toContain('quorate_project_budget_limit{project="shop",budget="images"} 25');
+    expect.soft(metrics).toContain('quorate_project_budget_limit{project="shop",budget="resourcesPerKind"} 25');
 
     await run('project set shop --disk 16M');
     await run(`vm backup restore ${backupId} --in-place --yes --copy-first`);

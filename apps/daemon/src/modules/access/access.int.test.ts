@@ -372,6 +372,7 @@ describe('API tokens', () => {
       projectRoles: {},
       scopes: ['join-tokens'],
       id: token.id,
+      cpuOwner: token.id,
       sessionId: null,
       mustChangePassword: false,
     });
