@@ -32,6 +32,7 @@ describe('number and time formatting', () => {
   it('formats relative times and pluralizes counts', () => {
     expect(formatTimeAgo(null, NOW)).toBe('never');
     expect(formatTimeAgo('2026-01-02T03:04:04.500Z', NOW)).toBe('now');
+    expect(formatTimeAgo('2026-01-22T03:04:05.000Z', NOW)).toBe('in 20 d');
     expect(formatTimeAgo('2026-01-02T03:03:05.000Z', NOW)).toBe('1 min ago');
     expect(formatTimeUntil('2026-01-02T04:04:05.000Z', NOW)).toBe('in 1 h');
     expect(formatTimeUntil('2026-01-02T03:04:00.000Z', NOW)).toBe('5 s ago');

@@ -30,10 +30,14 @@ const TIME_UNITS = [
   { name: 'min', size: 60, restName: 's', restSize: 1 },
 ] as const;
 
+/** A past event that seems further in the future than this shows that a clock is wrong, which must stay visible. */
+const MAX_CLOCK_SKEW_SECONDS = 300;
+
 /** Formats how long ago an ISO 8601 time was, such as "1 min ago". Returns "never" for null. */
 export const formatTimeAgo = (iso: string | null, nowMs: number): string => {
   if (iso === null) return 'never';
   const elapsed = (nowMs - Date.parse(iso)) / 1000;
+  if (elapsed < -MAX_CLOCK_SKEW_SECONDS) return formatTimeUntil(iso, nowMs);
   return elapsed < 2 ? 'now' : `${formatSeconds(elapsed)} ago`;
 };
 

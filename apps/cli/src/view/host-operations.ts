@@ -17,7 +17,7 @@ const formatPlannedHost = (host: PlannedHost, { kind }: HostOperationPlan, displ
   const { name, skipReason, blockers, warnings, losesQuorum, vms, updates } = host;
   if (skipReason !== null) return toLines([`${name} is skipped: ${skipReason}`]);
   const lines = [
-    `${name}: ${blockers.length === 0 ? 'the safety check passed' : 'not safe'}`,
+    `${name}: ${blockers.length === 0 ? 'the safety check passed' : 'blocked'}`,
     ...blockers.map((blocker) => `  ${blocker}`),
     ...warnings.map((warning) => `  Warning: ${warning}`),
     ...(kind === 'update' && updates ? [`  Updates at the last check: ${describeUpdates(updates, null)}`] : []),

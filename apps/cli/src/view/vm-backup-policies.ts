@@ -76,7 +76,7 @@ export const formatCoverage = ({ vms, counts, nextCursor }: BackupCoverage, term
         cell: ({ lastBackupAt, gap }) => {
           if (lastBackupAt === null) return 'none';
           const age = formatTimeAgo(lastBackupAt, terminal.now());
-          return gap === 'same-location' ? `${age} (${BACKUP_GAPS[gap]})` : age;
+          return gap === null ? age : `${age} (${BACKUP_GAPS[gap]})`;
         },
       },
       {
