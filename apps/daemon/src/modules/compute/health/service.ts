@@ -74,7 +74,7 @@ export const startComputeHealth = (context: HealthContext, deps: HealthDeps) => 
   const evaluateVms = coalesce(
     (): void => {
       const records = vms.cache.all().map(({ value }) => value);
-      if (hasNodes) publish(findVmProblems(records, vms.cache.status));
+      if (hasNodes) publish(findVmProblems(records, vms.cache.status, clock.now()));
       // The first node may have joined since the last tick.
       else loop.wake();
     },

@@ -5,14 +5,14 @@ import type { VmRecord } from '../definitions/vm';
 import { findOverdueBackups, findVmProblems } from './vm-problems';
 
 describe('findVmProblems', () => {
-  type Case = Partial<Pick<VmRecord, 'change' | 'desired' | 'isStranded' | 'node'>> & {
+  type Case = Partial<Pick<VmRecord, 'change' | 'desired' | 'isStranded' | 'node' | 'restartsMs'>> & {
     ha?: boolean;
     falseCondition?: string;
   };
   const findCodes = (state: ProcessState, { ha = false, falseCondition: type, ...fields }: Case): string[] => {
     const record = { spec: { name: 'web', ha }, node: 'n1', desired: 'running', ...fields } as VmRecord;
     const conditions = type ? withCondition([], { type, status: 'false', reason: 'Test', message: 'why' }, 0) : [];
-    const problems = findVmProblems([record], () => ({ report: { node: 'n1', state }, conditions }));
+    const problems = findVmProblems([record], () => ({ report: { node: 'n1', state }, conditions }), 3_600_000);
     return Object.entries(problems).flatMap(([code, vms]) => (vms.length > 0 ? [code] : []));
   };
 
@@ -25,6 +25,13 @@ describe('findVmProblems', () => {
     ['a VM in a full pool', 'out-of-space', {}, ['VM_FAILED']],
     ['a crash on the previous node', 'crashed', { node: 'n2' }, []],
     ['a crashed HA VM that is being restarted', 'crashed', { ha: true }, []],
+    [
+      'an HA VM that keeps being killed',
+      'crashed',
+      { ha: true, restartsMs: [3_400_000, 3_450_000, 3_500_000] },
+      ['VM_HA_RESTART_FAILED'],
+    ],
+    ['an HA VM whose restarts are long ago', 'crashed', { ha: true, restartsMs: [1, 2, 3] }, []],
     ['a stranded HA VM', 'running', { ha: true, falseCondition: 'Scheduled' }, ['VM_HA_RESTART_FAILED']],
     ['an HA VM that is no longer stranded', 'running', { ha: true, isStranded: true }, []],
     [
@@ -43,7 +50,7 @@ describe('findVmProblems', () => {
   it('reports an instant restore only while its copy is waiting or has failed', () => {
     const record = { spec: { name: 'web', restore: { id: 'current' } }, node: 'n1', desired: 'running' } as VmRecord;
     const findStalled = (restore: RestoreReport | undefined, node = 'n1') =>
-      findVmProblems([record], () => ({ report: { node, state: 'running', restore }, conditions: [] }));
+      findVmProblems([record], () => ({ report: { node, state: 'running', restore }, conditions: [] }), 0);
     const waiting = { id: 'current', state: 'waiting', percent: 40, detail: 'the pool is full' } as const;
     const stalled = { VM_RESTORE_STALLED: [{ vm: 'web', reason: 'the pool is full' }] };
     const cleared = { VM_RESTORE_STALLED: [] };

@@ -1,6 +1,7 @@
 /** Finds the VMs that fail a health check, from their stored records and statuses. The functions are pure. */
 import { VM_BACKUP_KIND } from '@quorate/core/api/vm-backups';
 import { pastOrZero } from '@quorate/core/backup/order';
+import { listRecentRestarts } from '@quorate/core/compute/claims';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { VM_BACKUP_GRACE_MS } from '@quorate/core/health/compute-checks';
 import { type ComputeFacts, FAILED_VM_STATES } from '@quorate/core/health/compute-messages';
@@ -20,14 +21,25 @@ type VmProblems = Pick<
 >;
 type VmStatus = Pick<ResourceStatus<Pick<VmReport, 'node' | 'state' | 'restore'>>, 'report' | 'conditions'>;
 
+/** HA retries failures of the host without a limit. After this many restarts, the delays are long enough to report. */
+const RESTARTS_BEFORE_ALERT = 3;
 const CHANGE_ACTIONS = { running: 'start', stopped: 'stop', unchanged: 'update' } as const;
 
 const isFailedState = (state: string): state is keyof typeof FAILED_VM_STATES => Object.hasOwn(FAILED_VM_STATES, state);
 const findFalseCondition = ({ conditions }: VmStatus, type: string) =>
   conditions.find((condition) => condition.type === type && condition.status === 'false');
 
+const describeRestartLoop = ({ restartsMs }: VmRecord, nowMs: number): string | null =>
+  listRecentRestarts(restartsMs, nowMs).length < RESTARTS_BEFORE_ALERT
+    ? null
+    : 'the VM keeps stopping, so its next restart is delayed';
+
 /** Returns the VMs that have failed, cannot be restarted or could not be backed up, in the order of `vms`. */
-export const findVmProblems = (vms: readonly VmRecord[], getStatus: (name: string) => VmStatus): VmProblems => {
+export const findVmProblems = (
+  vms: readonly VmRecord[],
+  getStatus: (name: string) => VmStatus,
+  nowMs: number,
+): VmProblems => {
   const failed: VmProblems['VM_FAILED'][number][] = [];
   const notRestarted: VmProblems['VM_HA_RESTART_FAILED'][number][] = [];
   const notBackedUp: VmProblems['VM_BACKUP_FAILED'][number][] = [];
@@ -38,18 +50,20 @@ export const findVmProblems = (vms: readonly VmRecord[], getStatus: (name: strin
     const status = getStatus(spec.name);
     const unreportedState = isMissing(status) ? 'missing' : 'unknown';
     // After a migration or a failover, the last report can still be from the previous node.
-    const state = status.report?.node === node ? status.report.state : unreportedState;
+    const report = status.report?.node === node ? status.report : undefined;
+    const state = report?.state ?? unreportedState;
     const isRestarting = spec.ha && desired === 'running' && state === 'crashed';
     // The record's `isStranded` is not used, because it stays set if the VM's node acquires the lease again.
     const unscheduled = spec.ha ? findFalseCondition(status, 'Scheduled') : undefined;
-    if (unscheduled !== undefined) notRestarted.push({ vm: spec.name, reason: unscheduled.message });
+    const reason = unscheduled?.message ?? (isRestarting && describeRestartLoop(vm, nowMs));
+    if (reason) notRestarted.push({ vm: spec.name, reason });
     else if (isFailedState(state) && !isRestarting) failed.push({ vm: spec.name, node, state });
     const change = getOpenChange(vm);
     if (change?.state === 'retrying') {
       const action = CHANGE_ACTIONS[change.power?.state ?? 'unchanged'];
       failingChanges.push({ vm: spec.name, action, reason: change.error?.message ?? '' });
     }
-    const restore = status.report?.node === node ? status.report.restore : undefined;
+    const restore = report?.restore;
     if (restore?.detail && restore.id === spec.restore?.id)
       stalledRestores.push({ vm: spec.name, reason: restore.detail });
     const backupFailure = findFalseCondition(status, BACKED_UP_CONDITION);
