@@ -1,13 +1,15 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { QUORATE_VERSION } from '../version';
-import { checkIdentityVersion, checkVersion, OLDEST_SUPPORTED_SERIES } from './oldest-supported';
+import { checkIdentityVersion, checkVersion } from './oldest-supported';
 
 const source = { subject: 'the peer runs' };
 
-it('declares the oldest supported series in the Debian package, where earlier releases read it', () => {
+it('tells 0.5.0, which reads the Debian package, to reject a rolling upgrade', () => {
   const control = readFileSync(new URL('../../../../deploy/debian/quorate.control', import.meta.url), 'utf8');
-  expect(control).toContain(`\nQuorate-Upgrades-From: ${OLDEST_SUPPORTED_SERIES}\n`);
+  const series = /^Quorate-Upgrades-From: (.+)$/m.exec(control)?.[1];
+  expect(series).toBe('0.6');
+  expect(checkVersion(series, source)).toBeNull();
 });
 
 it.each([QUORATE_VERSION, '0.5.0', '0.5.12', '0.10.0', '1.0.0'])('accepts version %s', (version) => {

@@ -3,8 +3,8 @@ import { z } from 'zod';
 import { AppError } from '../errors/app-error';
 import { compareNatural } from '../text/natural-order';
 
-/** The oldest release series whose data this release reads, and next to which this release can run. */
-export const OLDEST_SUPPORTED_SERIES = '0.5';
+/** The oldest release series whose data this release reads. */
+const OLDEST_SUPPORTED_SERIES = '0.5';
 
 /** The request header in which replicas and nodes send their Quorate version to a replica listener. */
 export const VERSION_HEADER = 'quorate-version';
