@@ -154,7 +154,7 @@ describe('toSafetyVerdict', () => {
     const describeWith = (outage: TestVm['outage']) =>
       toSafetyVerdict(toStatus(members), assess([vm('web', { node: 'c', outage })], {}, members)).details;
     expect(describeWith('host-down')).toContain('1 HA VM of c is being restarted elsewhere.');
-    expect(describeWith('host-down')).toContain('1 of 1 running VM would stay down after another host failure.');
+    expect(describeWith('host-down')).toContain('1 of 1 VM would stay down after another host failure.');
     // Only the replica is down, so the VM keeps running.
     expect(describeWith(null).join(' ')).not.toContain('being restarted');
     const { details } = toSafetyVerdict(toStatus(), assess([vm('web', { ha: false })]));

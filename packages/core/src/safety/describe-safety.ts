@@ -101,9 +101,10 @@ const describeGaps = ({ vms, outages, hosts, backupGaps }: SafetyReport): string
     sentences.push(`${subject} ${restartCount === 1 ? 'is' : 'are'} being restarted elsewhere.`);
   }
   const failure = silentNodes.size > 0 || hosts.some(({ isDown }) => isDown) ? 'another' : 'a';
+  const noun = withOutage > 0 ? 'VM' : 'running VM';
   if (withoutFailover > 0)
     sentences.push(
-      `${withoutFailover} of ${count(running, 'running VM', 'running VMs')} would stay down after ${failure} host failure.`,
+      `${withoutFailover} of ${count(running, noun, `${noun}s`)} would stay down after ${failure} host failure.`,
     );
   if (withoutBackup > 0)
     sentences.push(
