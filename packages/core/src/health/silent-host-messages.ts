@@ -20,7 +20,7 @@ export const describeHostDown = (host: SilentHostFacts): Omit<HealthCheck, 'code
   return {
     severity: 'critical',
     title: `Host ${name} is down.${vms.length === 0 ? '' : ` ${downVms}`}`,
-    impact: describeImpact(host, 'stay down until the host returns, unless only quorated or its network has failed'),
+    impact: describeImpact(host, 'do not fail over, but keep running if only quorated or the network has failed'),
     evidence: describeEvidence(host),
     remedy: `Check the power and the network of ${name}, and that quorated is running. If the host cannot be repaired, replace it.`,
     subject: name,
