@@ -140,10 +140,10 @@ describe('the lab', () => {
   it('accepts the format of every example in the API reference', { timeout: 180_000 }, async () => {
     const responses = await sendApiExamples(getCluster());
     // The examples use fake IDs and secrets, so many are rejected. Only four get the status 400: one requires a
-    // browser, one requires TLS, one has a truncated archive, and one requires hosts with systemd.
+    // browser, two require TLS, and one requires hosts with systemd.
     const malformed = responses.filter(({ status }) => [0, 400, 405, 415, 500].includes(status));
     expect(malformed).toMatchObject(
-      ['only in a browser', 'listeners.public.tls is off', 'not a valid Quorate package', 'its own systemd unit'].map(
+      ['only in a browser', 'listeners.public.tls is off', 'cannot serve a certificate', 'its own systemd unit'].map(
         (message) => ({
           body: expect.stringContaining(message),
         }),
