@@ -1,4 +1,4 @@
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
@@ -23,6 +23,30 @@ it('detects that the binary on disk was replaced, and reports its version', asyn
   // Restore the original content, as after a package rollback.
   await writeFile(file, 'as it runs');
   expect(await program.readNewVersion(signal)).toBe(null);
+});
+
+it('finishes reading the version after its caller has given up, and runs the new build only once', async () => {
+  const file = join(directory, 'program.js');
+  const executable = join(directory, 'quorated.cjs');
+  const runs = join(directory, 'runs');
+  await writeFile(file, 'as it runs');
+  await writeFile(executable, `require('fs').appendFileSync(${JSON.stringify(runs)}, 'run'); console.log('0.2.0')`);
+  const program = await inspectRunningRelease({ file, executable, env: {} });
+  await writeFile(file, 'new build');
+  await expect(program.readNewVersion(AbortSignal.abort())).rejects.toThrow();
+  await expect.poll(() => readFile(runs, 'utf8')).toBe('run');
+  expect(await program.readNewVersion(signal)).toBe('0.2.0');
+  expect(await readFile(runs, 'utf8')).toBe('run');
+});
+
+it('reads the version again after the new build has failed to run', async () => {
+  const file = join(directory, 'program.js');
+  const executable = join(directory, 'quorated.mjs');
+  const program = await inspectRunningRelease({ file, executable, env: {} });
+  await writeFile(file, 'new build');
+  await expect(program.readNewVersion(signal)).rejects.toMatchObject({ code: 'NOT_SAFE' });
+  await writeFile(executable, 'console.log("0.2.0")');
+  expect(await program.readNewVersion(signal)).toBe('0.2.0');
 });
 
 it('is restarted by systemd only if systemd started this process directly', async () => {

@@ -4,6 +4,7 @@
  */
 import type { Programs } from '@quorate/core/cluster/programs';
 import { AppError } from '@quorate/core/errors/app-error';
+import { raceAbort } from '@quorate/kit/abort';
 import { exec } from '@quorate/kit/exec';
 import { readFileStamp } from '@quorate/kit/file-stamp';
 import { hashFile } from '@quorate/kit/hash-file';
@@ -23,6 +24,9 @@ export type RunningRelease = {
   readonly readNewVersion: (signal: AbortSignal) => Promise<string | null>;
 };
 
+/** A check of the file on disk. It outlasts its caller, because a busy host needs longer for it than a request waits. */
+type Check = { readonly stamp: string | null; readonly version: Promise<string | null> };
+
 const VERSION_TIMEOUT_MS = 20_000;
 
 /**
@@ -37,17 +41,24 @@ export const inspectRunningRelease = async (options: {
 }): Promise<RunningRelease> => {
   const { file, executable } = options;
   const runningDigest = await hashFile(file).catch(() => null);
-  let lastCheck = { stamp: await readFileStamp(file), version: null as string | null };
+  let check: Check | null = { stamp: await readFileStamp(file), version: Promise.resolve(null) };
+  const startCheck = (stamp: string | null): Check => {
+    const version = hashFile(file)
+      .catch(() => null)
+      .then((digest) => (digest === runningDigest ? null : readVersion(executable)));
+    version.catch(() => {
+      if (check?.version === version) check = null;
+    });
+    return { stamp, version };
+  };
   return {
     restarts: chooseRestartMethod(options.env),
     executable,
     readNewVersion: async (signal) => {
       const stamp = await readFileStamp(file);
-      if (stamp === lastCheck.stamp) return lastCheck.version;
       // If the file is still being replaced, its stamp changes again and the next call reads it again.
-      const isNew = (await hashFile(file).catch(() => null)) !== runningDigest;
-      lastCheck = { stamp, version: isNew ? await readVersion(executable, signal) : null };
-      return lastCheck.version;
+      if (check?.stamp !== stamp) check = startCheck(stamp);
+      return raceAbort(check.version, signal);
     },
   };
 };
@@ -70,13 +81,11 @@ const chooseRestartMethod = (env: Environment): RunningRelease['restarts'] => {
 /** systemd sets SYSTEMD_EXEC_PID to the PID of the process that it started, so child processes do not match. */
 const isSystemdService = (env: Environment): boolean => env.SYSTEMD_EXEC_PID === String(process.pid);
 
-const readVersion = async (executable: string, signal: AbortSignal): Promise<string> => {
+const readVersion = async (executable: string): Promise<string> => {
   const result = await exec(process.execPath, [executable, '--version'], {
     env: {},
-    signal,
     timeoutMs: VERSION_TIMEOUT_MS,
   }).catch(() => null);
-  signal.throwIfAborted();
   const version = /^\d+\.\d+\.\d+\S*$/m.exec(result?.stdout ?? '')?.[0];
   if (version !== undefined) return version;
   throw new AppError('NOT_SAFE', { message: `the installed ${executable} does not run` });
