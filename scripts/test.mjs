@@ -137,13 +137,12 @@ async function runStages(stages, context) {
   const hasChecks = options.only === 'checks' || (isWholeSuite && options.suite !== 'release');
   const results = [];
   const collect = async (step) => results.push(...(await runStep(step)));
-  const checking = hasChecks && collect({ name: 'checks', run: () => runChecks(context) });
+  if (hasChecks) await collect({ name: 'checks', run: () => runChecks(context) });
   for (const group of groupStages(stages)) {
     if (isInterrupted || (!isStrict && results.some(hasFailed)))
       notes.push(`Not run: ${group.map(({ name }) => name).join(', ')}`);
     else await Promise.all(group.map(toStep).map(collect));
   }
-  await checking;
   return isInterrupted ? [...results, toFailure('run', 'a signal interrupted the run')] : results;
 }
 

@@ -60,7 +60,7 @@ export async function runStage(stage, { env, resultsFile, tree, logName = stage.
 }
 
 /**
- * Runs the static checks in the CPU time that the tests leave idle, and prints their output if one fails.
+ * Runs the static checks, and prints their output if one fails.
  *
  * @returns {Promise<import('./results.mjs').FileResult[]>} One result for all checks.
  */
@@ -68,7 +68,7 @@ export async function runChecks({ env }) {
   const logFile = join(testDir, 'checks.log');
   const output = openSync(logFile, 'w');
   // More tasks than CPUs would only compete with each other.
-  const [program, ...args] = [...withLowestPriority, ...turboCommand([...checks, '--concurrency=100%'])];
+  const [program, ...args] = turboCommand([...checks, '--concurrency=100%']);
   const status = await runInTerminal(program, args, { env, output });
   closeSync(output);
   if (status === 0) return [{ file: 'checks', passed: 1, failed: [], skipped: [] }];

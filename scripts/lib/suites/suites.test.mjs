@@ -98,7 +98,7 @@ describe('a resumed run', () => {
     });
   });
 
-  // This parses every source file, which takes long while the static checks use the CPUs.
+  // This parses every source file, which takes long on a busy host.
   it('repeats a file that passed on unknown code', { tags: ['extended'], timeout: 180_000 }, async () => {
     const stages = [{ name: 'int', files: [ciDrills[0]] }];
     const results = [toResult(ciDrills[0])];
