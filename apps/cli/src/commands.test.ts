@@ -662,3 +662,12 @@ describe('quorate', () => {
     expect(JSON.parse((await quorate([...args, '--json'])).err)).toMatchObject({ code: 'INVALID_INPUT' });
   });
 });
+
+it('reports that an uploaded image is not verified yet after --no-wait', async () => {
+  await serve();
+  const file = path.join(directory, 'corrupt.qcow2');
+  await writeFile(file, 'disk');
+  const { status, out, err } = await quorate(['image', 'create', 'mine', '--file', file, '--no-wait']);
+  expect(status, err).toBe(0);
+  expect(err).toContain(`verification is still pending. For the result, run "quorate job wait ${out.trim()}"`);
+});

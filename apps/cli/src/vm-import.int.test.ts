@@ -145,7 +145,6 @@ describe.skipIf(installedQemu === null)('quorate vm import', () => {
     writeFileSync(join(dir, 'corrupt.ova'), archive);
     const { status, err } = await importVm('corrupt.ova', '--name', 'corrupt', '--no-keep-macs');
     expect({ status, err }).toEqual({ status: 65, err: expect.stringContaining('disk1.vmdk.gz does not match') });
-    expect(await importVm('corrupt.ova', '--name', 'corrupt', '--no-keep-macs', '--no-wait')).toMatchObject({ status });
     expect(await readState()).toEqual(before);
   });
 

@@ -3,6 +3,7 @@ import { Readable } from 'node:stream';
 import { gzipSync } from 'node:zlib';
 import type { Vm } from '@quorate/core/api/vms';
 import type { UploadPosition } from '@quorate/core/compute/vm-import-calls';
+import { AppError } from '@quorate/core/errors/app-error';
 import { buildVma } from '@quorate/core/vm-import/testing/build-vma';
 import { OPERATOR_TOKEN } from '@quorate/daemon/api/testing/fake-access';
 import { fakeJobs, job } from '@quorate/daemon/api/testing/fake-jobs';
@@ -79,6 +80,30 @@ describe('quorate vm import', () => {
     });
     const { status, err } = await quorate('vm import -');
     expect([status, err.match(/saving the disks/g)?.length], err).toEqual([0, 1]);
+  });
+
+  it.each(['', ' --json'])('reports that the verification is pending after --no-wait%s', async (format) => {
+    const { quorate } = await connect();
+    const { status, out, err } = await quorate(`vm import - --no-wait${format}`);
+    const jobId = format === '' ? out.trim() : JSON.parse(out).jobId;
+    expect(status).toBe(0);
+    expect(err).toContain(`verification is still pending. For the result, run "quorate job wait ${jobId}"`);
+  });
+
+  it('fails with the error of a job that ends during the upload, also with --no-wait', async () => {
+    const { quorate, services } = await connect({
+      ...fakeVms(true),
+      importStatus: () => Promise.reject(new AppError('NOT_FOUND', { message: 'VM shop is not being imported' })),
+    });
+    const error = { code: 'OVA_INVALID', message: 'the disk does not match the manifest' };
+    const toFailed = (id: string) => job({ id, phase: 'failed', error });
+    vi.spyOn(services.jobs, 'show').mockImplementation(async (id) => toFailed(id));
+    vi.spyOn(services.jobs, 'watch').mockImplementation(async function* (id) {
+      yield toFailed(id);
+    });
+    const { status, err } = await quorate('vm import - --no-wait');
+    expect({ status, err }).toEqual({ status: 65, err: expect.stringContaining(error.message) });
+    expect(err).not.toContain('pending');
   });
 
   it.each([

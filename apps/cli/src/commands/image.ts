@@ -21,7 +21,7 @@ import { imageCatalogCommand, imageFetchCommand } from './image-catalog';
 import { getCurrentProject } from './project-names';
 import { defineResourceCommand } from './resource-commands';
 import { getResource, updateResource } from './resource-requests';
-import { followTask, NO_WAIT_OPTION, type TaskOptions, YES_OPTION } from './vm-task';
+import { followTask, NO_WAIT_OPTION, printUnverifiedUpload, type TaskOptions, YES_OPTION } from './vm-task';
 
 type CreateOptions = TaskOptions &
   Partial<Record<'file' | 'clusterFile' | 'url' | 'vm' | 'disk' | 'sha256' | 'sha512' | 'node' | 'pool', string>> &
@@ -130,6 +130,7 @@ const createImage = async (
           .catch(() => undefined);
       throw error;
     });
+  if (!wait && localFile !== undefined) return printUnverifiedUpload(session, task);
   if (!wait) return printResult(session, task, () => `${task.jobId}\n`);
   await followTask(session, client, task.jobId);
   const image = await getResource(session, imageKind, name);

@@ -30,7 +30,7 @@ import { getResource } from './resource-requests';
 import { defineVmChangeCommand, runChange } from './vm-change';
 import { uploadSource } from './vm-import-upload';
 import { parseSettingOptions, type SettingOptions, withSettingOptions } from './vm-setting-options';
-import { followTask, parseSize, type TaskOptions } from './vm-task';
+import { followTask, parseSize, printUnverifiedUpload, type TaskOptions } from './vm-task';
 
 type ImportOptions = TaskOptions &
   SettingOptions &
@@ -213,7 +213,7 @@ const importSource = async (session: Session, client: QuorateClient, request: Re
   if (task === null) return;
   const display = createProgressDisplay(session.terminal);
   await uploadSource(session, client, { task, source, display });
-  if (!options.wait) return printResult(session, describeTask(task), () => `${task.jobId}\n`);
+  if (!options.wait) return printUnverifiedUpload(session, describeTask(task));
   await followTask(session, client, { jobId: task.jobId, display });
   const vm = await getResource(session, vmKind, task.name);
   printResult(session, describeResult(task, vm), () => formatOutcome(vm, input.start));
