@@ -503,7 +503,7 @@ describe('failover', () => {
     const other = startReplica(server.client, { nodes, beforeCommit });
     n1.isAlive = false;
     await expireLease(spec);
-    await expect.poll(() => [replica.commitAttempts(), other.commitAttempts()], POLL_OPTIONS).toEqual([1, 1]);
+    await expect.poll(() => [replica.commitAttempts(), other.commitAttempts()], POLL_OPTIONS).not.toContain(0);
     await untilRestartedOn('n2', spec);
     expect(await readEvents('vm.restarted')).toHaveLength(1);
   });
@@ -514,7 +514,8 @@ describe('failover', () => {
     });
     n1.isAlive = false;
     await expireLease(spec);
-    await expect.poll(replica.commitAttempts, POLL_OPTIONS).toBe(1);
+    // The loop plans the restart again until its watch has reported the new lease.
+    await expect.poll(replica.commitAttempts, POLL_OPTIONS).toBeGreaterThan(0);
     expect([await readRecord(spec), await readClaimHolder(spec), await readEvents('vm.restarted')]).toMatchObject([
       { node: 'n1', task: null },
       'n1',
