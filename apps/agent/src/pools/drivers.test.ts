@@ -49,7 +49,7 @@ describe('the fencing of several drivers', () => {
     expect(calls).toEqual(['watch c', 'watch a', 'open', 'record a', 'record c']);
   });
 
-  it('fences nothing unless the node may run the VM', async () => {
+  it("passes the check of the node's lease to every driver", async () => {
     const { calls, fencing } = setUp();
     await expect(fencing.fence(spec, () => Promise.reject(new Error('no claim')))).rejects.toThrow('no claim');
     await fencing.fence(spec, async () => undefined);

@@ -79,10 +79,8 @@ describe('roles and scopes on the public listener', () => {
   it('limits an API token to its scopes', async () => {
     const { url } = await serve();
     expect((await post(`${url}/v1/nodes/join-tokens`, bearer(SCOPED_TOKEN), { kind: 'cluster' })).status).toBe(201);
-    expect(await readProblem(await fetch(`${url}/v1/cluster`, { headers: bearer(SCOPED_TOKEN) }))).toEqual([
-      403,
-      'FORBIDDEN',
-    ]);
+    const rejected = await fetch(`${url}/v1/cluster`, { headers: bearer(SCOPED_TOKEN) });
+    expect([rejected.status, await rejected.json()]).toMatchObject([403, { code: 'FORBIDDEN' }]);
     expect((await fetch(`${url}/v1/session`, { headers: bearer(SCOPED_TOKEN) })).status).toBe(200);
   });
 

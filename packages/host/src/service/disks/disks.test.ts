@@ -2,14 +2,16 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { NfsSourceSchema } from '@quorate/core/hosts/disks';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { type BlockDisk, type Device, findListedUse, findMemberUse, identifyDisks } from './block-devices';
-import { listConfiguredDevices } from './inspect';
+import { listConfiguredDevices, type Signature } from './inspect';
 import { listArrays } from './mirrors';
 import { renderUnit } from './mounts';
+import * as oldStorage from './old-storage';
 import { findRelatedDisks, findStorageUse, planDeactivation, type StorageFacts } from './old-storage';
 import { parseSmart } from './smart';
 import { createUsedStorage } from './used-storage';
+import { wipeDisks } from './wipe';
 
 const device = (fields: Partial<Device> = {}): Device => ({
   ...{ kname: '/dev/sda', type: 'disk', size: 2 ** 40, ro: false, rota: false, mountpoints: [null] },
@@ -100,6 +102,26 @@ describe('old storage', () => {
       'vgchange --activate n --select vg_uuid=vg',
       'mdadm --stop /dev/md0',
     ]);
+  });
+
+  it('is not wiped unless the request names all of its disks', async () => {
+    onTestFinished(() => void vi.restoreAllMocks());
+    const disks = identifyDisks(['a', 'b'].map((serial) => device({ kname: `/nowhere/${serial}`, serial })));
+    const facts = createFacts({}, { disks });
+    vi.spyOn(oldStorage, 'readStorageFacts').mockResolvedValue(facts);
+    vi.spyOn(oldStorage, 'inspectOldStorage').mockImplementation(async (disk) => ({
+      disk,
+      fingerprint: 'same',
+      kinds: [],
+      otherDisks: ['a', 'b'].filter((id) => id !== disk.id),
+      signatures: [{ device: disk.kname } as Signature],
+    }));
+    const usedStorage = { record: vi.fn(), requireUnused: () => Promise.reject(new Error('accepted')) };
+    const host = { listDisks: async () => disks, owned: [], reserved: new Map(), usedStorage };
+    const wipe = (...ids: string[]) =>
+      wipeDisks(host, { disks: ids.map((id) => ({ id, fingerprint: 'same' })), destroy: [] });
+    await expect(wipe('a')).rejects.toThrow('shares its storage with b');
+    await expect(wipe('a', 'b')).rejects.toThrow('accepted');
   });
 
   it.each<[string, Partial<Device>, Partial<StorageFacts>]>([
