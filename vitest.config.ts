@@ -4,10 +4,11 @@
 // Modules have no global state, so test files share processes (`isolate: false`). Starting a process for each file
 // would take longer than most unit tests.
 import { fileURLToPath } from 'node:url';
-import { defineConfig } from 'vitest/config';
+import { defineConfig, type Plugin } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 import { programOptions } from './apps/daemon/bundle-options.mjs';
 import { smallProgramsForVite } from './apps/daemon/small-programs.mjs';
+import { applyMutation } from './scripts/lib/mutations.mjs';
 
 const alwaysExcluded = [
   '**/node_modules/**',
@@ -18,7 +19,12 @@ const alwaysExcluded = [
   'e2e/src/ui/**',
 ];
 const alias = { '@/': `${fileURLToPath(new URL('./apps/web/src', import.meta.url))}/` };
-const plugins = [smallProgramsForVite(programOptions)];
+/** `npm run test:mutations` sets this variable. */
+const mutation = process.env['TEST_MUTATION'];
+const mutationPlugin: Plugin | undefined = mutation
+  ? { name: 'mutation', enforce: 'pre', transform: (source, id) => applyMutation(mutation, id, source) }
+  : undefined;
+const plugins = [smallProgramsForVite(programOptions), mutationPlugin];
 const minuteMs = 60_000;
 /** The timeout of `expect.poll`. The default of one second is too short on a busy host. */
 const expectOptions = { poll: { timeout: 15_000 } };
@@ -77,7 +83,8 @@ export default defineConfig({
     // The default limit for all projects. CI has two cores.
     maxWorkers: 2,
     // Transforming the daemon's sources costs about as much CPU time as loading them, so the result is kept on disk.
-    experimental: { fsModuleCache: true },
+    // A mutated module must be neither read from that cache nor written to it.
+    experimental: { fsModuleCache: !mutation },
     tags,
     sequence: { sequencer: LongestFirst },
     projects: [

@@ -1,0 +1,143 @@
+// Deliberate bugs in safety checks, each with the test file that must catch it. `npm run test:mutations` applies them
+// while the code is loaded, so no file changes.
+import { join } from 'node:path';
+import { root } from './paths.mjs';
+
+const VMS = 'apps/daemon/src/modules/compute/vms';
+const DISKS = 'packages/host/src/service/disks';
+const FAILOVER_TEST = `${VMS}/ha/failover.int.test.ts`;
+const ceph = {
+  file: 'packages/host/src/service/ceph/changes.ts',
+  test: 'packages/host/src/service/ceph/changes.test.ts',
+};
+const procedures = {
+  file: 'apps/daemon/src/platform/rpc/procedures.ts',
+  test: 'apps/daemon/src/api/http-server-access.test.ts',
+};
+
+export const mutations = {
+  'deadline-after-lease': {
+    file: 'packages/core/src/compute/claims.ts',
+    original: 'ttlSeconds * 1_000 - Math.max(2_000, sixthMs)',
+    replacement: 'ttlSeconds * 1_000 + 2_000',
+    test: 'packages/core/src/compute/claims.test.ts',
+  },
+  'deadline-from-reply': {
+    file: 'apps/agent/src/claims.ts',
+    original: 'requestedAtMs + holdsMs',
+    replacement: 'sinceBootMs() + holdsMs',
+    test: 'apps/agent/src/claims.test.ts',
+  },
+  'claim-without-compare': {
+    file: `${VMS}/leases/claims-store.ts`,
+    original: '[isHeld ? absent(key) : unclaimed(id)]',
+    replacement: '[]',
+    test: FAILOVER_TEST,
+  },
+  'restart-ignores-claim': {
+    file: `${VMS}/ha/restart-vms.ts`,
+    original: 'claims.unclaimed(spec.id)',
+    replacement: 'store.unchanged(spec.name, stored.modRevision)',
+    test: FAILOVER_TEST,
+  },
+  'renews-foreign-claim': {
+    file: `${VMS}/leases/node-lease.ts`,
+    original: 'claim?.node === node && claim.run === run',
+    replacement: 'claim',
+    test: FAILOVER_TEST,
+  },
+  'no-wait-after-restore': {
+    file: `${VMS}/leases/claims.ts`,
+    original: 'clock.monotonic() - gateOpenedAtMs < longestMs',
+    replacement: 'false',
+    test: FAILOVER_TEST,
+  },
+  'node-accepts-old-token': {
+    file: 'apps/agent/src/vms/managed-vm.ts',
+    original: 'BigInt(fence) < BigInt(this.record.fence)',
+    replacement: 'false',
+    test: 'apps/agent/src/vms/managed-vm.test.ts',
+  },
+  'job-accepts-old-token': {
+    file: 'apps/daemon/src/modules/jobs/external-workers/external-report.ts',
+    original: 'found?.fence === report.fence',
+    replacement: 'found',
+    test: 'apps/daemon/src/modules/jobs/external-workers/sync.int.test.ts',
+  },
+  'blocklist-without-claim': {
+    file: 'apps/agent/src/pools/rbd/fencing.ts',
+    original: 'await confirm()',
+    replacement: 'undefined',
+    test: 'apps/agent/src/pools/rbd/fencing.test.ts',
+  },
+  'slow-voter-counts': {
+    file: 'packages/core/src/cluster/quorum.ts',
+    original: 'withSlowAsDown(members.map(toQuorumMember))',
+    replacement: 'members.map(toQuorumMember)',
+    test: 'packages/core/src/cluster/member-actions.test.ts',
+  },
+  'reboot-loses-quorum': {
+    file: 'packages/core/src/hosts/safety.ts',
+    original: 'voters.length - 1 < votesNeeded(voters.length)',
+    replacement: 'voters.length < votesNeeded(voters.length)',
+    test: 'packages/core/src/hosts/safety.test.ts',
+  },
+  'monitor-tie': { ...ceph, original: '<= others.length / 2', replacement: '< others.length / 2' },
+  'ignores-ok-to-stop': {
+    ...ceph,
+    original: "askManager(runtime, { prefix: 'osd ok-to-stop', ids })",
+    replacement: 'true',
+  },
+  'ignores-safe-to-destroy': {
+    ...ceph,
+    original: "if (!(await askManager(runtime, { prefix: 'osd safe-to-destroy'",
+    replacement: "if (false && !(await askManager(runtime, { prefix: 'osd safe-to-destroy'",
+  },
+  'restored-retention': {
+    file: 'packages/core/src/backup/guard-retention.ts',
+    original: 'previous.generation === requested.generation',
+    replacement: 'true',
+    test: 'packages/core/src/backup/guard-retention.test.ts',
+  },
+  'ignores-minimum-days': {
+    file: 'apps/daemon/src/modules/compute/backups/retention.ts',
+    original: 'Math.max(minUntilMs, takenAtMs',
+    replacement: 'Math.max(takenAtMs',
+    test: 'apps/daemon/src/modules/compute/backups/retention.test.ts',
+  },
+  'erases-changed-disk': {
+    file: `${DISKS}/erase.ts`,
+    original: 'result.fingerprint !== fingerprint',
+    replacement: 'false',
+    test: `${DISKS}/erase.int.test.ts`,
+  },
+  'wipes-shared-storage': {
+    file: `${DISKS}/wipe.ts`,
+    original: 'unselected.length > 0',
+    replacement: 'false',
+    test: `${DISKS}/disks.test.ts`,
+  },
+  'wipes-used-storage': {
+    file: `${DISKS}/used-storage.ts`,
+    original: '!isExempt(device) && (await exists(join(directory, fileName)))',
+    replacement: 'false',
+    test: `${DISKS}/disks.test.ts`,
+  },
+  'stops-during-recovery': {
+    file: 'packages/core/src/storage/stop.ts',
+    original: 'isClean || missing.length > 0',
+    replacement: 'true',
+    test: 'packages/core/src/storage/stop.test.ts',
+  },
+  'ignores-local-only': { ...procedures, original: 'meta?.localOnly === true && !ctx.isLocal', replacement: 'false' },
+  'ignores-token-scope': { ...procedures, original: 'scopeAllows(actor.scopes, scope)', replacement: 'true' },
+};
+
+export function applyMutation(name, absolutePath, source) {
+  if (!Object.hasOwn(mutations, name)) throw new Error(`There is no mutation named ${name}.`);
+  const { file, original, replacement } = mutations[name];
+  if (absolutePath !== join(root, file)) return source;
+  const parts = source.split(original);
+  if (parts.length !== 2) throw new Error(`The mutation ${name} requires exactly one "${original}" in ${file}.`);
+  return parts.join(replacement);
+}
