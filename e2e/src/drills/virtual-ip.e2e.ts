@@ -60,6 +60,7 @@ describe.runIf(await hasNamespaces())('the virtual IP', () => {
   it.each(Object.entries(FAULTS))('fails over when its holder is %s', async (name, fault) => {
     const gaps = await measureFailover(getCluster(), fault, writers);
     process.stderr.write(`${name}: no answer for ${gaps.join(' and ')} ms\n`);
+    // biome-ignore lint/plugin: Only the gap shows that the move was announced, because the client's ARP entry expires.
     expect(Math.max(...gaps)).toBeLessThan(MAX_GAP_MS);
     expect(holders?.seen.twoHolders).toBe(0);
   });

@@ -14,8 +14,8 @@ import { useCluster } from '../harness/test-cluster';
 import { waitFor } from '../harness/wait-for';
 import { createWriteLog, type WriteLog } from '../traffic/token-writes';
 
-/** A write must get a response within this time, even if it is rejected. */
-const REJECTED_WITHIN_MS = 8_000;
+/** The replica must reject a write before the client gives up. `txn.test.ts` asserts how long the replica tries. */
+const CLIENT_TIMEOUT_MS = 13_000;
 /**
  * The delays at which writes are sent while quorum is being lost, so that the loss hits each write at a different
  * stage.
@@ -176,11 +176,10 @@ const expectWritesSucceed = async (writes: WriteLog, replicas: readonly Replica[
   }
 };
 
-/** Asserts that a write is rejected within the time limit, with status 503 and a code that names the reason. */
+/** Asserts that a write is rejected with status 503 and a code that names the reason. */
 const expectWriteRejected = async (writes: WriteLog, replica: Replica): Promise<void> => {
-  const outcome = await writes.write(replica, { timeoutMs: REJECTED_WITHIN_MS + 5_000 });
+  const outcome = await writes.write(replica, { timeoutMs: CLIENT_TIMEOUT_MS });
   expect(outcome).toMatchObject(REJECTED);
-  expect(outcome.durationMs).toBeLessThan(REJECTED_WITHIN_MS);
 };
 
 const REJECTED = { kind: 'refused', status: 503, code: expect.stringMatching(/^(NO_QUORUM|NO_LEADER)$/) };
@@ -196,13 +195,10 @@ const expectInFlightWritesSettle = async (
 ): Promise<void> => {
   const inFlight = IN_FLIGHT_MS.map(async (afterMs) => {
     await sleep(afterMs);
-    return writes.write(replica, { timeoutMs: REJECTED_WITHIN_MS + 5_000 });
+    return writes.write(replica, { timeoutMs: CLIENT_TIMEOUT_MS });
   });
   await loseQuorum();
   const outcomes = await Promise.all(inFlight);
-  for (const outcome of outcomes) {
-    if (outcome.kind !== 'acknowledged') expect(outcome).toMatchObject(REJECTED);
-    expect(outcome.durationMs).toBeLessThan(REJECTED_WITHIN_MS);
-  }
+  for (const outcome of outcomes) if (outcome.kind !== 'acknowledged') expect(outcome).toMatchObject(REJECTED);
   expect(outcomes.at(-1)).toMatchObject(REJECTED);
 };

@@ -1,8 +1,8 @@
 // Tests how the client handles a real etcd that is frozen (SIGSTOP), killed or restarted, and TLS failures.
 
 import { readFileSync } from 'node:fs';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { EtcdClient } from './api';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import type { CallOptions, EtcdClient } from './api';
 import { createEtcdClient } from './client';
 import { bytes } from './testing/bytes';
 import { freeze, thaw } from './testing/freeze';
@@ -16,19 +16,16 @@ beforeAll(async () => {
 }, 30_000);
 afterAll(() => etcd?.stop());
 
-const write = (key: string) => client.txn({ compares: [], then: [{ kind: 'put', key, value: bytes(key) }] });
+const write = (key: string, call?: CallOptions) =>
+  client.txn({ compares: [], then: [{ kind: 'put', key, value: bytes(key) }] }, call);
 
 describe('client calls', () => {
   it('times out when etcd is frozen', { tags: ['extended'], timeout: 20_000 }, async () => {
     await freeze(etcd.pid());
     try {
-      const startedAt = performance.now();
-      await expect(write('frozen')).rejects.toMatchObject({ code: 'TIMEOUT' });
-      await expect(client.get('frozen', { timeoutMs: 300 })).rejects.toMatchObject({
-        code: 'TIMEOUT',
-        data: { etcd: 'deadline', outcome: 'unknown' },
-      });
-      expect(performance.now() - startedAt).toBeLessThan(7_000);
+      const clientTimeout = { code: 'TIMEOUT', data: { etcd: 'deadline', outcome: 'unknown' } };
+      await expect(write('frozen')).rejects.toMatchObject(clientTimeout);
+      await expect(client.get('frozen', { timeoutMs: 300 })).rejects.toMatchObject(clientTimeout);
     } finally {
       thaw(etcd.pid());
     }
@@ -61,9 +58,11 @@ describe('client calls', () => {
   it('fails a write immediately as not applied while etcd is down', async () => {
     etcd.kill();
     await expect.poll(() => write('down').catch((error) => error.data.outcome)).toBe('not-applied');
-    const startedAt = performance.now();
-    await expect(write('down')).rejects.toMatchObject({ code: 'ETCD_UNAVAILABLE', data: { etcd: 'not-connected' } });
-    expect(performance.now() - startedAt).toBeLessThan(500);
+    // The test would not outlast a call that waits for its timeout.
+    await expect(write('down', { timeoutMs: 3_600_000 })).rejects.toMatchObject({
+      code: 'ETCD_UNAVAILABLE',
+      data: { etcd: 'not-connected' },
+    });
     await etcd.restart();
   });
 
@@ -83,7 +82,7 @@ describe('client calls', () => {
     expect((await reading)?.key).toBe('kept');
   });
 
-  it('reconnects quickly after many refused connections', async () => {
+  it('reconnects on the first call after many refused connections', async () => {
     etcd.kill();
     await expect
       .poll(() =>
@@ -93,35 +92,14 @@ describe('client calls', () => {
         ),
       )
       .toBe('down');
-    // Keep failing for long enough that any reconnect backoff would have grown.
-    const refusedUntil = performance.now() + 1_500;
-    await expect
-      .poll(
-        () =>
-          client.status().then(
-            () => 0,
-            () => performance.now(),
-          ),
-        { timeout: 5_000 },
-      )
-      .toBeGreaterThan(refusedUntil);
-    const secondClient = etcd.connect();
+    // A reconnect backoff would grow with each failure.
+    const refusedClient = etcd.connect();
+    onTestFinished(refusedClient.close);
+    for (let attempt = 0; attempt < 50; attempt += 1) await expect(refusedClient.leaseGrant(5)).rejects.toThrow();
     await etcd.restart();
-    await secondClient.status();
-    const readyAt = performance.now();
-    await expect
-      .poll(
-        () =>
-          write('again').then(
-            () => true,
-            () => false,
-          ),
-        { interval: 10 },
-      )
-      .toBe(true);
-    // A long reconnect backoff would take several seconds.
-    expect(performance.now() - readyAt).toBeLessThan(1_000);
-    secondClient.close();
+    await expect.poll(() => write('again')).toBeDefined();
+    // A client never retries a write, so its first attempt must connect.
+    await refusedClient.leaseGrant(5);
   }, 20_000);
 });
 

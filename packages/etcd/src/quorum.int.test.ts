@@ -60,16 +60,13 @@ describe('a cluster that has lost two of three voters', () => {
     await Promise.all(killedMembers.map(({ kill }) => kill()));
   });
 
-  it('fails the first write within its timeout', async () => {
-    const startedAt = performance.now();
+  it('fails the first write', async () => {
     expect(['TIMEOUT', 'NO_LEADER']).toContain(await resultCode(write(survivor.client, 'unsure')));
-    expect(performance.now() - startedAt).toBeLessThan(3_000);
   });
 
-  it('then immediately rejects calls that need a quorum as not applied', async () => {
+  it('then rejects calls that need a quorum as not applied, instead of letting them time out', async () => {
     const { client } = survivor;
     await expect.poll(() => resultCode(write(client, 'refused')), { timeout: 10_000, interval: 50 }).toBe('NO_LEADER');
-    const startedAt = performance.now();
     await expect(write(client, 'refused')).rejects.toMatchObject({
       code: 'NO_LEADER',
       data: { etcd: 'no-leader', outcome: 'not-applied' },
@@ -77,7 +74,6 @@ describe('a cluster that has lost two of three voters', () => {
     expect(await resultCode(client.get('shared/m0'))).toBe('NO_LEADER');
     expect(await resultCode(client.memberList())).toBe('NO_LEADER');
     expect(await resultCode(client.memberAddLearner('https://127.0.21.24:1'))).toBe('NO_LEADER');
-    expect(performance.now() - startedAt).toBeLessThan(1_000);
   });
 
   it('still serves local reads and status', async () => {

@@ -19,6 +19,7 @@ const put = (key: string, value: string) => ({
 });
 
 describe('the WAL of a leader that died with unreplicated writes', () => {
+  const startedAtMs = Date.now();
   let directory: string;
   let cluster: TestCluster;
   let leaderDir: string;
@@ -90,7 +91,7 @@ describe('the WAL of a leader that died with unreplicated writes', () => {
     expect(summary.lastTerm).toBe(summary.term);
     expect(summary.memberId).toBeGreaterThan(0n);
     expect(summary.end.isTorn).toBe(false);
-    expect(Date.now() - summary.lastWriteAtMs).toBeLessThan(60_000);
+    expect(summary.lastWriteAtMs).toBeGreaterThan(startedAtMs);
   });
 
   it('loses those writes with --force-new-cluster', async () => {

@@ -128,6 +128,6 @@ describe('leafExpiry', () => {
       files.replica.certFile,
       files.server.certFile,
     ]);
-    for (const { notAfter } of expiry) expect(Math.abs(notAfter.getTime() - Date.now() - 92 * DAY)).toBeLessThan(DAY);
+    for (const { notAfter } of expiry) expect((notAfter.getTime() - Date.now()) / DAY).toBeCloseTo(92, 0);
   });
 });

@@ -65,10 +65,11 @@ const appError = (code: string, data: object = {}) =>
 describe('fetchPinnedCa', () => {
   it('fetches the CA of a replica listener and measures the round trip without sending data', async () => {
     const { port, received } = await serve(await createTestLeaf(ca), [ca]);
+    const startedAt = performance.now();
     const pinned = await fetchCa(port, ca.fingerprint.toUpperCase());
     expect(pinned.caCertPem).toBe(ca.certPem);
     expect(pinned.rttMs).toBeGreaterThan(0);
-    expect(pinned.rttMs).toBeLessThan(1_000);
+    expect(pinned.rttMs).toBeLessThanOrEqual(Math.ceil(performance.now() - startedAt));
     expect(received).toEqual([]);
   });
 

@@ -112,14 +112,13 @@ describe('event streams', () => {
     expect(text).toMatch(/^retry: 1000\n(: keepalive\n)+data: \{"term":4\}\n\n$/);
   });
 
-  it('over REST end immediately with a problem event when the replica stops', async () => {
+  it('over REST end with a problem event when the replica stops', async () => {
     const { url, close } = await serve();
     const stream = createReader(await fetch(`${url}/v1/cluster/watch`, { headers: asAdmin }));
     await stream.until(/raftTerm/);
-    const before = performance.now();
     await close();
+    // A stream that remained open until the end of the grace period would be destroyed without this event.
     expect(await stream.rest()).toMatch(/event: problem\ndata: .*"code":"STOPPING"/);
-    expect(performance.now() - before).toBeLessThan(2_000);
   });
 
   it('over tRPC end with an error that makes clients reconnect when the replica stops', async () => {

@@ -140,10 +140,15 @@ describe('snapshot download between replicas', () => {
 describe('readClock', () => {
   it('reads the time of a replica even with an expired client certificate, but not from an untrusted server', async () => {
     const signal = new AbortController().signal;
+    // The Date header has whole seconds, and Node.js caches it for another second.
+    const startedAtMs = Date.now() - 5_000;
     const expired = clientAs(await pki.leaf({ nowMs: Date.now() - 2 * 365 * 24 * 3_600_000 }));
     await expect(read(expired)).rejects.toMatchObject({ code: 'UNAUTHENTICATED' });
-    for (const _attempt of [1, 2, 3])
-      expect(Math.abs(((await expired.readClock(url, signal)) ?? 0) - Date.now())).toBeLessThan(5_000);
+    for (const _attempt of [1, 2, 3]) {
+      const timeMs = await expired.readClock(url, signal);
+      expect(timeMs).toBeGreaterThan(startedAtMs);
+      expect(timeMs).toBeLessThanOrEqual(Date.now());
+    }
     const foreignClient = createReplicaClient(pinnedTlsOptions((await createTestPki()).ca.certPem));
     clients.push(foreignClient);
     expect(await foreignClient.readClock(url, signal)).toBeNull();

@@ -150,14 +150,13 @@ export const disks = defineClusterTopic({
           });
           slowestMs = Math.max(slowestMs, ...outcomes.map(({ durationMs }) => durationMs));
           for (const outcome of outcomes) if (outcome.kind === 'refused') codes.add(outcome.code);
+          if (outcomes.some((outcome) => outcome.kind === 'unknown' && outcome.error.startsWith('AbortError')))
+            throw new Error(`a write got no response until the client gave up, while ${replica.name} was stopping`);
           replica.start();
           await replica.waitReady(WAIT);
         }
         const unexpectedCodes = [...codes].filter((code) => code !== 'STOPPING');
-        if (unexpectedCodes.length > 0 || slowestMs > 3_000)
-          throw new Error(
-            `writes were rejected with ${unexpectedCodes.join(', ')}; the slowest write took ${Math.round(slowestMs)} ms`,
-          );
+        if (unexpectedCodes.length > 0) throw new Error(`writes were rejected with ${unexpectedCodes.join(', ')}`);
         return `All rejected writes had the code STOPPING. The slowest write took ${Math.round(slowestMs)} ms.`;
       },
     },

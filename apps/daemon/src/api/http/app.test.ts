@@ -9,6 +9,8 @@ import { type App, type AppOptions, createApp } from './app';
 import { createTcpServer } from './tcp-server';
 
 const HOST = '127.0.23.3';
+/** A delay that no test outlasts. */
+const HOUR_MS = 3_600_000;
 const openApps: App[] = [];
 afterEach(async () => {
   await Promise.all(openApps.splice(0).map((app) => app.close({ graceMs: 100 })));
@@ -140,25 +142,23 @@ describe('createApp', () => {
         return 'done';
       }),
     );
+    app.fastify.server.keepAliveTimeout = HOUR_MS;
     const slow = fetch(`http://${HOST}:${port}/slow`);
     await isRunning;
-    const closed = app.close({ graceMs: 5_000 });
+    const closed = app.close({ graceMs: HOUR_MS });
     await expect(fetch(`http://${HOST}:${port}/slow`)).rejects.toThrow();
     finish();
     expect(await (await slow).text()).toBe('done');
-    const before = performance.now();
     await closed;
-    expect(performance.now() - before).toBeLessThan(1_000);
   });
 
   it('does not wait for new or keep-alive connections without a request on close', async () => {
     const { app, port } = await listen({}, (testApp) => testApp.fastify.get('/', async () => 'ok'));
+    app.fastify.server.keepAliveTimeout = HOUR_MS;
     const fresh = net.connect(port, HOST);
     await new Promise((resolve) => fresh.once('connect', resolve));
     await (await fetch(`http://${HOST}:${port}/`)).text();
-    const before = performance.now();
-    await app.close({ graceMs: 5_000 });
-    expect(performance.now() - before).toBeLessThan(1_000);
+    await app.close({ graceMs: HOUR_MS });
     await untilClosed(fresh);
   });
 

@@ -1,5 +1,6 @@
 // Tests when `commit` resends a write, with a fake etcd client and fake timers.
 
+import { AppError } from '@quorate/core/errors/app-error';
 import type { EtcdClient, EtcdStatus, TxnResult } from '@quorate/etcd/api';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { commit } from './txn';
@@ -65,6 +66,23 @@ describe('commit without a response', () => {
     await vi.advanceTimersByTimeAsync(4_000);
     expect(get).toHaveBeenCalled();
     expect(await written).toMatchObject({ ok: true });
+  });
+
+  it.each([
+    ['TIMEOUT', async () => ({ leaderId: 1n })],
+    ['NO_QUORUM', async () => ({ leaderId: 0n })],
+    ['ETCD_UNAVAILABLE', () => Promise.reject(new AppError('ETCD_UNAVAILABLE', { message: 'down' }))],
+  ])('fails with %s after 3.5 seconds, or after the time that the caller allows', async (code, readStatus) => {
+    const { write, status } = createSilentEtcd();
+    status.mockImplementation(readStatus as () => Promise<EtcdStatus>);
+    const failures: string[] = [];
+    for (const totalMs of [300, undefined]) write('k', totalMs).catch((error: AppError) => failures.push(error.code));
+    await vi.advanceTimersByTimeAsync(300);
+    expect(failures).toEqual([code]);
+    await vi.advanceTimersByTimeAsync(3_100);
+    expect(failures).toEqual([code]);
+    await vi.advanceTimersByTimeAsync(100);
+    expect(failures).toEqual([code, code]);
   });
 
   it('polls less often once the wait is longer than any election', async () => {

@@ -2,7 +2,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { systemClock } from '@quorate/kit/clock';
 import { createFeed } from '@quorate/kit/feed';
 import { silentLogger } from '@quorate/kit/logger';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { UserRecord } from '../definitions/user';
 import { waitUntil } from '../testing/test-replicas';
 import type { AccessChanges, AccessRecord } from './access-records';
@@ -99,11 +99,14 @@ describe('createAccessView', () => {
       await waitForAbort(signal);
     });
     await waitUntil(() => view.isKnown());
-    const before = performance.now();
+    const timer = new AbortController();
+    const timeout = vi.spyOn(AbortSignal, 'timeout').mockReturnValue(timer.signal);
+    onTestFinished(() => timeout.mockRestore());
     await view.waitForRevision(7n, stopped.signal);
-    expect(performance.now() - before).toBeLessThan(500);
-    await view.waitForRevision(8n, stopped.signal);
-    expect(performance.now() - before).toBeLessThan(3_000);
+    const waiting = view.waitForRevision(8n, stopped.signal);
+    expect(timeout).toHaveBeenLastCalledWith(1_000);
+    timer.abort();
+    await waiting;
   });
 
   it('uses the cached snapshot only until etcd has been read', async () => {

@@ -13,7 +13,7 @@ import type { TestMember } from '@quorate/etcd/testing/test-member';
 import type { ReplicaClient } from '@quorate/host/replica-client';
 import { createClusterClock } from '@quorate/kit/cluster-clock';
 import { createFakeClock, type FakeClock } from '@quorate/kit/testing/fake-clock';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { createDutiesStore } from '../definitions/duties';
 import { createReplicasStore } from '../definitions/replica';
 import { createJoinsStore } from '../join/store';
@@ -69,6 +69,7 @@ beforeEach(async () => {
 
 type Overrides = {
   etcd?: Pick<EtcdClient, 'status' | 'memberList'>;
+  client?: ReplicaClient;
   memberId?: string;
   cachedMembers?: readonly CachedMember[];
   resolveListeners?: ObserverDeps['resolveListeners'];
@@ -82,7 +83,7 @@ const createTestObserver = (overrides: Overrides = {}): Observer => {
       joins: createJoinsStore(etcd, tokens),
       replicas: createReplicasStore(etcd),
       duties: createDutiesStore(etcd),
-      client: () => client,
+      client: () => overrides.client ?? client,
       clock: createClusterClock(clock),
       dataDir,
       resolveListeners: overrides.resolveListeners ?? ((_id, record) => record),
@@ -240,11 +241,9 @@ describe('polling other replicas', () => {
   });
 
   it('does not let a hanging replica block the poll', async () => {
-    peer.script(() => new Promise(() => undefined));
-    const observer = createTestObserver();
-    const startedAt = performance.now();
-    await observer.poll(NEVER);
-    expect(performance.now() - startedAt).toBeLessThan(3_000);
+    const call = vi.fn(() => new Promise<never>(() => undefined));
+    await createTestObserver({ client: { ...client, call } }).poll(NEVER);
+    expect(call).toHaveBeenCalled();
   });
 });
 

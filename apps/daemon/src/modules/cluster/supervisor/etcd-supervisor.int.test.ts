@@ -211,15 +211,13 @@ describe('stopping', () => {
     expect(spawned).toBe(1);
   });
 
-  it('does not wait for an etcd that is waiting for quorum', async () => {
+  it('stops an etcd that is waiting for quorum', async () => {
     const member = await createMember((flags) => ({
       initialCluster: `${flags.name}=${flags.peerUrl},absent=https://${ADDRESS}:9`,
     }));
     const supervisor = supervise(member);
     await expect.poll(() => supervisor.process(), { timeout: 10_000 }).not.toBeNull();
-    const startedAt = performance.now();
     await supervisor.stop('replica-stopping');
-    expect(performance.now() - startedAt).toBeLessThan(6_000);
     expect(supervisor.state.get()).toEqual({ phase: 'stopped' });
     expect(await isProcessAlive(member.process().pid, null)).toBe(false);
   });

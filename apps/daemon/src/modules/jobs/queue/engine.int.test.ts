@@ -129,10 +129,11 @@ describe('createJobsEngine', () => {
 
   it('delays a job until its run time', async () => {
     const { engine } = start('n1', async () => 'done');
-    const id = await enqueue(engine, 1, { runAtMs: Date.now() + 600 });
+    const runAtMs = Date.now() + 600;
+    const id = await enqueue(engine, 1, { runAtMs });
     expect(await readPhase(id)).toBe('scheduled');
     await expect.poll(() => readPhase(id), poll).toBe('succeeded');
-    expect((await findJob(server.client, id, NEVER))?.over?.endedAtMs).toBeGreaterThan(Date.now() - 15_000);
+    expect((await findJob(server.client, id, NEVER))?.over?.endedAtMs).toBeGreaterThanOrEqual(runAtMs);
   });
 
   it("reassigns the job of a lost worker after its lease expires and ignores that worker's result", async () => {
