@@ -26,6 +26,7 @@ COPY packages/qemu/package.json packages/qemu/
 COPY packages/network/package.json packages/network/
 COPY packages/restic/package.json packages/restic/
 COPY e2e/package.json e2e/
+COPY sim/package.json sim/
 RUN npm install --no-save --ignore-scripts --include=dev --no-audit --no-fund
 COPY . .
 RUN node scripts/stage-image.mjs && chmod -R a+rX .quorate/image

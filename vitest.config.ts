@@ -1,5 +1,6 @@
-// Defines the test projects: unit tests, integration tests with a real etcd, the end-to-end cluster lifecycle
-// ("story"), etcd version tests, and long tests on real clusters ("drills"). Browser tests are in playwright.config.ts.
+// Defines the test projects: unit tests, integration tests with a real etcd, simulations, the end-to-end cluster
+// lifecycle ("story"), etcd version tests, and long tests on real clusters ("drills"). Browser tests are in
+// playwright.config.ts.
 //
 // Modules have no global state, so test files share processes (`isolate: false`). Starting a process for each file
 // would take longer than most unit tests.
@@ -19,6 +20,9 @@ const alwaysExcluded = [
   'e2e/src/ui/**',
 ];
 const alias = { '@/': `${fileURLToPath(new URL('./apps/web/src', import.meta.url))}/` };
+/** Service tests run on the simulator's model of etcd, unless `TEST_REAL_ETCD=1` is set. */
+const modelFile = fileURLToPath(new URL('./sim/src/models/etcd/start-service-etcd.ts', import.meta.url));
+const storeAlias = process.env['TEST_REAL_ETCD'] === '1' ? {} : { '@quorate/etcd/testing/start-service-etcd': modelFile };
 /** `npm run test:mutations` sets this variable. */
 const mutation = process.env['TEST_MUTATION'];
 const mutationPlugin: Plugin | undefined = mutation
@@ -55,6 +59,8 @@ const clusterTestOptions = {
 const threeWorkers = { maxWorkers: 3, sequence: { groupOrder: 3 } };
 
 const STORY = ['e2e/src/story/*.e2e.ts'];
+
+const SIMULATION = 'sim/simulation.test.mjs';
 
 const LONGEST = [
   /\/daemon\/src\/(?:main|cli)\/.*\.int\.test\.ts$/,
@@ -98,7 +104,7 @@ export default defineConfig({
           tags,
           expect: expectOptions,
           include: ['**/*.test.{ts,tsx,mjs}'],
-          exclude: [...alwaysExcluded, '**/*.{int,drill}.test.ts'],
+          exclude: [...alwaysExcluded, '**/*.{int,drill}.test.ts', SIMULATION],
           isolate: false,
           // A third worker uses the CPU while other tests wait for timers and child processes.
           maxWorkers: 3,
@@ -109,7 +115,7 @@ export default defineConfig({
       },
       {
         plugins,
-        resolve: { alias },
+        resolve: { alias: { ...alias, ...storeAlias } },
         test: {
           name: 'int',
           env,
@@ -129,6 +135,8 @@ export default defineConfig({
           teardownTimeout: minuteMs,
         },
       },
+      // Each simulation is a child process that occupies one CPU.
+      { test: { ...clusterTestOptions, name: 'sim', include: [SIMULATION], maxConcurrency: 2 } },
       { test: { ...clusterTestOptions, name: 'story', include: STORY, exclude: alwaysExcluded } },
       // The tests that a different etcd version could break.
       {
@@ -136,7 +144,7 @@ export default defineConfig({
           ...clusterTestOptions,
           ...threeWorkers,
           name: 'versions',
-          include: [...STORY, 'packages/etcd/src/**/*.int.test.ts'],
+          include: [...STORY, 'packages/etcd/src/**/*.int.test.ts', 'sim/src/contracts/etcd.int.test.ts'],
           exclude: alwaysExcluded,
           isolate: false,
         },

@@ -27,6 +27,9 @@ const runtimeDependencies = [
   { users: /(lab|client-library)\.e2e/, inputs: /^e2e\/src\/bin\/(lab|job-client)\.ts|^scripts\/start\.mjs/ },
   { users: /\/format[\w.-]*\.test\.ts$/, inputs: /^fixtures\// },
   { users: /\/format-schemas\.test\.ts$/, inputs: /^(apps\/(?!web)|packages\/)(?!.*\.test\.ts$).*\.ts$/ },
+  // The simulator bundles its scenarios, and service tests get the model of etcd through an alias.
+  { users: /^sim\/simulation\.test/, inputs: /^sim\/src\/(main|.*\.sim)\.ts$/ },
+  { users: /^packages\/etcd\/.*\/start-service-etcd\.ts$/, inputs: /^sim\/.*\/start-service-etcd\.ts$/ },
   { users: /opentofu\.e2e/, inputs: /^integrations\// },
   { users: /drills\/release\.e2e/, inputs: /^(deploy\/|integrations\/|scripts\/(package|release)\.mjs)/ },
   { users: /workflows\.e2e/, inputs: /^\.github\/workflows\// },

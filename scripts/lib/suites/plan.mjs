@@ -49,6 +49,7 @@ export const testClasses = [
   { name: 'unit', suite: 'test', pattern: /\.test\.(tsx?|mjs)$/, project: 'unit', needs: [] },
   // The story mostly waits for elections and leases.
   { name: 'story', suite: 'test', pattern: /^e2e\/src\/story\//, project: 'story', needs: cluster, runsWith: 'unit' },
+  { name: 'sim', suite: 'test', pattern: /^sim\/simulation\.test\.mjs$/, project: 'sim', needs: [] },
   { name: 'int', suite: 'test', pattern: /\.int\.test\.ts$/, project: 'int', needs: cluster, mayRetry: true },
   {
     name: 'pages',
@@ -85,10 +86,18 @@ export const testClasses = [
     pattern: /drills\/(guest-access|guest-workloads|lab|opentofu|real-guests|release|upgrade)\.e2e/,
   },
   { ...drill, ...repeated, name: 'repetitions', pattern: /\/drills\/|\.drill\./ },
+  {
+    ...variant,
+    name: 'services-on-etcd',
+    pattern: /\.int\.test\.ts$/,
+    contains: /\bstartServiceEtcd\(/,
+    project: 'int',
+    env: { TEST_REAL_ETCD: '1' },
+  },
   ...['3.5', '3.7'].map((minor) => ({
     ...variant,
     name: `etcd-${minor}`,
-    pattern: /^e2e\/src\/story\/|^packages\/etcd\/.*\.int\.test/,
+    pattern: /^e2e\/src\/story\/|^(packages\/etcd\/.*|sim\/src\/contracts\/etcd)\.int\.test/,
     project: 'versions',
     needs: [...cluster, 'etcdVersions'],
     env: { TEST_ETCD_DIR: join(etcdVersionsDir, etcdVersions[minor]) },
@@ -157,7 +166,7 @@ export const suites = {
 };
 
 /** Returns the files of the workspaces and the scripts, relative to the repository, without build output. */
-export function listRepositoryFiles(dirs = ['apps', 'deploy', 'e2e', 'packages', 'scripts']) {
+export function listRepositoryFiles(dirs = ['apps', 'deploy', 'e2e', 'packages', 'scripts', 'sim']) {
   return dirs.flatMap((dir) =>
     readdirSync(join(root, dir), { withFileTypes: true }).flatMap((entry) => {
       if (/^(\.|(node_modules|dist|out)$)/.test(entry.name)) return [];

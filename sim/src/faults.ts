@@ -1,0 +1,119 @@
+/** The faults of a simulation. Each one starts when it is called, and returns the function that ends it. */
+import type { Server } from './cluster/server';
+import type { Host } from './kernel/host';
+import { addNetworkFault } from './kernel/network';
+import type { Process } from './kernel/process';
+import { note, record } from './timeline';
+
+export type Repair = () => void;
+
+/** Records the start and the end of a fault in the timeline. Without `repair`, the fault needs no repair. */
+export const inject = (host: Host | null, description: string, repair?: Repair): Repair => {
+  const subject = host?.name ?? 'all';
+  record.faultCount += 1;
+  note(`FAULT: ${description}`, subject);
+  return () => {
+    if (repair !== undefined) note(`repaired: ${description}`, subject);
+    repair?.();
+  };
+};
+
+export const cutPower = (...hosts: readonly Host[]): Repair => {
+  const repair = inject(hosts.length === 1 ? (hosts[0] ?? null) : null, 'power cut', () => {
+    for (const host of hosts) host.powerOn();
+  });
+  for (const host of hosts) host.powerOff();
+  return repair;
+};
+
+export const freezeHost = (host: Host): Repair => inject(host, 'the host freezes', host.freeze());
+
+/** A service or its supervisor restarts the process. */
+export const killProcess = (process: Process): Repair => {
+  const repair = inject(process.host, `${process.name} is killed`);
+  process.kill();
+  return repair;
+};
+
+export const freezeProcess = (process: Process): Repair =>
+  inject(process.host, `${process.name} freezes`, process.freeze());
+
+/** Drops the packets that a host sends, receives or both. */
+export const isolate = (host: Host, direction: 'both' | 'outgoing' | 'incoming' = 'both'): Repair => {
+  const matches = (from: Host, to: Host) =>
+    (from === host && direction !== 'incoming') || (to === host && direction !== 'outgoing');
+  const description = direction === 'both' ? 'all packets are lost' : `${direction} packets are lost`;
+  return inject(host, description, addNetworkFault({ isCut: true, matches }));
+};
+
+/** Drops the packets between two hosts, or only those from the first to the second. */
+export const cutLink = (a: Host, b: Host, { isOneWay = false } = {}): Repair => {
+  const matches = (from: Host, to: Host) => (from === a && to === b) || (!isOneWay && from === b && to === a);
+  return inject(
+    a,
+    `packets ${isOneWay ? 'to' : 'to and from'} ${b.name} are lost`,
+    addNetworkFault({ isCut: true, matches }),
+  );
+};
+
+export const cutAllLinks = (): Repair =>
+  inject(null, 'all switches are down', addNetworkFault({ isCut: true, matches: () => true }));
+
+/** Delays the packets that a host sends to other hosts. With `isLocal`, delays those between its processes instead. */
+export const delayPackets = (host: Host, delayMs: number, { isLocal = false } = {}): Repair => {
+  const matches = (from: Host, to: Host) => from === host && (to === host) === isLocal;
+  return inject(
+    host,
+    `${isLocal ? 'local' : 'outgoing'} packets are up to ${delayMs} ms late`,
+    addNetworkFault({ delayMs, matches }),
+  );
+};
+
+/** Resets a share of the connections to a host's servers, including etcd, after the server has handled a request. */
+export const loseReplies = (host: Host, lostReplies: number): Repair =>
+  inject(
+    host,
+    `${100 * lostReplies}% of the replies are lost`,
+    addNetworkFault({ lostReplies, matches: (from) => from === host }),
+  );
+
+export const jumpClock = (host: Host, offsetMs: number): Repair => {
+  host.clockOffsetMs += offsetMs;
+  return inject(host, `the clock jumps by ${offsetMs / 1_000} s`, () => {
+    host.clockOffsetMs -= offsetMs;
+  });
+};
+
+export const hangDisk = (host: Host): Repair => inject(host, 'the system disk hangs', host.disk.hang());
+
+export const fillDisk = (host: Host): Repair => {
+  host.disk.isFull = true;
+  return inject(host, 'the system disk is full', () => {
+    host.disk.isFull = false;
+  });
+};
+
+/**
+ * Injects a fault when a daemon first reaches a failpoint. By default, the daemon is killed.
+ *
+ * @param point - The failpoint's name, or a test of the name.
+ * @returns `hasFired` reports whether that has happened. `repair` ends the fault, or prevents it.
+ */
+export const atFailpoint = (
+  servers: readonly Server[],
+  point: string | ((name: string) => boolean),
+  fault: (daemon: Process) => Repair = killProcess,
+) => {
+  let repairFault: Repair | undefined;
+  const disarm = (): void => {
+    for (const { failpointHandlers } of servers) failpointHandlers.delete(onFailpoint);
+  };
+  const onFailpoint = (name: string, daemon: Process): void => {
+    if (daemon.exit !== null || (typeof point === 'string' ? name !== point : !point(name))) return;
+    disarm();
+    note(`reaches the failpoint ${name}`);
+    repairFault = fault(daemon);
+  };
+  for (const { failpointHandlers } of servers) failpointHandlers.add(onFailpoint);
+  return { hasFired: () => repairFault !== undefined, repair: () => (repairFault ?? disarm)() };
+};

@@ -1,0 +1,116 @@
+/** A simulated server with its processes, file systems, clock and network address. */
+import { Process, type Program } from './process';
+import { Inode, Volume } from './volume';
+import { world } from './world';
+
+/** All hosts, by their IP address. */
+export const hosts = new Map<string, Host>();
+
+const DIRECTORIES = ['/dev', '/etc', '/mnt', '/proc', '/run', '/tmp', '/usr/bin', '/var/lib'];
+
+export class Host {
+  readonly name: string;
+  readonly address: string;
+  readonly cpus = 8;
+  readonly memoryBytes = 32 * 2 ** 30;
+  /** The system disk. */
+  readonly disk = new Volume();
+  /** The file systems by their mount point. Hosts share storage by mounting the same volume. */
+  readonly mounts = new Map<string, Volume>([['/', this.disk]]);
+  readonly processes = new Map<number, Process>();
+  /** Run after each boot, to start the host's services. */
+  readonly bootHandlers: (() => void)[] = [];
+  isOn = false;
+  isFrozen = false;
+  bootCount = 0;
+  bootedAtMs = 0;
+  nextPid = 1;
+  /** How far the wall clock is ahead of the true time. */
+  clockOffsetMs = 0;
+
+  constructor(name: string, address: string) {
+    this.name = name;
+    this.address = address;
+    hosts.set(address, this);
+    for (const path of DIRECTORIES) this.#makeDirectory(path);
+    this.#addEntry('/bin', Object.assign(new Inode(this.disk, 'symlink', 0o777), { target: 'usr/bin' }));
+    this.#addEntry('/dev/null', new Inode(this.disk, 'device', 0o666));
+    this.installFile('/etc/machine-id', `${Buffer.from(name.padEnd(16).slice(0, 16)).toString('hex')}\n`);
+  }
+
+  get uptimeMs(): number {
+    return world.nowMs - this.bootedAtMs;
+  }
+
+  /** Adds a file to the system disk, as an installation would. It survives a power cut. */
+  installFile(path: string, text: string, mode = 0o644): Inode {
+    const data = Buffer.from(text);
+    return this.#addEntry(
+      path,
+      Object.assign(new Inode(this.disk, 'file', mode), { content: { data, size: data.length } }),
+    );
+  }
+
+  /** Adds an executable file that `child_process.spawn` runs as the given model. */
+  installProgram(path: string, program: Program): void {
+    this.installFile(path, '', 0o755).program = program;
+  }
+
+  mount(path: string, volume: Volume): void {
+    this.#makeDirectory(path);
+    this.mounts.set(path, volume);
+  }
+
+  /** Starts a process without a parent. */
+  run(argv: readonly string[], program: Program): Process {
+    return new Process(this, { argv }).start(program);
+  }
+
+  findProcesses(name: string): Process[] {
+    return [...this.processes.values()].filter((process) => process.name === name);
+  }
+
+  powerOn(): void {
+    if (this.isOn) return;
+    // The firmware and the kernel have already used some of the uptime. PIDs repeat after a reboot.
+    Object.assign(this, { isOn: true, bootCount: this.bootCount + 1, bootedAtMs: world.nowMs - 10_000, nextPid: 500 });
+    for (const path of ['/run', '/tmp']) this.mounts.set(path, new Volume('tmpfs'));
+    for (const handler of this.bootHandlers) handler();
+  }
+
+  /** Cuts the power. No packet tells other hosts about it, and data that is not durable is lost. */
+  powerOff(): void {
+    Object.assign(this, { isOn: false, isFrozen: false });
+    for (const process of [...this.processes.values()]) process.kill();
+    this.disk.losePower();
+  }
+
+  /** Stops all processes and the network until the returned function is called. The host's clocks keep running. */
+  freeze(): () => void {
+    this.isFrozen = true;
+    const thaws = [...this.processes.values()].map((process) => process.freeze());
+    return () => {
+      this.isFrozen = false;
+      for (const thaw of thaws) thaw();
+    };
+  }
+
+  #addEntry(path: string, inode: Inode): Inode {
+    const split = path.lastIndexOf('/');
+    this.#makeDirectory(path.slice(0, split)).entries.set(
+      path.slice(split + 1),
+      Object.assign(inode, { linkCount: 1 }),
+    );
+    return inode;
+  }
+
+  #makeDirectory(path: string): Inode {
+    let directory = this.disk.root;
+    for (const name of path.split('/').filter(Boolean)) {
+      const next = directory.entries.get(name) ?? new Inode(this.disk, 'directory', 0o755);
+      directory.entries.set(name, next);
+      directory = next;
+    }
+    return directory;
+  }
+}

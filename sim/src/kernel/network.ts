@@ -1,0 +1,146 @@
+/** The simulated network: which hosts reach each other, how long packets take, and TCP on top of that. */
+import type { Host } from './host';
+import type { Process } from './process';
+import { cancel, schedule, type Task, world } from './world';
+
+/** A fault of the network, which applies to every packet for which `matches` returns true. */
+export type NetworkFault = {
+  readonly matches: (from: Host, to: Host) => boolean;
+  /** The packets are dropped. */
+  readonly isCut?: boolean;
+  /** The packets are delayed by up to this time. */
+  readonly delayMs?: number;
+  /** The probability that a server's response is lost, and its connection is reset. */
+  readonly lostReplies?: number;
+};
+
+/** Bytes, a model's message, or the end of a connection. Messages must not be modified after they were sent. */
+export type Packet = Buffer | { readonly message: unknown } | 'end' | 'reset' | 'timeout';
+
+/** The limits of Linux's retransmission timeout, and the time after which the default `tcp_retries2` gives up. */
+const RETRANSMIT = { minMs: 200, maxMs: 120_000, giveUpMs: 924_000 };
+/** Node.js sends ten keep-alive probes, one per second. */
+const KEEP_ALIVE_PROBES = 10;
+
+const faults = new Set<NetworkFault>();
+
+/** Applies a fault until the returned function is called. */
+export const addNetworkFault = (fault: NetworkFault): (() => void) => {
+  faults.add(fault);
+  return () => void faults.delete(fault);
+};
+
+/** Returns true if a packet from one host arrives at the other now. */
+export const canSend = (from: Host, to: Host): boolean => {
+  if (!from.isOn || !to.isOn || from.isFrozen || to.isFrozen) return false;
+  for (const fault of faults) if (fault.isCut && from !== to && fault.matches(from, to)) return false;
+  return true;
+};
+
+/** Returns true if the hosts can exchange packets in both directions, as a new TCP connection requires. */
+export const canConnect = (a: Host, b: Host): boolean => canSend(a, b) && canSend(b, a);
+
+export const drawLatencyMs = (from: Host, to: Host): number => {
+  let latencyMs = from === to ? world.random.between(0.02, 0.1) : world.random.between(0.05, 0.4);
+  for (const { delayMs, matches } of faults)
+    if (delayMs && matches(from, to)) latencyMs += world.random.next() * delayMs;
+  return latencyMs;
+};
+
+const isReplyLost = (from: Host, to: Host): boolean => {
+  for (const { lostReplies, matches } of faults)
+    if (lostReplies && matches(from, to) && world.random.next() < lostReplies) return true;
+  return false;
+};
+
+/**
+ * One end of a TCP connection or Unix socket. It delivers packets in order, and retransmits them with backoff while
+ * either direction is cut. There is no flow control.
+ */
+export class Endpoint {
+  readonly process: Process;
+  peer: Endpoint | null = null;
+  /** True for the end of a TCP connection that a server has accepted. */
+  isTcpServer = false;
+  #receive: ((packet: Packet) => void) | null;
+  readonly #bootCount: number;
+  #outbox: Packet[] = [];
+  /** True if packets have arrived, but their acknowledgment was dropped. */
+  #isUnacknowledged = false;
+  #keepAlive: Task | undefined;
+  readonly #onExit = (): void => this.close();
+
+  constructor(process: Process, receive: (packet: Packet) => void) {
+    this.process = process;
+    this.#receive = receive;
+    this.#bootCount = process.host.bootCount;
+    process.exitHandlers.add(this.#onExit);
+  }
+
+  send(packet: Packet): void {
+    const { peer } = this;
+    if (peer === null || this.#receive === null || this.#outbox.push(packet) > 1) return;
+    const sinceMs = world.nowMs;
+    const delayMs = drawLatencyMs(this.process.host, peer.process.host);
+    schedule(delayMs, () => this.#transmit(peer, sinceMs, RETRANSMIT.minMs), world.root);
+  }
+
+  /** Sends the remaining packets and the end of the connection. Later packets of the peer cause a reset. */
+  close(packet: 'end' | 'reset' = 'end'): void {
+    this.send(packet);
+    this.#receive = null;
+    this.process.exitHandlers.delete(this.#onExit);
+    cancel(this.#keepAlive);
+  }
+
+  /** Detects a lost peer while the connection is idle. A delay of 0 stops that. */
+  setKeepAlive(delayMs: number): void {
+    cancel(this.#keepAlive);
+    const probe = (failures: number): void => {
+      const { peer } = this;
+      const isReachable = peer === null || canConnect(this.process.host, peer.process.host);
+      if (isReachable && peer !== null && !peer.#isBooted()) this.#deliver(['reset']);
+      else if (failures === KEEP_ALIVE_PROBES) this.#deliver(['timeout']);
+      else
+        this.#keepAlive = schedule(
+          isReachable ? delayMs : 1_000,
+          () => probe(isReachable ? 0 : failures + 1),
+          world.root,
+        );
+    };
+    if (delayMs > 0 && this.#receive !== null) this.#keepAlive = schedule(delayMs, () => probe(0), world.root);
+  }
+
+  /** Returns false if the host has lost the connection's state by a power cut. */
+  #isBooted(): boolean {
+    return this.process.host.isOn && this.process.host.bootCount === this.#bootCount;
+  }
+
+  #transmit(peer: Endpoint, sinceMs: number, retryMs: number): void {
+    const from = this.process.host;
+    const to = peer.process.host;
+    if (!this.#isBooted()) return;
+    if (this.#isUnacknowledged ? !canConnect(from, to) : !canSend(from, to)) {
+      const retry = () => this.#transmit(peer, sinceMs, Math.min(2 * retryMs, RETRANSMIT.maxMs));
+      if (world.nowMs - sinceMs > RETRANSMIT.giveUpMs) this.#deliver(['timeout']);
+      else schedule(retryMs, retry, world.root);
+      return;
+    }
+    const packets = this.#outbox;
+    this.#outbox = [];
+    this.#isUnacknowledged = !canSend(to, from);
+    if (peer.#receive === null) {
+      // A reset follows whatever the peer has still sent.
+      const isDelivered = peer.#outbox.length === 0 || !peer.#isBooted();
+      if (packets[0] === 'end' || this.#isUnacknowledged) return;
+      if (isDelivered) this.#deliver(['reset']);
+      else peer.#outbox.push('reset');
+    } else if (this.isTcpServer && isReplyLost(from, to)) for (const end of [this, peer]) end.#deliver(['reset']);
+    else peer.#deliver(packets);
+  }
+
+  #deliver(packets: readonly Packet[]): void {
+    // Each packet is a task, because the receiver's promise callbacks must run between data and the end that follows it.
+    for (const packet of packets) schedule(0, () => this.#receive?.(packet), this.process);
+  }
+}

@@ -1,0 +1,123 @@
+/** A run in which the seed chooses the cluster, the workloads and the faults. */
+import { type Cluster, startCluster } from './cluster/cluster';
+import type { Server } from './cluster/server';
+import * as faults from './faults';
+import { createRandom, type Random } from './kernel/random';
+import { sleep, world } from './kernel/world';
+import { MINUTE, SECOND } from './scenario';
+import { note } from './timeline';
+import { ADMINISTRATION, EVERYDAY } from './workloads/catalog';
+import type { Workload } from './workloads/workload';
+
+/** Starts a fault on a host, or returns nothing if it does not apply there. */
+type RandomFault = (server: Server, choice: { cluster: Cluster; random: Random }) => faults.Repair | null | undefined;
+
+const MAX_FAULT_DURATIONS_MS = [2 * SECOND, 10 * SECOND, 35 * SECOND, 70 * SECOND];
+const CLOCK_JUMPS_MS = [-2 * MINUTE, 5 * SECOND, 60 * MINUTE];
+
+const RANDOM_FAULTS: readonly RandomFault[] = [
+  (server) => faults.cutPower(server),
+  (server) => faults.freezeHost(server),
+  ({ daemon }) => daemon.process && faults.killProcess(daemon.process),
+  ({ daemon }) => daemon.process && faults.freezeProcess(daemon.process),
+  ({ etcdProcess }) => etcdProcess && faults.killProcess(etcdProcess),
+  ({ etcdProcess }) => etcdProcess && faults.freezeProcess(etcdProcess),
+  (server, { random }) => faults.isolate(server, random.pick(['both', 'outgoing', 'incoming'] as const)),
+  (server, { cluster, random }) =>
+    faults.cutLink(server, random.pick(cluster.hosts.filter((other) => other !== server)) ?? server, {
+      isOneWay: random.next() < 0.5,
+    }),
+  (server, { random }) => faults.delayPackets(server, random.pick([300, 3 * SECOND, 8 * SECOND])),
+  (server) => faults.delayPackets(server, SECOND, { isLocal: true }),
+  (server) => faults.loseReplies(server, 0.1),
+  (server, { random }) => faults.jumpClock(server, random.pick(CLOCK_JUMPS_MS)),
+  (server) => faults.hangDisk(server),
+  (server) => faults.fillDisk(server),
+];
+
+/** The faults of all hosts. They are injected only while no other fault is active. */
+const SITE_FAULTS: readonly RandomFault[] = [
+  (_server, { cluster }) => faults.cutPower(...cluster.hosts),
+  () => faults.cutAllLinks(),
+];
+
+/** Injects one fault after another on hosts that are not in `busy`. Each is repaired before the next one starts. */
+const injectFaults = async (
+  cluster: Cluster,
+  { random, busy, endMs }: { random: Random; busy: Set<Server> | null; endMs: number },
+) => {
+  while (world.nowMs < endMs) {
+    const strike = (server: Server | undefined, fault: RandomFault) => {
+      if (server === undefined || !server.isOn || busy?.has(server)) return undefined;
+      const repair = fault(server, { cluster, random });
+      if (!repair) return undefined;
+      busy?.add(server);
+      return (): void => {
+        busy?.delete(server);
+        // A host that an administrator has retired stays off.
+        repair();
+        if (!cluster.hosts.includes(server)) server.powerOff();
+      };
+    };
+    const fault = random.pick(busy === null && random.next() < 0.08 ? SITE_FAULTS : RANDOM_FAULTS);
+    // A fault starts early if a daemon reaches a failpoint, so that many faults hit the middle of an operation.
+    let repair: faults.Repair | undefined;
+    const isChosen = (name: string): boolean => random.next() < (name === 'mutation:ran' ? 0.05 : 0.35);
+    const trap = faults.atFailpoint(cluster.hosts, isChosen, (daemon) => {
+      repair = strike(daemon.host as Server, fault);
+      return () => undefined;
+    });
+    await sleep(random.between(0, 15 * SECOND));
+    trap.repair();
+    if (!trap.hasFired()) repair = strike(random.pick(cluster.hosts), fault);
+    if (repair !== undefined) await sleep(random.between(0, random.pick(MAX_FAULT_DURATIONS_MS)));
+    repair?.();
+  }
+};
+
+type Plan = {
+  readonly seed: number;
+  readonly faultMinutes: number;
+  readonly nodes: number;
+  readonly concurrentFaults: number;
+  readonly workloads: readonly Workload[];
+};
+
+const run = async ({ seed, faultMinutes, nodes, concurrentFaults, workloads }: Plan): Promise<void> => {
+  const cluster = await startCluster({
+    nodes,
+    install: [...new Set(workloads.flatMap(({ install = [] }) => install))],
+  });
+  const users = [];
+  for (const { name, everyMs, start } of workloads) {
+    const random = createRandom(seed, name);
+    users.push({ everyMs, random, ...(await start(cluster, random)) });
+  }
+  const endMs = world.nowMs + faultMinutes * MINUTE;
+  const work = users.map(async ({ everyMs, random, step }) => {
+    while (world.nowMs < endMs) await sleep(random.between(0, 2 * everyMs)).then(step);
+  });
+  const busy = concurrentFaults === 1 ? null : new Set<Server>();
+  const injectors = Array.from({ length: concurrentFaults }, (_, index) =>
+    injectFaults(cluster, { random: createRandom(seed, `faults ${index}`), busy, endMs }),
+  );
+  await Promise.all([...work, Promise.all(injectors).then(() => note('the faults have ended'))]);
+  for (const { finish } of users) await finish?.();
+  await cluster.untilHealthy(5 * MINUTE);
+  for (const { verify } of users) await verify();
+};
+
+/** Chooses the run of a seed. `mayWait` is true if faults overlap, so that the cluster may stop safely and wait. */
+export const planRandomRun = (seed: number, faultMinutes: number) => {
+  const random = createRandom(seed, 'plan');
+  const concurrentFaults = random.pick([1, 2, 3]);
+  const nodes = random.pick([0, 0, 1]);
+  const administration = ADMINISTRATION[seed % ADMINISTRATION.length] ?? [];
+  const workloads = [...EVERYDAY, ...administration];
+  const faultText = concurrentFaults === 1 ? 'one fault at a time' : `up to ${concurrentFaults} faults at a time`;
+  return {
+    summary: `${administration.map(({ name }) => name).join(', ') || 'everyday work'}; ${3 + nodes} hosts; ${faultText}`,
+    mayWait: concurrentFaults > 1,
+    run: () => run({ seed, faultMinutes, nodes, concurrentFaults, workloads }),
+  };
+};

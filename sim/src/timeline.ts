@@ -1,0 +1,50 @@
+/** The record of a run: its readable timeline, the product's log, and the first violation. */
+import { errorChain } from '@quorate/core/errors/app-error';
+import type { LogFields, Logger, LogMethod } from '@quorate/kit/logger';
+import { world } from './kernel/world';
+import { printLine } from './node/install';
+import { LOG_LEVELS, type Request } from './protocol';
+
+export const record = {
+  logLevel: 'silent' as NonNullable<Request['log']>,
+  /** The run ends as soon as this is set. */
+  violation: null as string | null,
+  faultCount: 0,
+};
+
+/** Adds a line to the timeline, with the time in seconds. The default subject is the current host. */
+export const note = (text: string, subject = world.current === world.root ? '' : world.current.host.name): void =>
+  printLine(`${(world.nowMs / 1_000).toFixed(3).padStart(9)}  ${subject.padEnd(7)} ${text}`);
+
+/** Fails the run, because a guarantee does not hold. */
+export const violate = (text: string): void => {
+  if (record.violation === null) note(`VIOLATION: ${text}`);
+  record.violation ??= text;
+};
+
+export const toJson = (value: unknown): string =>
+  JSON.stringify(value, (_key, item: unknown) => {
+    if (item instanceof Error) return errorChain(item);
+    return typeof item === 'bigint' ? String(item) : item;
+  });
+
+/** Creates a logger for the product, which writes to the timeline. */
+export const createTimelineLogger = (context: LogFields = {}): Logger => {
+  const isShown = (level: Request['log'] & string) => LOG_LEVELS.indexOf(level) >= LOG_LEVELS.indexOf(record.logLevel);
+  const createMethod =
+    (level: 'debug' | 'info' | 'warn' | 'error'): LogMethod =>
+    (fields: LogFields | string, message?: string) => {
+      if (!isShown(level) || world.current.exit !== null) return;
+      note(
+        `${level}: ${typeof fields === 'string' ? `${fields} ${toJson(context)}` : `${message} ${toJson({ ...context, ...fields })}`}`,
+      );
+    };
+  return {
+    dropsDebug: !isShown('debug'),
+    debug: createMethod('debug'),
+    info: createMethod('info'),
+    warn: createMethod('warn'),
+    error: createMethod('error'),
+    child: (fields) => createTimelineLogger({ ...context, ...fields }),
+  };
+};

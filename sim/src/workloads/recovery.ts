@@ -1,0 +1,67 @@
+/** Loses all replicas but one, recovers the cluster from the survivor, and lets the others return and rejoin. */
+import type { Cluster } from '../cluster/cluster';
+import type { Server } from '../cluster/server';
+import { MINUTE, SECOND, until } from '../scenario';
+import { note } from '../timeline';
+import { attempt, type Workload } from './workload';
+
+/** Starts a quorum recovery on a replica unless one is running there. Returns true once it has finished. */
+export const recover = async ({ admin, name }: Server): Promise<boolean> => {
+  const { recovery, rejection } = await admin.recovery.status.query();
+  if (recovery?.outcome === 'done') return true;
+  if (recovery?.outcome === 'open' || rejection !== null) return false;
+  const { confirmation } = await admin.recovery.plan.query();
+  await admin.recovery.start.mutate({ confirm: confirmation });
+  note(`starts a quorum recovery on ${name}`, 'admin');
+  return false;
+};
+
+/** Approves the requests of old replicas. Returns true once all replicas are members again. */
+export const approveRejoins = async (cluster: Cluster, { admin }: Server): Promise<boolean> => {
+  for (const { name, state } of (await admin.cluster.rejoins.query()).rejoins)
+    if (state === 'waiting') await attempt(`approves ${name}`, () => admin.cluster.approveRejoin.mutate({ name }));
+  const { members } = await admin.cluster.status.query();
+  return members.filter(({ role }) => role === 'voter').length === cluster.replicas.length;
+};
+
+export const recovery: Workload = {
+  name: 'quorum recovery',
+  everyMs: 5 * SECOND,
+  start: async (cluster, random) => {
+    const survivor = random.pick(cluster.replicas);
+    const lost = cluster.replicas.filter((replica) => replica !== survivor);
+    let phase: 'healthy' | 'lost' | 'recovered' = 'healthy';
+    const advance = async (): Promise<boolean> => {
+      if (phase === 'recovered') return approveRejoins(cluster, survivor);
+      if (phase === 'lost' && (await recover(survivor))) {
+        phase = 'recovered';
+        for (const { daemon } of lost) daemon.start();
+      }
+      // The leader has every acknowledged write, so this recovery must lose none.
+      if (phase === 'healthy' && cluster.leader === survivor) {
+        phase = 'lost';
+        note(`loses ${lost.map(({ name }) => name).join(' and ')}`, 'admin');
+        for (const { daemon, etcdProcess } of lost) {
+          void daemon.stop();
+          for (const process of [daemon.process, etcdProcess]) process?.kill();
+        }
+      }
+      return false;
+    };
+    const moveLeader = async () => {
+      const { servedBy } = await survivor.admin.cluster.status.query();
+      if (cluster.leader !== survivor) await survivor.admin.cluster.transferLeadership.mutate({ to: servedBy.memberId });
+    };
+    return {
+      step: async () => {
+        if (phase === 'healthy' && random.next() < 0.7) return;
+        if (phase === 'healthy') await attempt(null, moveLeader);
+        await attempt(null, advance);
+      },
+      finish: async () => {
+        if (phase !== 'healthy') await until('the cluster is recovered and all replicas have rejoined', advance, 10 * MINUTE);
+      },
+      verify: async () => undefined,
+    };
+  },
+};

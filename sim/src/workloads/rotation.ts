@@ -1,0 +1,30 @@
+/** Rotates the CA and the cluster key. A rotation that a fault interrupts must finish without a command. */
+import type { Cluster } from '../cluster/cluster';
+import { MINUTE, SECOND, until } from '../scenario';
+import { attempt, type Workload } from './workload';
+
+export const startCaRotation = async ({ api }: Cluster) =>
+  api.ca.start.mutate({ confirm: (await api.cluster.status.query()).caFingerprint });
+
+/** Returns true if no rotation of the CA or of the cluster key is in progress. */
+export const areRotationsDone = async ({ api }: Cluster): Promise<boolean> =>
+  [await api.ca.rotation.query(), await api.clusterKey.rotation.query()].every(
+    ({ rotation }) => rotation === null || rotation.phase === 'done',
+  );
+
+export const rotation: Workload = {
+  name: 'key rotation',
+  everyMs: 20 * SECOND,
+  start: async (cluster, random) => ({
+    step: async () => {
+      if (!(await attempt(null, () => areRotationsDone(cluster)))) return;
+      if (random.next() < 0.5) await attempt('rotates the CA', () => startCaRotation(cluster));
+      else await attempt('rotates the cluster key', () => cluster.api.clusterKey.start.mutate());
+    },
+    finish: async () => void (await until('the rotations have finished', () => areRotationsDone(cluster), 10 * MINUTE)),
+    verify: async () => {
+      const statuses = await Promise.all(cluster.replicas.map(({ admin }) => admin.cluster.status.query()));
+      await until('all replicas have one CA', () => new Set(statuses.map((status) => status.caFingerprint)).size === 1, 0);
+    },
+  }),
+};
