@@ -1,6 +1,6 @@
 // Tests the `Idempotency-Key` header and the audit log over HTTP, with two public listeners that share one real etcd.
 
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { silentLogger } from '@quorate/kit/logger';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { TcpServer } from './http/tcp-server';
@@ -11,12 +11,12 @@ import { asAdmin } from './testing/serve-public';
 
 const asViewer = { authorization: `Bearer ${VIEWER_TOKEN}` };
 
-let etcd: TestEtcd;
+let etcd: ServiceEtcd;
 const servers: TcpServer[] = [];
 const urls: string[] = [];
 let replica: ReturnType<typeof createRecordingReplica>;
 beforeAll(async () => {
-  etcd = await startTestEtcd({ address: '127.0.32.14' });
+  etcd = await startServiceEtcd({ address: '127.0.32.14' });
   for (const name of ['n1', 'n2']) {
     replica = createRecordingReplica(etcd.client, { name });
     const { services } = replica;

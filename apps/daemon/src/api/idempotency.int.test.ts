@@ -5,7 +5,7 @@ import { createHash } from 'node:crypto';
 import { canonicalJson } from '@quorate/core/audit/canonical-json';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import type { EtcdClient } from '@quorate/etcd/api';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { createFakeClock } from '@quorate/kit/testing/fake-clock';
 import { TRPCError } from '@trpc/server';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
@@ -23,10 +23,10 @@ import { createRecordingReplica } from './testing/recording-replica';
 
 const NEVER = new AbortController().signal;
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 let secondClient: EtcdClient;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.32.11' });
+  server = await startServiceEtcd({ address: '127.0.32.11' });
   secondClient = server.connect();
 });
 afterAll(async () => {

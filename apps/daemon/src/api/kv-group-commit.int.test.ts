@@ -3,7 +3,7 @@
 import type { KvMessage } from '@quorate/core/api/kv';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { EtcdClient } from '@quorate/etcd/api';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { systemClock } from '@quorate/kit/clock';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { createKvService } from '../modules/data/kv/service';
@@ -13,9 +13,9 @@ import { createLossyEtcd } from '../platform/store/testing/lossy-etcd';
 import { createRecordingReplica, type RecordingReplica } from './testing/recording-replica';
 
 const stopping = new AbortController();
-let server: TestEtcd;
+let server: ServiceEtcd;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.132.2' });
+  server = await startServiceEtcd({ address: '127.0.132.2' });
 });
 afterAll(() => {
   stopping.abort();

@@ -4,7 +4,7 @@ import { randomBytes, randomUUID } from 'node:crypto';
 import { projectKind } from '@quorate/core/api/projects';
 import { securityGroupKind } from '@quorate/core/api/security-groups';
 import type { BudgetOverrides } from '@quorate/core/compute/budgets';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { systemClock } from '@quorate/kit/clock';
 import { createEventId } from '@quorate/kit/ids';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
@@ -29,9 +29,9 @@ const createCaller = t.createCallerFactory(appRouter);
 const developer = (name: string, project = 'shop') =>
   actor({ name, id: name, role: 'member', projectRoles: { [project]: 'developer' }, budgetOwner: name });
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.32.62' });
+  server = await startServiceEtcd({ address: '127.0.32.62' });
 });
 afterAll(() => server?.stop());
 beforeEach(() => server.clear());

@@ -11,7 +11,7 @@ import { ListJobsInputSchema } from '@quorate/core/api/jobs';
 import { formatSnapshotName, manifestFileName } from '@quorate/core/backup/snapshot-name';
 import { makeJobId } from '@quorate/core/jobs/job-id';
 import { inspectSnapshotFile } from '@quorate/etcd/stored-snapshot';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { systemClock as clock } from '@quorate/kit/clock';
 import { createEventId } from '@quorate/kit/ids';
 import { silentLogger as logger } from '@quorate/kit/logger';
@@ -33,9 +33,9 @@ import { createEventsStore } from '../platform/events/store';
 import { keys, keysForAudit } from '../platform/store/keys';
 import { countingEtcd, putAll } from '../platform/store/testing/counting-etcd';
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.88.43' });
+  server = await startServiceEtcd({ address: '127.0.88.43' });
 });
 afterAll(() => server?.stop());
 afterEach(() => server.clear());

@@ -2,7 +2,7 @@
 // @module-tag extended
 import { setMaxListeners } from 'node:events';
 import { EnqueueJobSchema } from '@quorate/core/api/jobs';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { systemClock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
 import { silentLogger } from '@quorate/kit/logger';
@@ -20,11 +20,11 @@ import { createEventLog } from '../platform/events/event-log';
 import { createEventsStore } from '../platform/events/store';
 
 const POLL_OPTIONS = { timeout: 30_000 };
-let server: TestEtcd;
+let server: ServiceEtcd;
 let controller: AbortController;
 let signal: AbortSignal;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.59.12' });
+  server = await startServiceEtcd({ address: '127.0.59.12' });
 });
 afterAll(() => server?.stop());
 beforeEach(() => {

@@ -2,7 +2,7 @@
 
 import { access, readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { keys } from '../../platform/store/keys';
 import {
@@ -18,10 +18,10 @@ import {
   waitUntil,
 } from './testing/test-replicas';
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 let replicas: TestReplicas;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.31.11' });
+  server = await startServiceEtcd({ address: '127.0.31.11' });
   replicas = createTestReplicas(server.client);
 });
 afterAll(() => server?.stop());

@@ -6,7 +6,7 @@ import { PutScheduleInputSchema } from '@quorate/core/api/schedules';
 import { type VmBackupDestination, VmBackupPayloadSchema } from '@quorate/core/api/vm-backups';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { systemClock as clock } from '@quorate/kit/clock';
 import { silentLogger as logger } from '@quorate/kit/logger';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
@@ -27,9 +27,9 @@ const { signal } = new AbortController();
 const POLL_OPTIONS = { timeout: 45_000, interval: 20 };
 const HOUR_MS = 3_600_000;
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.52.191' });
+  server = await startServiceEtcd({ address: '127.0.52.191' });
 });
 afterAll(() => server?.stop());
 beforeEach(() => server.clear());

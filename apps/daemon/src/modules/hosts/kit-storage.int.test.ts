@@ -3,7 +3,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { cephSecretContext } from '@quorate/core/compute/rbd';
-import { startTestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { loadOrCreateClusterKey } from '@quorate/pki/cluster-key';
 import { expect, it, onTestFinished } from 'vitest';
 import { createResources } from '../../platform/resources/resource-store';
@@ -14,7 +14,7 @@ import { createKitStorageReader } from './kit-storage';
 const { signal } = new AbortController();
 
 it('reads the connection of the replicated storage, and not that of another Ceph cluster', async () => {
-  const server = await startTestEtcd({ address: '127.0.167.41' });
+  const server = await startServiceEtcd({ address: '127.0.167.41' });
   onTestFinished(() => server.stop());
   const dir = await mkdtemp(join(tmpdir(), 'quorate-kit-'));
   onTestFinished(() => rm(dir, { recursive: true }));

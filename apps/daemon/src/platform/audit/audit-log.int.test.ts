@@ -3,7 +3,7 @@
 import { createChainVerifier, withEntryHash } from '@quorate/core/audit/chain';
 import type { AuditEntry } from '@quorate/core/audit/entry';
 import type { EtcdClient } from '@quorate/etcd/api';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { createFakeClock } from '@quorate/kit/testing/fake-clock';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { keys, keysForAudit } from '../store/keys';
@@ -17,10 +17,10 @@ import { trimAudit } from './trim';
 const NEVER = new AbortController().signal;
 const NOON_MS = Date.parse('2026-01-02T12:00:00.000Z');
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 let otherClients: EtcdClient[];
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.32.12' });
+  server = await startServiceEtcd({ address: '127.0.32.12' });
   otherClients = [server.connect(), server.connect()];
 });
 afterAll(async () => {

@@ -1,6 +1,6 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import { toVmSubject } from '@quorate/core/events/event';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { type LogFields, type Logger, silentLogger } from '@quorate/kit/logger';
 import { createFakeClock, type FakeClock } from '@quorate/kit/testing/fake-clock';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
@@ -11,9 +11,9 @@ import { createEventsStore, type EventsStore } from './store';
 
 const NEVER = new AbortController().signal;
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.24.132' });
+  server = await startServiceEtcd({ address: '127.0.24.132' });
 });
 afterAll(() => server?.stop());
 

@@ -1,15 +1,15 @@
 import type { QuorateEvent } from '@quorate/core/events/event';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { createEventId } from '@quorate/kit/ids';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { NOON_MS } from '../../modules/cluster/join/testing/join-fixtures';
 import { keys } from '../store/keys';
 import { createEventsStore, type EventsStore } from './store';
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 let store: EventsStore;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.24.14' });
+  server = await startServiceEtcd({ address: '127.0.24.14' });
   store = createEventsStore(server.client);
   // Write the events out of order, as replicas with different clocks do.
   for (const second of [3, 0, 4, 1, 2]) await store.append(event(second));

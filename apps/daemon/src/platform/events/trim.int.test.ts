@@ -1,5 +1,5 @@
 import type { QuorateEvent } from '@quorate/core/events/event';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { createEventId } from '@quorate/kit/ids';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { keys } from '../store/keys';
@@ -9,9 +9,9 @@ import { trimEvents } from './trim';
 const NEVER = new AbortController().signal;
 const BUDGET_BYTES = 40_000;
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.32.163' });
+  server = await startServiceEtcd({ address: '127.0.32.163' });
 });
 afterAll(() => server?.stop());
 

@@ -1,16 +1,16 @@
 // Tests the generic resource store against real etcd.
 
 import type { EtcdClient } from '@quorate/etcd/api';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { keysForResource, keysForStatus } from '../store/keys';
 import type { Txn } from '../store/txn';
 import type { ResourceStatus } from './resource-status';
 import { buildItem, openItemStore, putRaw } from './testing/test-resources';
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.52.71' });
+  server = await startServiceEtcd({ address: '127.0.52.71' });
 });
 afterAll(() => server?.stop());
 beforeEach(() => server.clear());

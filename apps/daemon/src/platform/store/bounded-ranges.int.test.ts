@@ -1,14 +1,14 @@
 // Compares paged reads through `withBoundedRanges` with plain reads from a real etcd.
 
 import type { EtcdClient } from '@quorate/etcd/api';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { withBoundedRanges } from './bounded-ranges';
 import { countingEtcd, putAll } from './testing/counting-etcd';
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.88.41' });
+  server = await startServiceEtcd({ address: '127.0.88.41' });
 });
 afterAll(() => server?.stop());
 afterEach(() => server.clear());

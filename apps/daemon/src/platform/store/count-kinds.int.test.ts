@@ -1,15 +1,15 @@
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { countKinds } from './key-families';
 import { keys } from './keys';
 
-let etcd: TestEtcd;
+let etcd: ServiceEtcd;
 const { signal } = new AbortController();
 const put = (key: string) =>
   etcd.client.txn({ compares: [], then: [{ kind: 'put', key, value: new Uint8Array([1]) }] });
 
 beforeAll(async () => {
-  etcd = await startTestEtcd({ address: '127.0.85.3' });
+  etcd = await startServiceEtcd({ address: '127.0.85.3' });
 });
 afterAll(() => etcd.stop());
 

@@ -1,13 +1,13 @@
 // Tests the prefix cache against a real etcd, and counts the reads that it makes.
 
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { createMirror } from './mirror';
 import { countingEtcd, putAll } from './testing/counting-etcd';
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.88.42' });
+  server = await startServiceEtcd({ address: '127.0.88.42' });
 });
 afterAll(() => server?.stop());
 afterEach(() => server.clear());

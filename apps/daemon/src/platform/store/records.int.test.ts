@@ -1,7 +1,7 @@
 // Tests `createRecords`, and two stores that are built on it, against a real etcd.
 
 import { bytes } from '@quorate/etcd/testing/bytes';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { createCaStore } from '../../modules/cluster/certificates/ca-store';
@@ -9,9 +9,9 @@ import { createReplicasStore, type ReplicaRecord } from '../../modules/cluster/d
 import { keys } from './keys';
 import { createRecords } from './records';
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.24.11' });
+  server = await startServiceEtcd({ address: '127.0.24.11' });
 });
 afterAll(() => server?.stop());
 

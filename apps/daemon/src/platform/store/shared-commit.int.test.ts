@@ -3,7 +3,7 @@
 import type { EtcdClient, Op } from '@quorate/etcd/api';
 import { MAX_TXN_OPS } from '@quorate/etcd/arguments';
 import { bytes, text } from '@quorate/etcd/testing/bytes';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createSharedCommit } from './shared-commit';
 import { createLossyEtcd } from './testing/lossy-etcd';
@@ -17,10 +17,10 @@ const createTxn = (key: string, value = key) => ({
 const keysUnder = (prefix: string, count: number) => Array.from({ length: count }, (_, index) => `${prefix}/${index}`);
 
 describe('createSharedCommit', () => {
-  let server: TestEtcd;
+  let server: ServiceEtcd;
   let etcd: EtcdClient;
   beforeAll(async () => {
-    server = await startTestEtcd({ address: '127.0.24.72' });
+    server = await startServiceEtcd({ address: '127.0.24.72' });
     etcd = server.client;
   });
   afterAll(() => server?.stop());

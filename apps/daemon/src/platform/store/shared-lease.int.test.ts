@@ -1,11 +1,11 @@
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createSharedLease } from './records';
 
 const HOUR_MS = 3_600_000;
-let server: TestEtcd;
+let server: ServiceEtcd;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.42.61' });
+  server = await startServiceEtcd({ address: '127.0.42.61' });
 });
 afterAll(() => server?.stop());
 

@@ -1,12 +1,12 @@
 // Tests `walkRecords` against a real etcd with about 8,000 keys, including keys of other applications.
 
 import { compareKeys } from '@quorate/core/browse/key-order';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { keys, keysForAudit } from './keys';
 import { keyToPath, pathToKey, type WalkOptions, walkRecords } from './walk-records';
 
-let etcd: TestEtcd;
+let etcd: ServiceEtcd;
 let revision = 0n;
 const { signal } = new AbortController();
 const putAll = async (written: readonly string[], bytes = 20) => {
@@ -38,7 +38,7 @@ const counts = generateKeys(3_000, (index) => keys.jobs.count(`lane${index}`, 'q
 const foreign = ['/a', '/quorate/', '/quorate/v1', '/quorate/v10/x', 'zz', 'ä', '\u{1f600}'];
 
 beforeAll(async () => {
-  etcd = await startTestEtcd({ address: '127.0.85.2' });
+  etcd = await startServiceEtcd({ address: '127.0.85.2' });
   await putAll([
     ...users,
     ...finishedJobs,

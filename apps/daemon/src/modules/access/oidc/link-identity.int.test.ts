@@ -1,7 +1,7 @@
 // Tests account linking and sign-out with two in-process replicas, a real etcd server and a real OIDC provider.
 
 import { OidcConfigSchema } from '@quorate/core/config/oidc-schema';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { lazy } from '@quorate/kit/lazy';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { Actor } from '../../../platform/rpc/actor';
@@ -22,11 +22,11 @@ import { CLIENT, startTestProvider, type TestProvider } from './testing/test-pro
 const PUBLIC_URLS = ['http://127.0.39.31:8080', 'http://127.0.39.32:8080'];
 const CALLBACK = `${PUBLIC_URLS[0]}/sign-in`;
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 let replicas: TestReplicas;
 let provider: TestProvider;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.39.14' });
+  server = await startServiceEtcd({ address: '127.0.39.14' });
   replicas = createTestReplicas(server.client);
   provider = await startTestProvider({ host: '127.0.39.15', redirectUris: [CALLBACK] });
   provider.claimsByLogin.set('lovelace', { groups: ['staff'], preferred_username: 'lovelace' });

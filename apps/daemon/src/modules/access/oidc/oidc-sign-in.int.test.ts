@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { OidcConfigSchema } from '@quorate/core/config/oidc-schema';
 import type { RecordEvent } from '@quorate/core/events/event';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { lazy } from '@quorate/kit/lazy';
 import { createLogger, type Logger } from '@quorate/kit/logger';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
@@ -29,13 +29,13 @@ const PUBLIC_URLS = ['http://127.0.39.21:8080', 'http://127.0.39.22:8080'];
 const CALLBACK = `${PUBLIC_URLS[0]}/sign-in`;
 type OidcInput = Partial<z.input<typeof OidcConfigSchema>>;
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 let replicas: TestReplicas;
 let provider: TestProvider;
 let dir: string;
 beforeAll(async () => {
   dir = await mkdtemp(join(tmpdir(), 'quorate-oidc-'));
-  server = await startTestEtcd({ address: '127.0.39.11' });
+  server = await startServiceEtcd({ address: '127.0.39.11' });
   replicas = createTestReplicas(server.client);
   provider = await startTestProvider({ host: '127.0.39.12', redirectUris: PUBLIC_URLS.map((url) => `${url}/sign-in`) });
   const claimsWithGroups = (groups: unknown, overrides: object = {}) => ({ groups, ...overrides });

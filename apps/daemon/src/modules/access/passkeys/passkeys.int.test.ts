@@ -1,7 +1,7 @@
 // Tests passkeys with a software authenticator and two in-process replicas that share one real etcd server.
 
 import type { PasskeyAssertion } from '@quorate/core/api/passkeys';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { URI } from 'otpauth';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { Actor } from '../../../platform/rpc/actor';
@@ -27,10 +27,10 @@ const BALANCER_URL = 'https://all.example.net';
 type ResponseOptions = { origin?: string; isVerified?: boolean; counter?: number };
 type Authenticator = ReturnType<typeof createSoftAuthenticator>;
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 let replicas: TestReplicas;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.107.61' });
+  server = await startServiceEtcd({ address: '127.0.107.61' });
   replicas = createTestReplicas(server.client);
 });
 afterAll(() => server?.stop());

@@ -2,7 +2,7 @@
 
 import type { ProjectRole } from '@quorate/core/access/role';
 import type { CreateApiTokenInput } from '@quorate/core/api/access';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from 'vitest';
 import type { Actor } from '../../../platform/rpc/actor';
 import {
@@ -14,13 +14,13 @@ import {
   type TestReplicas,
 } from '../testing/test-replicas';
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 let replicas: TestReplicas;
 let replica: TestReplica;
 let ada: Actor;
 
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.39.61' });
+  server = await startServiceEtcd({ address: '127.0.39.61' });
   replicas = createTestReplicas(server.client);
 });
 afterAll(() => server?.stop());

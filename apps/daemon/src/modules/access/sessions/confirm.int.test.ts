@@ -1,6 +1,6 @@
 // Tests reauthentication before sensitive operations, with an in-process replica and a real etcd server.
 
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { Actor } from '../../../platform/rpc/actor';
 import { createUsersStore } from '../definitions/user';
@@ -16,10 +16,10 @@ import {
   type TestReplicas,
 } from '../testing/test-replicas';
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 let replicas: TestReplicas;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.107.31' });
+  server = await startServiceEtcd({ address: '127.0.107.31' });
   replicas = createTestReplicas(server.client);
 });
 afterAll(() => server?.stop());

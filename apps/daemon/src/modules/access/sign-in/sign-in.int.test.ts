@@ -3,7 +3,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { AppError } from '@quorate/core/errors/app-error';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { Secret, TOTP } from 'otpauth';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { Actor } from '../../../platform/rpc/actor';
@@ -23,10 +23,10 @@ import {
 } from '../testing/test-replicas';
 import { createPasswordHasher } from '../users/password-hash';
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 let replicas: TestReplicas;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.31.12' });
+  server = await startServiceEtcd({ address: '127.0.31.12' });
   replicas = createTestReplicas(server.client);
 });
 afterAll(() => server?.stop());

@@ -1,6 +1,6 @@
 // Tests user administration with two in-process replicas that share one real etcd server.
 
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { Actor } from '../../../platform/rpc/actor';
 import { keys } from '../../../platform/store/keys';
@@ -18,10 +18,10 @@ import {
   waitUntil,
 } from '../testing/test-replicas';
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 let replicas: TestReplicas;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.31.13' });
+  server = await startServiceEtcd({ address: '127.0.31.13' });
   replicas = createTestReplicas(server.client);
 });
 afterAll(() => server?.stop());

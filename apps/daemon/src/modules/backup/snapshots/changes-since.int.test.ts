@@ -1,13 +1,13 @@
 // Tests change detection against a real etcd.
 
 import { getPageName } from '@quorate/core/jobs/job-id';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
 import { queueIdOfClass } from '../../jobs/store/queues-store';
 import { createBookkeepingPredicate, REVISIONS_MAX, scanForChanges } from './changes-since';
 
-let etcd: TestEtcd;
+let etcd: ServiceEtcd;
 const { signal } = new AbortController();
 const put = async (...all: string[]): Promise<bigint> => {
   const then = all.map((key) => ({ kind: 'put' as const, key, value: new Uint8Array([1]) }));
@@ -17,7 +17,7 @@ const isInternal = createBookkeepingPredicate('backup', ['n1']);
 const scan = (from: bigint) => scanForChanges(etcd.client, { from, isInternal }, signal);
 
 beforeAll(async () => {
-  etcd = await startTestEtcd({ address: '127.0.81.6' });
+  etcd = await startServiceEtcd({ address: '127.0.81.6' });
 });
 afterAll(() => etcd.stop());
 

@@ -5,15 +5,15 @@ import { toRulesText } from '@quorate/core/backup/rules-text';
 import { formatSnapshotName } from '@quorate/core/backup/snapshot-name';
 import { BackupRulesSchema } from '@quorate/core/config/backup-schema';
 import { bytes } from '@quorate/etcd/testing/bytes';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
 import { createBackupsStore } from './store';
 import { makeCatalogRecord } from './testing/backup-fixtures';
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.83.1' });
+  server = await startServiceEtcd({ address: '127.0.83.1' });
 });
 afterAll(() => server?.stop());
 beforeEach(async () => {

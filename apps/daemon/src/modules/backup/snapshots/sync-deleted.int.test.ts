@@ -4,7 +4,7 @@ import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { formatSnapshotName, manifestFileName } from '@quorate/core/backup/snapshot-name';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { silentLogger } from '@quorate/kit/logger';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { createDeletedFiles } from './deleted-files';
@@ -18,9 +18,9 @@ const HOUR_MS = 3_600_000;
 const START_MS = Date.UTC(2026, 0, 1);
 const atHour = (hour: number): string => formatSnapshotName(START_MS + hour * HOUR_MS);
 
-let etcd: TestEtcd;
+let etcd: ServiceEtcd;
 beforeAll(async () => {
-  etcd = await startTestEtcd({ address: '127.0.105.64' });
+  etcd = await startServiceEtcd({ address: '127.0.105.64' });
 });
 afterAll(() => etcd?.stop());
 

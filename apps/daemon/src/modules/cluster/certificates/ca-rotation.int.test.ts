@@ -2,7 +2,7 @@
 
 import { readdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { createClusterCa } from '@quorate/pki/ca';
 import { readClusterCa } from '@quorate/pki/ca-files';
 import { readFormerCas } from '@quorate/pki/ca-trust';
@@ -16,10 +16,10 @@ const ID = '00000000000000a1';
 /** Far more iterations than any rotation needs. */
 const MAX_ITERATIONS = 60;
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 let cas: readonly ClusterCa[];
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.106.11' });
+  server = await startServiceEtcd({ address: '127.0.106.11' });
   const first = await createClusterCa({ now: Date.now });
   const caOptions = { now: Date.now, clusterId: first.clusterId };
   cas = [first, await createClusterCa(caOptions), await createClusterCa(caOptions)];

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { toRulesText } from '@quorate/core/backup/rules-text';
 import { BackupRulesSchema } from '@quorate/core/config/backup-schema';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { silentLogger } from '@quorate/kit/logger';
 import {
   createClusterKey,
@@ -28,9 +28,9 @@ const NEVER = new AbortController().signal;
 const ID = '00000000000000b1';
 const MAX_ITERATIONS = 20;
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.106.12' });
+  server = await startServiceEtcd({ address: '127.0.106.12' });
 });
 afterAll(() => server?.stop());
 

@@ -4,7 +4,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { RecoveryKit } from '@quorate/core/recovery/kit';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { loadOrCreateClusterCa, writeClusterCa } from '@quorate/pki/ca-files';
 import { addFormerCas } from '@quorate/pki/ca-trust';
 import { loadOrCreateClusterKey, type StoredClusterKey } from '@quorate/pki/cluster-key';
@@ -33,14 +33,14 @@ const makeRecord = (createdAtMs: number): RecoveryKitRecord => ({
   generation: 1,
 });
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 let directory: string;
 let ca: ClusterCa;
 let clusterKey: StoredClusterKey;
 let files: RecoveryKitDeps['files'];
 let nowMs = Date.parse('2026-11-21T03:00:00.000Z');
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.107.32' });
+  server = await startServiceEtcd({ address: '127.0.107.32' });
   directory = await mkdtemp(join(tmpdir(), 'quorate-kit-'));
   files = {
     ca: { certFile: join(directory, 'ca.crt'), keyFile: join(directory, 'ca.key') },

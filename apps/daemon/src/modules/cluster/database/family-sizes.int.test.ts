@@ -1,15 +1,15 @@
 // @module-tag extended
 
 import { bytes } from '@quorate/etcd/testing/bytes';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { createFakeClock } from '@quorate/kit/testing/fake-clock';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
 import { createFamilySizes, getKeyFamily } from './family-sizes';
 
-let etcd: TestEtcd;
+let etcd: ServiceEtcd;
 beforeAll(async () => {
-  etcd = await startTestEtcd({ address: '127.0.88.3' });
+  etcd = await startServiceEtcd({ address: '127.0.88.3' });
   const put = (key: string, size: number) =>
     etcd.client.txn({ compares: [], then: [{ kind: 'put', key, value: bytes('x'.repeat(size)) }] });
   for (let index = 0; index < 120; index += 1) await put(keys.jobs.logChunk('abcdefgh', index), 1_000);
@@ -27,7 +27,7 @@ const NEVER = new AbortController().signal;
 const setUp = (readMs: number) => {
   const clock = createFakeClock();
   let reads = 0;
-  const range: TestEtcd['client']['range'] = async (options, call) => {
+  const range: ServiceEtcd['client']['range'] = async (options, call) => {
     reads += 1;
     await clock.advance(readMs);
     return etcd.client.range(options, call);

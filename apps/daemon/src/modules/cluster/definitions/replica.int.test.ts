@@ -1,12 +1,12 @@
 import { bytes } from '@quorate/etcd/testing/bytes';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
 import { createReplicasStore, FORMER_URL_RETENTION_MS, listFormerPublicUrls, type ReplicaRecord } from './replica';
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.26.42' });
+  server = await startServiceEtcd({ address: '127.0.26.42' });
 });
 afterAll(() => server?.stop());
 

@@ -2,7 +2,7 @@
 
 import type { JoinRecord } from '@quorate/core/join/join-record';
 import type { EtcdClient } from '@quorate/etcd/api';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
 import type { Stored } from '../../../platform/store/records';
@@ -13,14 +13,14 @@ import { createJoinTokensStore, type JoinTokenRecord, type JoinTokensStore } fro
 
 const DAY_S = 24 * 3_600;
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 let etcd: EtcdClient;
 let tokens: JoinTokensStore;
 let joins: JoinsStore;
 /** The ID of the current test's token. Each test creates a new token. */
 let tokenId = '';
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.24.13' });
+  server = await startServiceEtcd({ address: '127.0.24.13' });
   etcd = server.client;
   tokens = createJoinTokensStore(etcd);
   joins = createJoinsStore(etcd, tokens);

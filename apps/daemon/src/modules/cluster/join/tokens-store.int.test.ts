@@ -1,13 +1,13 @@
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
 import { makeJoinId, makeToken, NOON_MS } from './testing/join-fixtures';
 import { createJoinTokensStore, type JoinTokensStore } from './tokens-store';
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 let tokens: JoinTokensStore;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.24.12' });
+  server = await startServiceEtcd({ address: '127.0.24.12' });
 });
 beforeEach(() => {
   tokens = createJoinTokensStore(server.client);

@@ -1,12 +1,12 @@
 import type { EtcdClient } from '@quorate/etcd/api';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { createReplicasStore } from '../definitions/replica';
 import { withMemberNames } from './member-names';
 
-let etcd: TestEtcd;
+let etcd: ServiceEtcd;
 beforeAll(async () => {
-  etcd = await startTestEtcd({ address: '127.0.22.91' });
+  etcd = await startServiceEtcd({ address: '127.0.22.91' });
 });
 afterAll(() => etcd?.stop());
 

@@ -2,7 +2,7 @@
 
 import type { QuorateEvent } from '@quorate/core/events/event';
 import { AUTOMATIC_WITHIN_MS } from '@quorate/core/join/rejoin';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { silentLogger } from '@quorate/kit/logger';
 import type { PeerIdentity } from '@quorate/pki/types';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
@@ -13,10 +13,10 @@ const NEVER = new AbortController().signal;
 const ticket = { token: 'qrt_x', tokenId: 'x', cpUrls: ['https://a:8443'], caFingerprint: 'sha256:aa' };
 const NOW = Date.parse('2026-11-21T03:00:00.000Z');
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 let existingMemberName: string;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.107.33' });
+  server = await startServiceEtcd({ address: '127.0.107.33' });
   existingMemberName = (await server.client.memberList())[0]?.name ?? '';
 });
 afterAll(() => server?.stop());

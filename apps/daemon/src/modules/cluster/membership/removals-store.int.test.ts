@@ -1,14 +1,14 @@
 import type { QuorateEvent } from '@quorate/core/events/event';
 import { bytes } from '@quorate/etcd/testing/bytes';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createEventsStore } from '../../../platform/events/store';
 import { keys } from '../../../platform/store/keys';
 import { createRemovalsStore, type RemovalRecord } from './removals-store';
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.26.41' });
+  server = await startServiceEtcd({ address: '127.0.26.41' });
 });
 afterAll(() => server?.stop());
 

@@ -1,6 +1,6 @@
 // Tests the startup comparison of the CA on disk with the CA record, against a real etcd.
 
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { createClusterCa } from '@quorate/pki/ca';
 import type { ClusterCa } from '@quorate/pki/types';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
@@ -10,12 +10,12 @@ import { reconcileCa } from './reconcile-ca';
 
 const NEVER = new AbortController().signal;
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 let ca: ClusterCa;
 let otherCa: ClusterCa;
 beforeAll(async () => {
   [server, ca, otherCa] = await Promise.all([
-    startTestEtcd({ address: '127.0.24.112' }),
+    startServiceEtcd({ address: '127.0.24.112' }),
     createClusterCa({ now: Date.now }),
     createClusterCa({ now: Date.now }),
   ]);

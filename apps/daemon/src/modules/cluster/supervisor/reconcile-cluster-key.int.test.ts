@@ -3,7 +3,7 @@
 import { mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import {
   createClusterKey,
   loadOrCreateClusterKey,
@@ -21,10 +21,10 @@ import { reconcileClusterKey } from './reconcile-cluster-key';
 const NEVER = new AbortController().signal;
 const NOON_MS = Date.parse('2026-03-01T12:00:00Z');
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 let dir: string;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.24.116' });
+  server = await startServiceEtcd({ address: '127.0.24.116' });
 });
 afterAll(() => server?.stop());
 beforeEach(async () => {

@@ -4,7 +4,7 @@ import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ORIGINAL_CLUSTER, type SuspensionRecord } from '@quorate/core/suspension/lineage';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import type { HostFingerprint } from '@quorate/host/host-fingerprint';
 import { systemClock } from '@quorate/kit/clock';
 import { createExternalGate } from '@quorate/kit/external-gate';
@@ -20,12 +20,12 @@ const ORIGINAL_HOST: HostFingerprint = { id: 'here', macs: ['1'] };
 const OTHER_HOST: HostFingerprint = { id: 'there', macs: ['2'] };
 const NORMAL_START = { isRestoredInPlace: false, isRecovered: false };
 
-let etcd: TestEtcd;
+let etcd: ServiceEtcd;
 let root: string;
 let testController: AbortController;
 const started: Promise<unknown>[] = [];
 beforeAll(async () => {
-  etcd = await startTestEtcd({ address: '127.0.105.10' });
+  etcd = await startServiceEtcd({ address: '127.0.105.10' });
 });
 afterAll(() => etcd?.stop());
 beforeEach(async () => {

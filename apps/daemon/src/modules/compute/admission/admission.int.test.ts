@@ -4,7 +4,7 @@ import { projectKind } from '@quorate/core/api/projects';
 import { vmKind } from '@quorate/core/api/vms';
 import { poolCalls } from '@quorate/core/compute/pool-calls';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { createResources } from '../../../platform/resources/resource-store';
 import { commit } from '../../../platform/store/txn';
@@ -19,9 +19,9 @@ const EXTENDED = { tags: ['extended'] };
 const { signal } = new AbortController();
 type Replica = ReturnType<typeof startReplica>;
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.52.145' });
+  server = await startServiceEtcd({ address: '127.0.52.145' });
 });
 afterAll(() => server?.stop());
 beforeEach(() => server.clear());

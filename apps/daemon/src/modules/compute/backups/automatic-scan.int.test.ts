@@ -1,7 +1,7 @@
 /** Tests when VM backups are scanned automatically, and which project gets them, against real etcd. */
 import { randomUUID } from 'node:crypto';
 import type { Compare, Op } from '@quorate/etcd/api';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import { createResources } from '../../../platform/resources/resource-store';
 import { createProjectsStore } from '../definitions/project';
@@ -13,9 +13,9 @@ import type { BackupsDeps } from './deps';
 import { belongsToProject } from './scan';
 
 const { signal } = new AbortController();
-let server: TestEtcd;
+let server: ServiceEtcd;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.52.242' });
+  server = await startServiceEtcd({ address: '127.0.52.242' });
 });
 afterAll(() => server?.stop());
 beforeEach(() => server.clear());

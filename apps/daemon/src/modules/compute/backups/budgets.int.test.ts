@@ -4,7 +4,7 @@ import { setMaxListeners } from 'node:events';
 import { projectKind } from '@quorate/core/api/projects';
 import type { BudgetOverrides } from '@quorate/core/compute/budgets';
 import type { Op } from '@quorate/etcd/api';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { systemClock as clock } from '@quorate/kit/clock';
 import { silentLogger as logger } from '@quorate/kit/logger';
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
@@ -29,9 +29,9 @@ const { signal } = new AbortController();
 const project = 'shop';
 const SCHEDULED = { policy: 'nightly.shop', takenBy: 'policy:nightly.shop' };
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.52.197' });
+  server = await startServiceEtcd({ address: '127.0.52.197' });
 });
 afterAll(() => server?.stop());
 beforeEach(() => server.clear());

@@ -1,7 +1,7 @@
 // Tests the recovery period of VM backups, with a real etcd and a fake node that stores the side files.
 
 import { randomBytes } from 'node:crypto';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { clusterKeyFromBytes } from '@quorate/pki/secret-cipher';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { createResources } from '../../../platform/resources/resource-store';
@@ -39,9 +39,9 @@ const mutation = {
   signal,
 } as unknown as AuditedMutationContext<Actor>;
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.52.164' });
+  server = await startServiceEtcd({ address: '127.0.52.164' });
 });
 afterAll(() => server?.stop());
 

@@ -7,7 +7,7 @@ import type { NodeInfo } from '@quorate/core/compute/node';
 import { evaluateCompute } from '@quorate/core/health/compute-checks';
 import type { ComputeFacts } from '@quorate/core/health/compute-messages';
 import type { Compare, Op } from '@quorate/etcd/api';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger as logger } from '@quorate/kit/logger';
 import * as loops from '@quorate/kit/loop';
@@ -31,9 +31,9 @@ const SECOND = '222222222222';
 const BUCKET = 's3:backups@example.com';
 const january = (day: number): number => Date.UTC(2026, 0, day);
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.52.243' });
+  server = await startServiceEtcd({ address: '127.0.52.243' });
 });
 afterAll(() => server?.stop());
 beforeEach(() => server.clear());

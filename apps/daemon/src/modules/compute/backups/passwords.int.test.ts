@@ -1,7 +1,7 @@
 // Tests the job that changes a repository's password, with a real etcd and a fake node.
 
 import { repositoryCalls } from '@quorate/core/compute/repository-calls';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { clusterKeyFromBytes } from '@quorate/pki/secret-cipher';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { createKeyRotationStore } from '../../cluster/certificates/key-rotation-store';
@@ -18,9 +18,9 @@ const { signal } = new AbortController();
 const OLD_KEY = clusterKeyFromBytes(Buffer.alloc(32, 1));
 const NEW_KEY_BYTES = Buffer.alloc(32, 2);
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.52.232' });
+  server = await startServiceEtcd({ address: '127.0.52.232' });
 });
 afterAll(() => server?.stop());
 

@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import type { RepositoryAccess } from '@quorate/core/compute/repository-calls';
 import type { VmSpec } from '@quorate/core/compute/vm';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { clusterKeyFromBytes } from '@quorate/pki/secret-cipher';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import type { JobRun } from '../../jobs/job-kind';
@@ -24,9 +24,9 @@ const ROTATED: Bucket = { bucket: 'backups', secretAccessKey: 'rotated-secret' }
 const OTHER: Bucket = { bucket: 'other', secretAccessKey: 'other-secret' };
 const ADDRESS = { endpoint: 'https://example.com', region: 'r', accessKeyId: 'AK', pathStyle: true, caPem: null };
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.52.231' });
+  server = await startServiceEtcd({ address: '127.0.52.231' });
 });
 afterAll(() => server?.stop());
 

@@ -5,7 +5,7 @@ import { ListVmBackupsInputSchema } from '@quorate/core/api/vm-backups';
 import { VmSpecSchema } from '@quorate/core/compute/vm';
 import { toFullName } from '@quorate/core/resources/names';
 import type { Op } from '@quorate/etcd/api';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { silentLogger } from '@quorate/kit/logger';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { createResources } from '../../../platform/resources/resource-store';
@@ -59,10 +59,10 @@ const createDeps = () => {
   } as unknown as BackupsDeps;
 };
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 let deps: BackupsDeps;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.52.16' });
+  server = await startServiceEtcd({ address: '127.0.52.16' });
 });
 afterAll(() => server?.stop());
 beforeEach(async () => {

@@ -2,7 +2,7 @@
 
 import { randomUUID } from 'node:crypto';
 import type { Op } from '@quorate/etcd/api';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createResources } from '../../../platform/resources/resource-store';
 import { keysForKind } from '../../../platform/store/keys';
@@ -10,9 +10,9 @@ import { createVmsStore, type VmInventory, type VmRecord } from './vm';
 
 const stopping = new AbortController();
 const { signal } = stopping;
-let server: TestEtcd;
+let server: ServiceEtcd;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.52.14' });
+  server = await startServiceEtcd({ address: '127.0.52.14' });
 });
 afterAll(() => {
   stopping.abort();

@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import type { FencingOrder, FencingReport } from '@quorate/core/compute/ha-suspension';
 import type { VmSpec } from '@quorate/core/compute/vm';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
@@ -25,12 +25,12 @@ const POLL_OPTIONS = { timeout: 45_000 };
 const ADMIN = { holder: 'administrator', reason: 'cabling' };
 const ARMED = { token: null, suspensionId: null, roster: null, isDisarmed: false, processes: [] };
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 let n1: FakeNode;
 let nodes: FakeNode[];
 let newNodes: string[];
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.52.201' });
+  server = await startServiceEtcd({ address: '127.0.52.201' });
 });
 afterAll(() => server?.stop());
 beforeEach(async () => {

@@ -1,7 +1,7 @@
 // Tests the readiness checks of storage pools and bridge networks against real etcd, with fake nodes.
 
 import { AppError } from '@quorate/core/errors/app-error';
-import { startTestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger as logger } from '@quorate/kit/logger';
 import { expect, it, onTestFinished } from 'vitest';
@@ -19,7 +19,7 @@ const call = async ({ node }: { readonly node: string }) => {
 };
 
 it('stores the Ready condition of each new pool and bridge network', async () => {
-  const server = await startTestEtcd({ address: '127.0.52.74' });
+  const server = await startServiceEtcd({ address: '127.0.52.74' });
   const stopping = new AbortController();
   const { signal } = stopping;
   onTestFinished(() => {

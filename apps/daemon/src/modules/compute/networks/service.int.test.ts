@@ -6,7 +6,7 @@ import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
 import { NO_RULES } from '@quorate/core/compute/network-rules';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import type { Op } from '@quorate/etcd/api';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { createResources } from '../../../platform/resources/resource-store';
 import { keysForResource } from '../../../platform/store/keys';
@@ -19,9 +19,9 @@ import { createNetworkMutations } from './service';
 type Parameter = Parameters<typeof createNetworkMutations>;
 const mutation = toJobMutation('ada', new AbortController().signal);
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.52.219' });
+  server = await startServiceEtcd({ address: '127.0.52.219' });
 });
 afterAll(() => server?.stop());
 beforeEach(() => server.clear());

@@ -14,7 +14,7 @@ import type { NetworkConfig } from '@quorate/core/compute/vm';
 import { ConfigSchema } from '@quorate/core/config/schema';
 import { toFullName } from '@quorate/core/resources/names';
 import type { EtcdClient, Op } from '@quorate/etcd/api';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { createLatch } from '@quorate/kit/abort';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
@@ -48,7 +48,7 @@ const untilServing = vi.fn(async (): Promise<void> => undefined);
 const beforeEvents = vi.fn(async (): Promise<void> => undefined);
 const revoked: string[] = [];
 const closers: (() => Promise<void>)[] = [];
-let server: TestEtcd;
+let server: ServiceEtcd;
 let replica: ReturnType<typeof startReplica>;
 let a: TestNode;
 let b: TestNode;
@@ -159,7 +159,7 @@ const readStatus = async (name: string, project: string, generation = 1) => {
 };
 
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.52.144' });
+  server = await startServiceEtcd({ address: '127.0.52.144' });
   replica = startReplica('r0');
   [a, b, c] = await Promise.all([startNode('a'), startNode('b', startReplica('r1')), startNode('c')]);
   await Promise.all([a, b, c].map((node) => node.refresh()));

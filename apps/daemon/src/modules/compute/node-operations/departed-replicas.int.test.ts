@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto';
 import type { JoinProgress } from '@quorate/core/cluster/join-saga';
 import type { Member } from '@quorate/core/cluster/member';
 import { AppError } from '@quorate/core/errors/app-error';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createResources } from '../../../platform/resources/resource-store';
 import { buildNodeRecord, createNodesStore, type NodeRecord } from '../definitions/node';
@@ -27,9 +27,9 @@ const FACTS: NodeRecord['facts'] = {
   quorateVersion: '0.5.0',
 };
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.52.61' });
+  server = await startServiceEtcd({ address: '127.0.52.61' });
 });
 afterAll(() => server?.stop());
 

@@ -3,7 +3,7 @@
 import { randomBytes, randomUUID } from 'node:crypto';
 import { poolKind } from '@quorate/core/api/pools';
 import type { Op } from '@quorate/etcd/api';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it, vi } from 'vitest';
 import { createResources } from '../../../platform/resources/resource-store';
 import { createBackupRecord } from '../backups/testing/backup-record';
@@ -31,9 +31,9 @@ const warning = (nodes: string) => ({
   message: expect.stringContaining(`storage pool nas on these nodes, which are not trusted: ${nodes}.`),
 });
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.52.120' });
+  server = await startServiceEtcd({ address: '127.0.52.120' });
 });
 afterAll(() => server?.stop());
 beforeEach(() => server.clear());

@@ -7,7 +7,7 @@ import { UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/compute/project';
 import { toAppError } from '@quorate/core/errors/app-error';
 import { MAX_LABELS } from '@quorate/core/resources/metadata';
 import { toFullName } from '@quorate/core/resources/names';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import {
   buildItem,
@@ -29,9 +29,9 @@ const BUILT_IN = buildItem('stock', getBuiltInFields(itemKind, 'stock'));
 const CHANGED = { code: 'CONFLICT', message: 'item a was changed by another request' };
 const createCaller = t.createCallerFactory(t.router(createResourceRoutes(itemKind, { tag: 'vms' })));
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.52.72' });
+  server = await startServiceEtcd({ address: '127.0.52.72' });
 });
 afterAll(() => server?.stop());
 beforeEach(() => server.clear());

@@ -7,7 +7,7 @@ import type { Pool } from '@quorate/core/api/pools';
 import { type RestoreSiteInput, SITE_RESTORE_CONFIRMATION } from '@quorate/core/api/site';
 import { vmKind } from '@quorate/core/api/vms';
 import type { Compare, Op } from '@quorate/etcd/api';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { systemClock as clock } from '@quorate/kit/clock';
 import { silentLogger as logger } from '@quorate/kit/logger';
 import { tinyGuestImage } from '@quorate/qemu/tiny-guest';
@@ -55,9 +55,9 @@ const IMPORTING = {
   content: null,
 } as const;
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.52.73' });
+  server = await startServiceEtcd({ address: '127.0.52.73' });
 });
 afterAll(() => server?.stop());
 beforeEach(() => server.clear());

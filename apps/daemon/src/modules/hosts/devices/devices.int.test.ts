@@ -5,7 +5,7 @@ import { projectKind } from '@quorate/core/api/projects';
 import { vmKind } from '@quorate/core/api/vms';
 import type { DeviceReservation, HostDevice } from '@quorate/core/hosts/devices';
 import { HOST_CALLS } from '@quorate/core/hosts/protocol';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { systemClock } from '@quorate/kit/clock';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { z } from 'zod';
@@ -41,9 +41,9 @@ const on = (node: string, address = '0000:01:00.0') => ({ node, address, id: ID 
 const GPU = [{ name: 'gpu' }];
 const echo = (() => ({ call: async (_: string, input: unknown) => input })) as unknown as HostCalls;
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.52.187' });
+  server = await startServiceEtcd({ address: '127.0.52.187' });
 });
 afterAll(() => server?.stop());
 beforeEach(() => server.clear());

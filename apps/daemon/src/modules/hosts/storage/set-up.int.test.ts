@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { cephSecretContext } from '@quorate/core/compute/rbd';
 import { AppError } from '@quorate/core/errors/app-error';
 import { exampleCephState } from '@quorate/core/storage/example-state';
-import { startTestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { systemClock } from '@quorate/kit/clock';
 import { loadOrCreateClusterKey } from '@quorate/pki/cluster-key';
 import { expect, it, onTestFinished } from 'vitest';
@@ -65,7 +65,7 @@ const createHosts = () => {
 };
 
 const start = async (setUp: StorageRecord['setUp']) => {
-  const server = await startTestEtcd({ address: '127.0.167.42' });
+  const server = await startServiceEtcd({ address: '127.0.167.42' });
   onTestFinished(() => server.stop());
   const dir = await mkdtemp(join(tmpdir(), 'quorate-storage-'));
   onTestFinished(() => rm(dir, { recursive: true }));

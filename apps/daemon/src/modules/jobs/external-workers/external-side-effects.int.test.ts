@@ -6,7 +6,7 @@ import { setMaxListeners } from 'node:events';
 import { EnqueueJobSchema } from '@quorate/core/api/jobs';
 import { type ClaimedJob, ClaimJobsInputSchema } from '@quorate/core/api/workers';
 import type { EtcdClient } from '@quorate/etcd/api';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { type Clock, systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { createAcceleratedClock } from '@quorate/kit/testing/accelerated-clock';
@@ -26,11 +26,11 @@ setMaxListeners(0, NEVER);
 const poll = { timeout: 20_000, interval: 20 };
 /** A timeout below the sweep interval, which shows that a change was not made by the periodic sweep. */
 const BEFORE_SWEEP = { timeout: 4_000, interval: 20 };
-let server: TestEtcd;
+let server: ServiceEtcd;
 let clients: EtcdClient[] = [];
 let cleanups: (() => Promise<void>)[] = [];
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.56.11' });
+  server = await startServiceEtcd({ address: '127.0.56.11' });
 });
 afterAll(async () => {
   await server?.stop();

@@ -4,7 +4,7 @@ import { setMaxListeners } from 'node:events';
 import { EnqueueJobSchema } from '@quorate/core/api/jobs';
 import { type ClaimedJob, ClaimJobsInputSchema } from '@quorate/core/api/workers';
 import type { EtcdClient } from '@quorate/etcd/api';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { type Clock, systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { createAcceleratedClock } from '@quorate/kit/testing/accelerated-clock';
@@ -22,11 +22,11 @@ import { createExternalWorkers, type ExternalWorkers } from './external-workers'
 
 const NEVER = new AbortController().signal;
 const poll = { timeout: 20_000, interval: 20 };
-let server: TestEtcd;
+let server: ServiceEtcd;
 let clients: EtcdClient[] = [];
 let cleanups: (() => Promise<void>)[] = [];
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.46.12' });
+  server = await startServiceEtcd({ address: '127.0.46.12' });
 });
 afterAll(async () => {
   await server?.stop();

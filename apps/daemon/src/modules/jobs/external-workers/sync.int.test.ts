@@ -4,7 +4,7 @@ import type { AssignedJob, SyncWorkerInputSchema } from '@quorate/core/api/worke
 import { AppError } from '@quorate/core/errors/app-error';
 import { getPageName } from '@quorate/core/jobs/job-id';
 import type { Json } from '@quorate/core/text/json-value';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { createAcceleratedClock } from '@quorate/kit/testing/accelerated-clock';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { z } from 'zod';
@@ -16,9 +16,9 @@ const KIND = 'mail.send';
 const ERROR = { code: 'BROKEN', message: 'the handler failed' };
 const OFTEN = { interval: 5 };
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.46.14' });
+  server = await startServiceEtcd({ address: '127.0.46.14' });
 });
 beforeEach(() => server.clear());
 afterAll(() => server?.stop());

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { EnqueueJobSchema } from '@quorate/core/api/jobs';
 import { ClaimJobsInputSchema } from '@quorate/core/api/workers';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger as logger } from '@quorate/kit/logger';
 import { createTestPass } from '@quorate/kit/testing/test-pass';
@@ -16,7 +16,7 @@ import { createJobsService } from '../queue/jobs-service';
 import { startFencing } from './service';
 
 const HOUR_MS = 3_600_000;
-let server: TestEtcd;
+let server: ServiceEtcd;
 let root: string;
 let stops: (() => Promise<void>)[] = [];
 
@@ -26,7 +26,7 @@ const replaceData = async (): Promise<void> => {
   await server.clear();
 };
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.193.1' });
+  server = await startServiceEtcd({ address: '127.0.193.1' });
   root = await mkdtemp(join(tmpdir(), 'quorate-fencing-'));
 });
 afterEach(replaceData);

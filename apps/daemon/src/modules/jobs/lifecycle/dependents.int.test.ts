@@ -3,7 +3,7 @@
 
 import { setMaxListeners } from 'node:events';
 import { EnqueueJobSchema } from '@quorate/core/api/jobs';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { type Clock, systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { createAcceleratedClock } from '@quorate/kit/testing/accelerated-clock';
@@ -21,10 +21,10 @@ import { joinWrites, putFinished } from '../store/records';
 const NEVER = new AbortController().signal;
 const poll = { timeout: 15_000, interval: 20 };
 setMaxListeners(0, NEVER);
-let server: TestEtcd;
+let server: ServiceEtcd;
 let cleanups: (() => Promise<void>)[] = [];
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.47.13' });
+  server = await startServiceEtcd({ address: '127.0.47.13' });
 });
 afterAll(async () => {
   await server?.stop();

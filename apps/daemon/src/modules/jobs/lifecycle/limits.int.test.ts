@@ -3,7 +3,7 @@
 import { setMaxListeners } from 'node:events';
 import { EnqueueJobSchema } from '@quorate/core/api/jobs';
 import type { EtcdClient } from '@quorate/etcd/api';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { createTestPass } from '@quorate/kit/testing/test-pass';
@@ -20,11 +20,11 @@ import { waitForWorkers } from '../testing/wait-for-workers';
 
 const NEVER = new AbortController().signal;
 const poll = { timeout: 30_000, interval: 20 };
-let server: TestEtcd;
+let server: ServiceEtcd;
 let clients: EtcdClient[] = [];
 let cleanups: (() => Promise<void>)[] = [];
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.49.11' });
+  server = await startServiceEtcd({ address: '127.0.49.11' });
 });
 afterAll(async () => {
   await server?.stop();

@@ -3,7 +3,7 @@ import { type EnqueueBatchOutput, JOB_PAYLOAD_MAX_BYTES } from '@quorate/core/ap
 import { AppError } from '@quorate/core/errors/app-error';
 import { getPageName } from '@quorate/core/jobs/job-id';
 import type { Json } from '@quorate/core/text/json-value';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { systemClock } from '@quorate/kit/clock';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { fromTrpcError } from '../../../platform/rpc/trpc-error';
@@ -11,9 +11,9 @@ import { keys } from '../../../platform/store/keys';
 import { readQueues } from '../store/read-store';
 import { type ApiReplica, countCommits, startApiReplica } from '../testing/api-replica';
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.46.13' });
+  server = await startServiceEtcd({ address: '127.0.46.13' });
 });
 beforeEach(() => server.clear());
 afterAll(() => server?.stop());

@@ -3,7 +3,7 @@ import { setMaxListeners } from 'node:events';
 import { EnqueueJobSchema } from '@quorate/core/api/jobs';
 import { AppError } from '@quorate/core/errors/app-error';
 import { RetryPolicySchema } from '@quorate/core/jobs/retry';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { createLatch, untilAborted } from '@quorate/kit/abort';
 import { systemClock as clock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
@@ -20,10 +20,10 @@ const { signal } = new AbortController();
 const KIND = 'maintenance.compact';
 const FINAL_ERROR = new AppError('POOL_FULL', { message: 'no space', data: { isFinal: true } });
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 let undone: Pick<UndoRun, 'id' | 'cause' | 'hasRun'>[];
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.42.182' });
+  server = await startServiceEtcd({ address: '127.0.42.182' });
 });
 afterAll(() => server?.stop());
 beforeEach(async () => {

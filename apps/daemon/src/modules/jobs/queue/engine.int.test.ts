@@ -4,7 +4,7 @@ import { setMaxListeners } from 'node:events';
 import { JobRecordSchema } from '@quorate/core/jobs/job-record';
 import { RETRY_DEFAULTS } from '@quorate/core/jobs/retry';
 import type { EtcdClient } from '@quorate/etcd/api';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { createTestPass } from '@quorate/kit/testing/test-pass';
@@ -17,11 +17,11 @@ import { waitForWorkers } from '../testing/wait-for-workers';
 import { createJobsEngine, type JobsEngine } from './engine';
 
 const NEVER = new AbortController().signal;
-let server: TestEtcd;
+let server: ServiceEtcd;
 let clients: EtcdClient[] = [];
 let stops: (() => Promise<void>)[] = [];
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.42.11' });
+  server = await startServiceEtcd({ address: '127.0.42.11' });
 });
 afterAll(async () => {
   await server?.stop();

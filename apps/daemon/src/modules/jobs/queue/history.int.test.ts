@@ -5,7 +5,7 @@ import { setMaxListeners } from 'node:events';
 import { EnqueueJobSchema } from '@quorate/core/api/jobs';
 import { AppError } from '@quorate/core/errors/app-error';
 import { getDatabaseBudgets } from '@quorate/core/health/database-space';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { createTestPass } from '@quorate/kit/testing/test-pass';
@@ -29,10 +29,10 @@ setMaxListeners(0, NEVER);
 const POLL = { timeout: 30_000, interval: 50 };
 const MINUTE_MS = 60_000;
 const DAY_MS = 24 * 60 * MINUTE_MS;
-let server: TestEtcd;
+let server: ServiceEtcd;
 let cleanups: (() => Promise<void>)[] = [];
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.57.91' });
+  server = await startServiceEtcd({ address: '127.0.57.91' });
 });
 afterAll(() => server?.stop());
 afterEach(async () => {

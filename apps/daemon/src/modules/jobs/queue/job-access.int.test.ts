@@ -4,7 +4,7 @@ import { type RequiredScope, SCOPES } from '@quorate/core/access/role';
 import { EnqueueJobSchema } from '@quorate/core/api/jobs';
 import { BUILT_IN_KINDS, type KindRule, SYSTEM_QUEUES } from '@quorate/core/jobs/built-in-kinds';
 import { hasCommitPoint } from '@quorate/core/jobs/commit-points';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { systemClock as clock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -30,12 +30,12 @@ const TIMING = { every: '1h' };
 const stop = new AbortController();
 const { signal } = stop;
 const auditedRejections: string[] = [];
-let server: TestEtcd;
+let server: ServiceEtcd;
 let services: ApiServices;
 
 beforeAll(async () => {
   setMaxListeners(0, signal);
-  server = await startTestEtcd({ address: '127.0.42.71' });
+  server = await startServiceEtcd({ address: '127.0.42.71' });
   const etcd = server.client;
   const kinds = KINDS.map(({ kind }) => defineJobKind({ kind, schema: z.object({}), run: () => null }));
   // No worker runs, so jobs stay queued.

@@ -4,7 +4,7 @@
 import { setMaxListeners } from 'node:events';
 import { EnqueueJobSchema, JobSchema } from '@quorate/core/api/jobs';
 import { getPageName } from '@quorate/core/jobs/job-id';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { createTestPass } from '@quorate/kit/testing/test-pass';
@@ -18,10 +18,10 @@ import { createJobsService } from './jobs-service';
 
 const NEVER = new AbortController().signal;
 const poll = { timeout: 10_000, interval: 20 };
-let server: TestEtcd;
+let server: ServiceEtcd;
 let cleanups: (() => Promise<void>)[] = [];
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.42.12' });
+  server = await startServiceEtcd({ address: '127.0.42.12' });
 });
 afterAll(async () => {
   await server?.stop();

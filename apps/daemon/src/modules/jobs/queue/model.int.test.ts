@@ -2,13 +2,13 @@
  * Runs the randomized queue test in ../testing/queue-model.ts with a fixed seed. model.drill.test.ts uses random seeds.
  */
 
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { runQueueModel } from '../testing/queue-model';
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.42.15' });
+  server = await startServiceEtcd({ address: '127.0.42.15' });
 });
 afterAll(() => server?.stop());
 

@@ -6,7 +6,7 @@ import { EnqueueJobSchema, type Job } from '@quorate/core/api/jobs';
 import { getPageName } from '@quorate/core/jobs/job-id';
 import type { JobPhase } from '@quorate/core/jobs/phase';
 import type { EtcdClient } from '@quorate/etcd/api';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { untilAborted } from '@quorate/kit/abort';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
@@ -25,10 +25,10 @@ import { createJobsService } from './jobs-service';
 const NEVER = new AbortController().signal;
 setMaxListeners(0, NEVER);
 const poll = { timeout: 50_000, interval: 100 };
-let server: TestEtcd;
+let server: ServiceEtcd;
 let cleanups: (() => Promise<void>)[] = [];
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.57.12' });
+  server = await startServiceEtcd({ address: '127.0.57.12' });
 });
 afterAll(() => server?.stop());
 afterEach(async () => {

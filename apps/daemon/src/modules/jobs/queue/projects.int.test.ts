@@ -5,7 +5,7 @@ import { EnqueueJobSchema } from '@quorate/core/api/jobs';
 import type { BudgetOverrides } from '@quorate/core/compute/budgets';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { SettledJob } from '@quorate/core/jobs/settled-job';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { createLatch, untilAborted } from '@quorate/kit/abort';
 import { systemClock as clock } from '@quorate/kit/clock';
 import { silentLogger as logger } from '@quorate/kit/logger';
@@ -28,9 +28,9 @@ const KINDS = [
   ...['image.delete', 'maintenance.compact', 'http.request', 'vm.delete'],
 ];
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.42.162' });
+  server = await startServiceEtcd({ address: '127.0.42.162' });
 });
 afterAll(() => server?.stop());
 beforeEach(() => server.clear());

@@ -3,7 +3,7 @@
 import { setMaxListeners } from 'node:events';
 import { EnqueueJobSchema } from '@quorate/core/api/jobs';
 import type { EtcdClient } from '@quorate/etcd/api';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { createTestPass } from '@quorate/kit/testing/test-pass';
@@ -17,11 +17,11 @@ import { createJobsService } from './jobs-service';
 
 const NEVER = new AbortController().signal;
 const poll = { timeout: 15_000, interval: 20 };
-let server: TestEtcd;
+let server: ServiceEtcd;
 let clients: EtcdClient[] = [];
 let cleanups: (() => Promise<void>)[] = [];
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.46.11' });
+  server = await startServiceEtcd({ address: '127.0.46.11' });
 });
 afterAll(async () => {
   await server?.stop();

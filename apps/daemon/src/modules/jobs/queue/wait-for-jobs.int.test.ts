@@ -2,7 +2,7 @@
 import { setMaxListeners } from 'node:events';
 import { EnqueueJobSchema } from '@quorate/core/api/jobs';
 import { AppError } from '@quorate/core/errors/app-error';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { createTestPass } from '@quorate/kit/testing/test-pass';
@@ -18,8 +18,8 @@ const shutdown = new AbortController();
 const stopWorker = new AbortController();
 const { signal } = shutdown;
 const caller = { requireRead: () => undefined, signal, closing: signal };
-let server: TestEtcd;
-let etcd: ReturnType<TestEtcd['connect']>;
+let server: ServiceEtcd;
+let etcd: ReturnType<ServiceEtcd['connect']>;
 let jobs: JobsService;
 let working: Promise<unknown>;
 /** Handlers do not finish until the gate is opened. */
@@ -34,7 +34,7 @@ let gate = createGate();
 
 beforeAll(async () => {
   setMaxListeners(0, signal);
-  server = await startTestEtcd({ address: '127.0.47.40' });
+  server = await startServiceEtcd({ address: '127.0.47.40' });
   etcd = server.connect();
   const double = defineJobKind({
     kind: 'test.double',

@@ -5,7 +5,7 @@ import { setMaxListeners } from 'node:events';
 import { JobLogMessageSchema, JobLogSchema } from '@quorate/core/api/job-log';
 import { EnqueueJobSchema, type Job, JobSchema } from '@quorate/core/api/jobs';
 import { getPageName } from '@quorate/core/jobs/job-id';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { createTestPass } from '@quorate/kit/testing/test-pass';
@@ -18,10 +18,10 @@ import { createJobsService, type JobsService } from './jobs-service';
 
 const NEVER = new AbortController().signal;
 const poll = { timeout: 15_000, interval: 20 };
-let server: TestEtcd;
+let server: ServiceEtcd;
 let cleanups: (() => Promise<void>)[] = [];
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.47.12' });
+  server = await startServiceEtcd({ address: '127.0.47.12' });
 });
 afterAll(async () => {
   await server?.stop();

@@ -7,7 +7,7 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { JobCaller } from '@quorate/core/jobs/job-access';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { bytes } from '@quorate/etcd/testing/bytes';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { type Clock, systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { createAcceleratedClock } from '@quorate/kit/testing/accelerated-clock';
@@ -31,10 +31,10 @@ const NEVER = new AbortController().signal;
 setMaxListeners(0, NEVER);
 const poll = { timeout: 30_000, interval: 20 };
 const HOUR = 3_600_000;
-let server: TestEtcd;
+let server: ServiceEtcd;
 let cleanups: (() => Promise<void> | void)[] = [];
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.48.2' });
+  server = await startServiceEtcd({ address: '127.0.48.2' });
 });
 afterAll(async () => {
   await server?.stop();

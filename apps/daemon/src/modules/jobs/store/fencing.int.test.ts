@@ -2,7 +2,7 @@
 
 import { makeJobId } from '@quorate/core/jobs/job-id';
 import type { JobRecord } from '@quorate/core/jobs/job-record';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
 import { cancelInactiveJob } from './changes-store';
@@ -16,9 +16,9 @@ import { putClaim, readClaims, registered, registerWorker, unregisterWorker } fr
 
 const NEVER = new AbortController().signal;
 const WRITE_OPTIONS = { signal: NEVER, retryUntilKnown: false };
-let server: TestEtcd;
+let server: ServiceEtcd;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.42.14' });
+  server = await startServiceEtcd({ address: '127.0.42.14' });
 });
 afterAll(async () => {
   await server?.stop();

@@ -1,7 +1,7 @@
 /** An in-process replica for tests that call the job and worker procedures against a real etcd. */
 import { setMaxListeners } from 'node:events';
 import type { EtcdClient } from '@quorate/etcd/api';
-import type { TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import type { ServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { type Clock, systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { createTestPass } from '@quorate/kit/testing/test-pass';
@@ -37,7 +37,7 @@ type ReplicaOptions = { readonly name?: string; readonly hasWorker?: boolean; re
 
 /** Starts a replica that stops when the current test finishes. */
 export const startApiReplica = async (
-  server: TestEtcd,
+  server: ServiceEtcd,
   { name: replica = 'n1', hasWorker = true, clock = systemClock }: ReplicaOptions = {},
 ) => {
   const state: ReplicaState = {
@@ -136,7 +136,7 @@ const countWaitingRequests = (enqueuer: Enqueuer, state: ReplicaState): Enqueuer
 });
 
 /** Returns the number of commits that etcd made while `work` ran. */
-export const countCommits = async ({ client }: TestEtcd, work: () => Promise<unknown>): Promise<number> => {
+export const countCommits = async ({ client }: ServiceEtcd, work: () => Promise<unknown>): Promise<number> => {
   const before = await client.range({ prefix: '/none' });
   await work();
   return Number((await client.range({ prefix: '/none' })).revision - before.revision);

@@ -11,7 +11,7 @@ import { EnqueueJobSchema } from '@quorate/core/api/jobs';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { getPageName } from '@quorate/core/jobs/job-id';
 import { JOB_PHASES } from '@quorate/core/jobs/phase';
-import type { TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import type { ServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { type Clock, systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { createTestPass } from '@quorate/kit/testing/test-pass';
@@ -122,7 +122,7 @@ type Replica = {
 };
 
 type World = {
-  readonly server: TestEtcd;
+  readonly server: ServiceEtcd;
   readonly random: () => number;
   readonly resource: FencedResource;
   readonly replicas: (Replica | null)[];
@@ -281,7 +281,7 @@ const listAllJobs = async (service: JobsService) => {
 };
 
 /** Returns the job counts by phase, summed over all queues. */
-const readTotalCounts = async (server: TestEtcd): Promise<Readonly<Partial<Record<string, number>>>> => {
+const readTotalCounts = async (server: ServiceEtcd): Promise<Readonly<Partial<Record<string, number>>>> => {
   const total: Record<string, number> = {};
   for (const { counts } of await readQueues(server.client, NEVER))
     for (const [phase, count] of Object.entries(counts)) total[phase] = (total[phase] ?? 0) + count;
@@ -297,7 +297,7 @@ const unfinished = ({
 
 /** Runs the test once on an empty etcd. Throws an assertion error if an invariant is violated. */
 export const runQueueModel = async (
-  server: TestEtcd,
+  server: ServiceEtcd,
   { seed, externalWorkers: count }: { seed: number; externalWorkers: number },
 ): Promise<void> => {
   const random = createRandom(seed);

@@ -1,9 +1,9 @@
-import type { TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import type { ServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { expect } from 'vitest';
 import { readRoster } from '../store/worker-store';
 
 /** Waits until exactly `count` built-in workers are registered. */
-export const waitForWorkers = ({ client }: TestEtcd, count: number): Promise<void> =>
+export const waitForWorkers = ({ client }: ServiceEtcd, count: number): Promise<void> =>
   expect
     .poll(async () => (await readRoster(client, new AbortController().signal)).workers.length, {
       timeout: 20_000,

@@ -3,7 +3,7 @@
 // @module-tag extended
 import { setMaxListeners } from 'node:events';
 import { JOB_LOG_MAX_BYTES } from '@quorate/core/api/job-log';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { systemClock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
 import { silentLogger } from '@quorate/kit/logger';
@@ -17,10 +17,10 @@ import { createReporter } from './report';
 
 const NEVER = new AbortController().signal;
 const poll = { timeout: 15_000, interval: 20 };
-let server: TestEtcd;
+let server: ServiceEtcd;
 let cleanups: (() => void)[] = [];
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.47.11' });
+  server = await startServiceEtcd({ address: '127.0.47.11' });
 });
 afterAll(async () => {
   await server?.stop();

@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { startTestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { expect, it, onTestFinished } from 'vitest';
 import { createResources } from '../../../platform/resources/resource-store';
 import { poolResource } from '../../compute/definitions/pool';
@@ -10,7 +10,7 @@ import { storagePoolHandler as handler } from './storage-pool';
 const { signal } = new AbortController();
 
 it('leaves the nodes, the monitors and the deletion of its pool to the replicated storage', async () => {
-  const server = await startTestEtcd({ address: '127.0.167.47' });
+  const server = await startServiceEtcd({ address: '127.0.167.47' });
   onTestFinished(() => server.stop());
   const etcd = server.client;
   const resources = createResources({ etcd });

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { AcmeSettingsSchema } from '@quorate/core/api/acme';
 import { ConfigSchema } from '@quorate/core/config/schema';
 import { AppError } from '@quorate/core/errors/app-error';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { untilAborted } from '@quorate/kit/abort';
 import { systemClock } from '@quorate/kit/clock';
 import { createExternalGate } from '@quorate/kit/external-gate';
@@ -30,12 +30,12 @@ const SECRET = 'the-dns-secret';
 const DNS = { provider: 'rfc2136', server: '192.0.2.53', keyName: 'acme' };
 const key = { keyId: 'k', cipher: createSecretCipher(randomBytes(32)), deriveKey: () => Buffer.alloc(32) };
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 let dir: string;
 let stopped: AbortController;
 let orders: AcmeOrder[];
 beforeAll(async () => {
-  server = await startTestEtcd();
+  server = await startServiceEtcd();
   dir = await mkdtemp(join(tmpdir(), 'quorate-acme-'));
 });
 afterAll(() => Promise.all([server.stop(), rm(dir, { recursive: true, force: true })]));

@@ -8,7 +8,7 @@ import { claimRequests, MAX_CLAIMS_PER_RENEWAL, RESTART_LIMIT } from '@quorate/c
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { createLatch, untilAborted } from '@quorate/kit/abort';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { createEventsStore } from '../../../../platform/events/store';
@@ -22,12 +22,12 @@ const { signal } = new AbortController();
 const POLL_OPTIONS = { timeout: 45_000 };
 const REQUEST_CONTEXT = { actor: { name: 'ada' }, signal };
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 let n1: FakeNode;
 let n2: FakeNode;
 let nodes: FakeNode[];
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.52.12' });
+  server = await startServiceEtcd({ address: '127.0.52.12' });
 });
 afterAll(() => server?.stop());
 beforeEach(async () => {

@@ -15,7 +15,7 @@ import { vmImportCalls } from '@quorate/core/compute/vm-import-calls';
 import { AppError } from '@quorate/core/errors/app-error';
 import { parseOvf } from '@quorate/core/ova/ovf';
 import { buildOvf } from '@quorate/core/ova/testing/ovf-fixtures';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { createLatch } from '@quorate/kit/abort';
 import { systemClock } from '@quorate/kit/clock';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
@@ -52,7 +52,7 @@ const TEMPLATE = {
   devices: { disks: [{}], nics: [], ha: false, pools: ['nas'], guest: {} },
 };
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 let n1: FakeNode;
 let nodes: FakeNode[];
 /** The volumes and snapshots in the shared pool. */
@@ -60,7 +60,7 @@ let data: Set<string>;
 /** The calls that have changed the guest or its disks. */
 let effects: string[];
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.52.182' });
+  server = await startServiceEtcd({ address: '127.0.52.182' });
 });
 afterAll(() => server?.stop());
 beforeEach(async () => {

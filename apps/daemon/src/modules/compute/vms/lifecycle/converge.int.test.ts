@@ -3,7 +3,7 @@ import { createHash, randomUUID } from 'node:crypto';
 import type { VmChange } from '@quorate/core/api/vms';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { createLatch } from '@quorate/kit/abort';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { createEventsStore } from '../../../../platform/events/store';
@@ -20,11 +20,11 @@ const GRACEFUL = { ...WEB, force: false };
 const FORCED = { ...WEB, force: true };
 type Replica = ReturnType<typeof startReplica>;
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 let n1: FakeNode;
 let n2: FakeNode;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.52.15' });
+  server = await startServiceEtcd({ address: '127.0.52.15' });
 });
 afterAll(() => server?.stop());
 beforeEach(async () => {

@@ -3,7 +3,7 @@ import { UpdateVmInputSchema, vmKind } from '@quorate/core/api/vms';
 import { DEFAULT_NETWORK, type NetworkPlan } from '@quorate/core/compute/network';
 import { PROXY_BLOCK_COUNT } from '@quorate/core/compute/overlay-addresses';
 import { NetworkConfigSchema } from '@quorate/core/compute/vm';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import { createResources } from '../../../../platform/resources/resource-store';
 import { createVniStore } from '../../networks/assignments';
@@ -15,9 +15,9 @@ const CONTEXT = { actor: { name: 'ada' }, signal };
 const POLL = { timeout: 20_000 };
 const LAN: NetworkPlan = { ...DEFAULT_NETWORK, name: 'lan', type: 'bridge', bridge: 'br0' };
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.52.226' });
+  server = await startServiceEtcd({ address: '127.0.52.226' });
 });
 afterAll(() => server?.stop());
 beforeEach(() => server.clear());

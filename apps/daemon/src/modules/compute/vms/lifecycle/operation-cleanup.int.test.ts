@@ -7,7 +7,7 @@ import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { createLatch, untilAborted } from '@quorate/kit/abort';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { createResources } from '../../../../platform/resources/resource-store';
@@ -23,12 +23,12 @@ const CONTEXT = { actor: { name: 'ada' }, signal };
 const WEB = { name: 'web' };
 const DISK = { pool: SHARED_POOL, name: 'web.qcow2', format: 'qcow2' } as const;
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 let n1: FakeNode;
 let n2: FakeNode;
 let removedVolumes: string[];
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.52.146' });
+  server = await startServiceEtcd({ address: '127.0.52.146' });
 });
 afterAll(() => server?.stop());
 beforeEach(async () => {

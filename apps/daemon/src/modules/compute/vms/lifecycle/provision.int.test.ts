@@ -1,7 +1,7 @@
 /** Tests a request to create a VM that reaches several replicas, against real etcd and with a fake node. */
 import { createHash } from 'node:crypto';
 import { vmKind } from '@quorate/core/api/vms';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { createResources } from '../../../../platform/resources/resource-store';
 import { createVmsStore } from '../../definitions/vm';
@@ -10,9 +10,9 @@ import { fakeNode, startReplica } from '../testing/fake-nodes';
 const { signal } = new AbortController();
 const INPUT = vmKind.createSchema.parse({ metadata: { name: 'web' }, spec: { ha: true, memory: '1GiB', nics: [] } });
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.52.13' });
+  server = await startServiceEtcd({ address: '127.0.52.13' });
 });
 afterAll(() => server?.stop());
 beforeEach(() => server.clear());

@@ -4,7 +4,7 @@ import { projectKind } from '@quorate/core/api/projects';
 import type { VmChange } from '@quorate/core/api/vms';
 import { NO_PLACEMENT_RULES } from '@quorate/core/compute/placement-rules';
 import type { VmSpec } from '@quorate/core/compute/vm';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { createLatch } from '@quorate/kit/abort';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { createEventsStore } from '../../../../platform/events/store';
@@ -28,11 +28,11 @@ const TO_API = { name: 'web', newName: 'api' };
 const TO_SHOP = { name: 'web', toProject: 'shop' };
 type Replica = ReturnType<typeof startReplica>;
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 let n1: FakeNode;
 let n2: FakeNode;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.52.163' });
+  server = await startServiceEtcd({ address: '127.0.52.163' });
 });
 afterAll(() => server?.stop());
 beforeEach(async () => {

@@ -2,7 +2,7 @@
 import { registerMigrationLimits } from '@quorate/agent/vms/migration-slots';
 import { vmKind } from '@quorate/core/api/vms';
 import { migrationCalls } from '@quorate/core/compute/migration-calls';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { type FakeNode, fakeNode, startReplica } from '../testing/fake-nodes';
 
@@ -11,9 +11,9 @@ const CONTEXT = { actor: { name: 'ada' }, signal };
 const POLL = { timeout: 45_000 };
 const OLD_QEMU = '6.2.0';
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.52.43' });
+  server = await startServiceEtcd({ address: '127.0.52.43' });
 });
 afterAll(() => server?.stop());
 beforeEach(() => server.clear());

@@ -5,7 +5,7 @@ import { vmKind } from '@quorate/core/api/vms';
 import { parseOvf } from '@quorate/core/ova/ovf';
 import { buildOvf } from '@quorate/core/ova/testing/ovf-fixtures';
 import { exampleCephState } from '@quorate/core/storage/example-state';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { z } from 'zod';
 import { createResources } from '../../../../platform/resources/resource-store';
@@ -16,9 +16,9 @@ import { fakeNode, startReplica } from '../testing/fake-nodes';
 const { signal } = new AbortController();
 const MIB = 2 ** 20;
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.52.41' });
+  server = await startServiceEtcd({ address: '127.0.52.41' });
 });
 afterAll(() => server?.stop());
 beforeEach(() => server.clear());

@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import { createResources } from '../../../../platform/resources/resource-store';
 import { createVmsStore, type VmRecord } from '../../definitions/vm';
@@ -16,13 +16,13 @@ const SPEC: VmSpec = {
   ...{ nics: [], snapshots: [], ha: false, startOrder: 100, createdAt: '', createdBy: 'ada' },
 };
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 let replaced: FakeNode;
 let other: FakeNode;
 /** The nodes that cannot use the shared pool. */
 let unmounted: Set<string>;
 beforeAll(async () => {
-  server = await startTestEtcd();
+  server = await startServiceEtcd();
 });
 afterAll(() => server?.stop());
 beforeEach(async () => {

@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import type { EtcdClient } from '@quorate/etcd/api';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { clusterKeyFromBytes } from '@quorate/pki/secret-cipher';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { createResources } from '../../../../platform/resources/resource-store';
@@ -21,12 +21,12 @@ import { signVm, withPlacementSignature } from './vm-signature';
 const { signal } = new AbortController();
 const POLL = { timeout: 45_000, interval: 20 };
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 let attacker: FakeNode;
 let host: FakeNode;
 let spec: VmSpec;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.52.162' });
+  server = await startServiceEtcd({ address: '127.0.52.162' });
 });
 afterAll(() => server?.stop());
 beforeEach(async () => {

@@ -5,7 +5,7 @@ import { migrationCalls } from '@quorate/core/compute/migration-calls';
 import type { ProcessState, VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { clusterKeyFromBytes } from '@quorate/pki/secret-cipher';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { createResources } from '../../../../platform/resources/resource-store';
@@ -34,13 +34,13 @@ const RESIGNED_ORDER = 500_000_000n;
 const BEFORE_MOVE = { placedAtMs: 100 };
 const AFTER_MOVE = { placedAtMs: 200, formerNodes: [{ node: 'n1', placedAtMs: 200 }] };
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 let former: FakeNode;
 let host: FakeNode;
 let third: FakeNode;
 let spec: VmSpec;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.52.165' });
+  server = await startServiceEtcd({ address: '127.0.52.165' });
 });
 afterAll(() => server?.stop());
 beforeEach(async () => {

@@ -6,7 +6,7 @@ import { findLockReason, findRestartProblem } from '@quorate/core/compute/unmet-
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Op } from '@quorate/etcd/api';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { createResources } from '../../../../platform/resources/resource-store';
 import { createProjectsStore } from '../../definitions/project';
@@ -19,11 +19,11 @@ const MOVED = 'an administrator must choose its project';
 const TO_SHOP = { name: 'web', toProject: 'shop' };
 const SITE_OPTIONS = { backup: null, lostNodes: ['n1'], start: false, scan: true, includeDeleted: false };
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 let n1: FakeNode;
 let n2: FakeNode;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.52.177' });
+  server = await startServiceEtcd({ address: '127.0.52.177' });
 });
 afterAll(() => server?.stop());
 beforeEach(async () => {

@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto';
 import { getDefaultNetwork } from '@quorate/core/compute/network';
 import { NO_PLACEMENT_RULES } from '@quorate/core/compute/placement-rules';
 import { VmNicSchema, type VmSpec } from '@quorate/core/compute/vm';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { systemClock } from '@quorate/kit/clock';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createResources } from '../../../../platform/resources/resource-store';
@@ -22,9 +22,9 @@ import { createUnmanagedVms } from './unmanaged-vms';
 
 const { signal } = new AbortController();
 const GENERATION = 2;
-let server: TestEtcd;
+let server: ServiceEtcd;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.52.11' });
+  server = await startServiceEtcd({ address: '127.0.52.11' });
 });
 afterAll(() => server?.stop());
 

@@ -5,7 +5,7 @@ import { vmKind } from '@quorate/core/api/vms';
 import { getDefaultNetwork } from '@quorate/core/compute/network';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { clusterKeyFromBytes } from '@quorate/pki/secret-cipher';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { createResources } from '../../../../platform/resources/resource-store';
@@ -29,11 +29,11 @@ const POLL = { timeout: 45_000, interval: 20 };
 const PLACEMENT_KEY = FAKE_CLUSTER_KEY.deriveKey('vm placement');
 type Replica = ReturnType<typeof startReplica>;
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 let n1: FakeNode;
 let n2: FakeNode;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.52.241' });
+  server = await startServiceEtcd({ address: '127.0.52.241' });
 });
 afterAll(() => server?.stop());
 beforeEach(async () => {

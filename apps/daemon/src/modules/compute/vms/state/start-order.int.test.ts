@@ -1,7 +1,7 @@
 /** Tests the start order across nodes, against real etcd and with fake nodes. */
 import { randomUUID } from 'node:crypto';
 import type { VmSpec, VmStatus } from '@quorate/core/compute/vm';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import { createResources } from '../../../../platform/resources/resource-store';
 import { createShutdownStore, type ShutdownRecord } from '../../definitions/shutdown';
@@ -12,11 +12,11 @@ const { signal } = new AbortController();
 const POLL = { timeout: 45_000 };
 const NOW = new Date().toISOString();
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 let n1: FakeNode;
 let n2: FakeNode;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.52.66' });
+  server = await startServiceEtcd({ address: '127.0.52.66' });
 });
 afterAll(() => server?.stop());
 beforeEach(async () => {

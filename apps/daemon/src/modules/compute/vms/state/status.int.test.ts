@@ -3,7 +3,7 @@ import { createHash, randomUUID } from 'node:crypto';
 import { ListVmsInputSchema, type Vm, vmKind } from '@quorate/core/api/vms';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import { type ProcessState, VmSpecSchema } from '@quorate/core/compute/vm';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { createLatch } from '@quorate/kit/abort';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { createResources } from '../../../../platform/resources/resource-store';
@@ -18,9 +18,9 @@ const POLL = { timeout: 30_000, interval: 20 };
 const SILENT_SINCE = '2026-01-01T00:00:00.000Z';
 type Replica = ReturnType<typeof startReplica>;
 
-let server: TestEtcd;
+let server: ServiceEtcd;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.52.47' });
+  server = await startServiceEtcd({ address: '127.0.52.47' });
 });
 afterAll(() => server?.stop());
 beforeEach(() => server.clear());
@@ -251,7 +251,7 @@ describe('reading VMs', { timeout: 60_000 }, () => {
   it('keeps them in the metrics, which are marked as outdated, when etcd cannot be read', async () => {
     await setUp();
     let isDown = false;
-    const range: TestEtcd['client']['range'] = (...request) =>
+    const range: ServiceEtcd['client']['range'] = (...request) =>
       isDown ? Promise.reject(new Error('etcd is down')) : server.client.range(...request);
     const replica = startReplica({ ...server.client, range }, { nodes: [] });
     expect(await replica.metricsText()).toContain('quorate_vm_metrics_current 1');
