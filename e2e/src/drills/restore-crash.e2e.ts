@@ -1,5 +1,5 @@
 /**
- * Kills or freezes a replica right after each step of a cluster restore becomes durable. One request must still cause
+ * Kills or freezes a replica right after steps of a cluster restore becomes durable. One request must still cause
  * exactly one restore. Once the replica is back, all replicas must have the same state (either the snapshot's or the
  * previous one) and report the same outcome.
  */
@@ -17,15 +17,11 @@ const REPLICA_NAMES = ['quorate-0', 'quorate-1', 'quorate-2'];
 /**
  * Each case lists the failpoints that the victim hits in order during one restore. Replica 0 receives the request. A
  * frozen replica is resumed after the others have finished, and continues unaware of the pause.
+ * `sim/src/scenarios/restores.sim.ts` covers the other steps.
  */
 const CASES = [
-  { points: 'requested', victim: 0, outcome: 'aborted' },
-  { points: 'prepared', victim: 0, outcome: 'aborted' },
-  { points: 'freeze:prepared', victim: 0, outcome: 'aborted' },
   { points: 'received', victim: 1, outcome: 'aborted' },
-  { points: 'freeze:decided', victim: 0, outcome: 'done' },
   { points: 'decided, aside, freeze:identity', victim: 0, outcome: 'done' },
-  { points: 'committed, switched', victim: 1, outcome: 'done' },
 ] as const;
 
 describe('a replica that crashes or freezes during a restore', () => {
