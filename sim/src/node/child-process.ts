@@ -84,6 +84,7 @@ const spawn = (file: string, args: readonly string[], { env, cwd, stdio = 'pipe'
     ref: () => undefined,
     unref: () => undefined,
   });
+  if (typeof stdin === 'object') child.stdin = stdin;
   if (program === null) {
     child.kill();
     schedule(0, () => handle.emit('error', systemError('ENOENT', 'spawn', file)));

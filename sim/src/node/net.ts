@@ -56,10 +56,16 @@ export class Socket extends Duplex {
   #idleTimer: NodeJS.Timeout | undefined;
   #hasPeerEnded = false;
 
-  constructor({ allowHalfOpen = false, process = world.current } = {}) {
+  constructor({ allowHalfOpen = false, process = world.current, handle = {} } = {}) {
     super({ allowHalfOpen });
+    Object.assign(handle, { socket: this });
     this.process = process;
     this.endpoint = new Endpoint(process, (packet) => this.#receive(packet));
+  }
+
+  /** Identifies the connection for `descriptors.ts`. Node.js's HTTP code calls the functions. */
+  get _handle() {
+    return this.destroyed ? null : { socket: this, readStart: () => 0, readStop: () => 0, getAsyncId: () => 0 };
   }
 
   /** Accepts the arguments of `net.connect`. */

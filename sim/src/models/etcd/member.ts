@@ -99,6 +99,11 @@ export class RunningMember {
     return Math.ceil(this.state.store.sizeBytes / PAGE_BYTES + 8) * PAGE_BYTES;
   }
 
+  /** Returns when this leader lets a lease expire, on its monotonic clock, or undefined if it has not decided that. */
+  peekLeaseDeadline(id: bigint): number | undefined {
+    return this.#leaderTerm === this.raft.data.term ? this.#leaseDeadlines.get(id) : undefined;
+  }
+
   /** Changes Raft's state, and then stores, sends and applies whatever has resulted from that. */
   change(run: () => void): void {
     run();

@@ -1,0 +1,109 @@
+/** The QMP commands for run states, devices and disks. `migration.ts` has those for migrations. */
+import { unmodeled } from '../../node/unmodeled';
+import { QemuError } from './images';
+import { type Commands, VERSION } from './monitor';
+import type { Device, NodeOptions, Vm } from './vm';
+
+type NamedNode = { readonly 'node-name': string };
+type SnapshotAction = { readonly type: string; readonly data: { readonly device: string; readonly name: string } };
+
+/** The values of the properties that the product reads. The guest has no balloon driver. */
+const PROPERTIES: Readonly<Record<string, unknown>> = {
+  type: 'pc-q35-7.2-machine',
+  'unavailable-features': [],
+  'guest-stats': { 'last-update': 0, stats: {} },
+};
+
+/** The commands that change nothing that a simulation could observe. */
+const WITHOUT_EFFECT = ['announce-self', 'block_set_io_throttle', 'qom-set'];
+
+const rejectAsUnmodeled = (call: string): never => {
+  throw new QemuError(unmodeled(call).message);
+};
+
+export const createPowerCommands = (vm: Vm): Commands => ({
+  ...Object.fromEntries(WITHOUT_EFFECT.map((name) => [name, () => undefined])),
+  'query-status': () => ({ status: vm.state, running: vm.state === 'running' }),
+  'query-version': () => VERSION,
+  'query-kvm': () => ({ enabled: false, present: true }),
+  'query-cpus-fast': () => [{ 'qom-path': '/machine/unattached/device[0]', 'thread-id': vm.process.pid }],
+  'query-chardev': () => [{ filename: 'disconnected:unix:guest-agent.sock,server=on', 'frontend-open': false }],
+  'qom-get': ({ property }: { property: string }) => PROPERTIES[property] ?? rejectAsUnmodeled(`qom-get ${property}`),
+  cont: () => {
+    if (vm.state === 'inmigrate') rejectAsUnmodeled('cont during an incoming migration');
+    if (vm.state === 'shutdown') throw new QemuError('Resetting the Virtual Machine is required');
+    if (vm.state === 'finish-migrate') throw new QemuError('Migration is not finalized yet');
+    vm.resume();
+  },
+  stop: () => void (vm.state === 'running' && vm.halt('paused')),
+  quit: () => void setTimeout(() => vm.process.kill('SIGTERM')),
+  system_reset: () => void setTimeout(() => vm.reset()),
+  system_powerdown: () => {
+    vm.emit('POWERDOWN');
+    vm.inGuest(() => {
+      vm.emit('SHUTDOWN', { guest: true, reason: 'guest-shutdown' });
+      vm.halt('shutdown');
+    });
+  },
+});
+
+export const createDeviceCommands = (vm: Vm): Commands => {
+  let nextFileSet = 0;
+  return {
+    'qom-list': () => [...vm.devices].flatMap(({ id }) => (id === undefined ? [] : { name: id })),
+    'query-iothreads': () => [],
+    device_add: (device: Device) => vm.addDevice(device),
+    device_del: ({ id }: { id: string }) => {
+      const device = vm.findDevice(id);
+      if (device === undefined) throw new QemuError(`Device '${id}' not found`);
+      vm.inGuest(() => vm.devices.delete(device) && vm.emit('DEVICE_DELETED', { device: id }));
+    },
+    'add-fd': ({ opaque }: { opaque: string }, { received }) => {
+      if (typeof received !== 'string') throw new QemuError('No file descriptor supplied via SCM_RIGHTS');
+      vm.passedFiles.set(nextFileSet++, { path: received, opaque });
+    },
+    'query-fdsets': () => [...vm.passedFiles].map(([id, { opaque }]) => ({ 'fdset-id': id, fds: [{ opaque }] })),
+    'remove-fd': (args: { 'fdset-id': number }) => void vm.passedFiles.delete(args['fdset-id']),
+  };
+};
+
+export const createDiskCommands = (vm: Vm): Commands => {
+  const jobs = new Set<string>();
+  const describeNode = (name: string) => ({ 'node-name': name, image: vm.requireNode(name).describe() });
+  return {
+    'query-block': () =>
+      [...vm.devices].flatMap(({ id, drive }) => (drive ? { qdev: id, inserted: describeNode(drive) } : [])),
+    'query-named-block-nodes': () => [...vm.nodes.keys()].map(describeNode),
+    'query-blockstats': () => [],
+    'query-block-jobs': () => [],
+    'query-jobs': () => [...jobs].map((id) => ({ id, status: 'concluded' })),
+    'job-dismiss': ({ id }: { id: string }) => void jobs.delete(id),
+    'blockdev-add': (options: NodeOptions) => vm.addNode(options),
+    'blockdev-del': ({ 'node-name': name }: NamedNode) => {
+      if ([...vm.devices].some(({ drive }) => drive === name)) throw new QemuError(`Node ${name} is in use`);
+      vm.requireNode(name).close();
+      vm.nodes.delete(name);
+    },
+    block_resize: (args: NamedNode & { size: number }) => vm.requireNode(args['node-name']).resize(args.size),
+    transaction: ({ actions }: { actions: SnapshotAction[] }) => {
+      for (const { type, data } of actions) {
+        if (type !== 'blockdev-snapshot-internal-sync') rejectAsUnmodeled(`the QMP action ${type}`);
+        const image = vm.requireNode(data.device);
+        if (image.findSnapshot(data.name)) throw new QemuError(`Snapshot with name '${data.name}' already exists`);
+        image.requireSpace();
+      }
+      for (const { data } of actions) vm.requireNode(data.device).createSnapshot(data.name);
+    },
+    'snapshot-delete': ({ 'job-id': id, tag, devices }: { 'job-id': string; tag: string; devices: string[] }) => {
+      for (const image of devices.map((name) => vm.requireNode(name)))
+        if (image.findSnapshot(tag)) image.deleteSnapshot(tag);
+      jobs.add(id);
+    },
+    'nbd-server-stop': () => {
+      throw new QemuError('NBD server not running');
+    },
+    // The product writes to a scratch file in this way, to test a pool.
+    'human-monitor-command': ({ 'command-line': line }: { 'command-line': string }) =>
+      /^qemu-io (disk|file) "(write|discard) /.test(line) ? '' : rejectAsUnmodeled(`the monitor command ${line}`),
+  };
+};

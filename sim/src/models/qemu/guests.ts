@@ -1,0 +1,69 @@
+/** What the guests have done on all hosts. This is where the safety of VMs is checked. */
+import type { Process } from '../../kernel/process';
+import { schedule, world } from '../../kernel/world';
+import { note, violate } from '../../timeline';
+import type { Image } from './images';
+
+/** The HA guide's limit for a guest that has failed over while its whole host was frozen, and then resumes. */
+const MAX_MS_AFTER_THAW = 2_000;
+
+/** The guests by the ID of their VM. */
+export const guests = new Map<string, Guest>();
+
+/** Returns the guest of the latest VM with this name that has had a QEMU process. */
+export const findGuest = (name: string): Guest | undefined =>
+  [...guests.values()].findLast((guest) => guest.name === name);
+
+export class Guest {
+  readonly id: string;
+  readonly name: string;
+  /** The QEMU process in which the guest is running, or null if it is paused or off. */
+  process: Process | null = null;
+  bootCount = 0;
+  /** The last value that the guest has written to its first disk and flushed. */
+  counter = 0;
+  /** The number of requested reverts. Each one allows one boot from an older disk. */
+  allowedReverts = 0;
+
+  constructor(id: string, name: string) {
+    this.id = id;
+    this.name = name;
+    guests.set(id, this);
+  }
+
+  /** Records that the guest runs in the current process from now on. */
+  start(isBoot: boolean): void {
+    const previous = this.process;
+    const failAsDuplicate = () => violate(`VM ${this.name} runs on ${previous?.host.name} and in another process`);
+    this.process = world.current;
+    note(`VM ${this.name} ${isBoot ? 'boots' : 'resumes'}`);
+    if (previous?.host.isFrozen) schedule(0, () => schedule(MAX_MS_AFTER_THAW, failAsDuplicate), previous);
+    else if (previous !== null) failAsDuplicate();
+  }
+
+  stop(process: Process, reason: string): void {
+    note(`VM ${this.name} stops (${reason})`, process.host.name);
+    if (this.process === process) this.process = null;
+  }
+
+  /**
+   * Checks that the disk has the last write, and writes the next value.
+   *
+   * @param memory - The last write that the guest remembers, or null if it is booting.
+   * @returns The new content of the guest's memory.
+   */
+  write(disk: Image, memory: number | null): number | null {
+    // The guide lists the writes of a thawed duplicate as a limitation, so they are dropped.
+    if (this.process !== world.current || disk.inode.volume.isHung) return memory;
+    const data = disk.read();
+    if (memory === null) this.bootCount += 1;
+    else if (memory !== this.counter) violate(`VM ${this.name} continues with outdated memory`);
+    if (disk.inode.linkCount === 0) violate(`the disk of the running VM ${this.name} was deleted`);
+    if (data.counter !== this.counter && memory === null && this.allowedReverts > 0) this.allowedReverts -= 1;
+    else if (data.counter !== this.counter)
+      violate(`VM ${this.name} has flushed the write ${this.counter}, but its disk has the write ${data.counter}`);
+    this.counter += 1;
+    disk.write({ ...data, counter: this.counter });
+    return this.counter;
+  }
+}

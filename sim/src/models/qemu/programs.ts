@@ -1,0 +1,60 @@
+/** Installs QEMU's programs, and a shell that knows the product's two scripts for VMs. */
+import { existsSync, readFileSync } from 'node:fs';
+import { WATCHDOG_KILL_MARKER } from '@quorate/qemu/exit-report';
+import type { Host } from '../../kernel/host';
+import type { Process, Program } from '../../kernel/process';
+import { sleep } from '../../kernel/world';
+import { sendDescriptor } from '../../node/descriptors';
+import type { Socket } from '../../node/net';
+import { unmodeled } from '../../node/unmodeled';
+import { runQemuImg, runQemuIo } from './image-tools';
+import { runQemuSystem } from './system';
+
+const MAX_WATCHDOG_SLEEP_MS = 2_000;
+
+/** The simulated time at which a watchdog will kill a process, as it has last read it. */
+export const watchdogDeadlines = new WeakMap<Process, number>();
+
+/** The script in the agent's `watchdog.ts`. Its arguments are a PID, that process's start time, and a file. */
+const runWatchdog: Program = async (self) => {
+  const { host, argv } = self;
+  const [pid, startTime, file = ''] = argv.slice(4);
+  const target = host.processes.get(Number(pid));
+  if (target === undefined || readFileSync(`/proc/${pid}/stat`, 'utf8').split(' ')[21] !== startTime) return;
+  const killAndExit = (): void => {
+    if (target.exit === null) {
+      target.kill();
+      self.stdout.write(`${WATCHDOG_KILL_MARKER}\n`);
+    }
+    self.terminate({ code: 0, signal: null });
+  };
+  for (const signal of ['SIGHUP', 'SIGINT', 'SIGTERM'] as const) self.signalHandlers.set(signal, killAndExit);
+  for (let dueMs = 0; target.exit === null; ) {
+    const line = existsSync(file) ? readFileSync(file, 'utf8') : '';
+    if (line.includes('\n')) dueMs = 10 * Number.parseInt(line, 10);
+    watchdogDeadlines.set(target, host.bootedAtMs + dueMs);
+    const leftMs = dueMs - 10 * Math.floor(host.uptimeMs / 10);
+    if (!(leftMs > 0)) break;
+    await sleep(Math.min(leftMs, MAX_WATCHDOG_SLEEP_MS));
+  }
+  killAndExit();
+};
+
+/** The program in `pass-file.ts` that sends a file with a QMP command over its standard input. */
+const runFileSender: Program = ({ argv, stdin, stderr }) => {
+  const [path = '', , text = ''] = argv.slice(-3);
+  if (existsSync(path)) sendDescriptor(stdin as Socket, path, text);
+  else stderr.write(`ENOENT: no such file or directory, open '${path}'\n`);
+  return Number(!existsSync(path));
+};
+
+const runShell: Program = (self) => {
+  if (self.argv[3] === 'quorate-guard') return runWatchdog(self);
+  if (self.argv.at(-1)?.includes('"add-fd"')) return runFileSender(self);
+  throw unmodeled(`the shell command ${self.argv.slice(3).join(' ')}`);
+};
+
+export const installQemu = (host: Host): void => {
+  const programs = { 'qemu-system-x86_64': runQemuSystem, 'qemu-img': runQemuImg, 'qemu-io': runQemuIo, sh: runShell };
+  for (const [name, program] of Object.entries(programs)) host.installProgram(`/usr/bin/${name}`, program);
+};

@@ -1,0 +1,119 @@
+/** The state of one QEMU process: its run state, its disks and its guest. */
+import { appendFileSync } from 'node:fs';
+import { TINY_GREETING } from '@quorate/qemu/tiny-guest';
+import type { Process } from '../../kernel/process';
+import { world } from '../../kernel/world';
+import { unmodeled } from '../../node/unmodeled';
+import type { Guest } from './guests';
+import { Image, QemuError } from './images';
+
+export type RunState = 'prelaunch' | 'running' | 'paused' | 'shutdown' | 'inmigrate' | 'finish-migrate' | 'postmigrate';
+export type Device = { readonly driver: string; readonly id?: string; readonly drive?: string };
+type FileOptions = { readonly driver: string; readonly filename?: string };
+export type NodeOptions = FileOptions & {
+  readonly 'node-name': string;
+  readonly file?: FileOptions | string;
+  readonly backing?: unknown;
+  readonly 'read-only'?: boolean;
+};
+
+const WRITE_EVERY_MS = 2_000;
+const BOOT_DISK = 'disk0';
+
+/** Whatever its disks contain, the guest boots immediately, keeps writing a counter, and obeys the power button. */
+export class Vm {
+  readonly process: Process = world.current;
+  readonly nodes = new Map<string, Image>();
+  readonly devices = new Set<Device>();
+  /** The files that were passed with `add-fd`, by the number of their set. */
+  readonly passedFiles = new Map<number, { readonly path: string; readonly opaque: string }>();
+  /** The monitors' clients. */
+  readonly listeners = new Set<(event: string, data?: object) => void>();
+  state: RunState = 'prelaunch';
+  /** The last write that the guest remembers, or null until it has booted. */
+  memory: number | null = null;
+  /** Null for a process that only opens disks. */
+  guest: Guest | null = null;
+  consoleLog: string | null = null;
+  readonly #paths = new Map<string, string>();
+  #writer: NodeJS.Timeout | undefined;
+
+  constructor() {
+    const { process } = this;
+    process.exitHandlers.add(() => this.state === 'running' && this.guest?.stop(process, 'QEMU has exited'));
+  }
+
+  emit(event: string, data?: object): void {
+    for (const listener of this.listeners) listener(event, data);
+  }
+
+  /** Opens a block node. The target of a migration locks its disks only when it resumes the guest. */
+  addNode({ 'node-name': name, file, backing, 'read-only': isReadOnly, ...own }: NodeOptions): void {
+    const { driver, filename = '' } =
+      typeof file === 'string' ? { driver: 'file', filename: this.#paths.get(file) } : (file ?? own);
+    if (driver !== 'file' || backing || isReadOnly) throw unmodeled(`the block node ${name} (${driver})`);
+    if (this.nodes.has(name)) throw new QemuError(`Duplicate nodes with node-name='${name}'`);
+    const path = this.passedFiles.get(Number(filename.split('/dev/fdset/')[1]))?.path ?? filename;
+    const image = new Image(path, own.driver === 'file' ? 'raw' : own.driver);
+    image.read();
+    this.nodes.set(name, this.state === 'inmigrate' ? image : image.lock());
+    this.#paths.set(name, path);
+  }
+
+  requireNode(name: string): Image {
+    const image = this.nodes.get(name);
+    if (image === undefined) throw new QemuError(`Cannot find device='' nor node-name='${name}'`);
+    return image;
+  }
+
+  findDevice(id: string | undefined): Device | undefined {
+    return [...this.devices].find((device) => device.id === id);
+  }
+
+  addDevice(device: Device): void {
+    if (device.id !== undefined && this.findDevice(device.id)) throw new QemuError(`Duplicate device ID '${device.id}'`);
+    if (device.drive !== undefined) this.requireNode(device.drive);
+    this.devices.add(device);
+  }
+
+  resume(): void {
+    if (this.state === 'running') return;
+    for (const image of this.nodes.values()) image.lock();
+    this.state = 'running';
+    this.emit('RESUME');
+    this.guest?.start(this.memory === null);
+    this.#writer = setInterval(() => this.#write(), WRITE_EVERY_MS);
+    this.#write();
+  }
+
+  /** Enters a state in which the guest does not run. */
+  halt(state: Exclude<RunState, 'running'>): void {
+    const wasRunning = this.state === 'running';
+    this.state = state;
+    if (!wasRunning) return;
+    clearInterval(this.#writer);
+    this.guest?.stop(this.process, state);
+    this.emit('STOP');
+  }
+
+  reset(): void {
+    this.memory = null;
+    this.emit('RESET', { guest: false });
+    if (!['running', 'inmigrate', 'finish-migrate'].includes(this.state)) this.state = 'prelaunch';
+  }
+
+  /** Runs something that the guest does after a moment, unless the guest is not running then. */
+  inGuest(run: () => void): void {
+    setTimeout(() => this.state === 'running' && run(), world.random.between(50, 1_500));
+  }
+
+  #write(): void {
+    const disk = this.nodes.get(BOOT_DISK);
+    if (disk === undefined || this.guest === null) return;
+    const isBoot = this.memory === null;
+    this.memory = this.guest.write(disk, this.memory);
+    const { isFull, isHung } = this.process.host.disk;
+    if (isBoot && this.consoleLog !== null && !isFull && !isHung)
+      appendFileSync(this.consoleLog, `${TINY_GREETING}\r\n`);
+  }
+}
