@@ -1,11 +1,14 @@
 /** Lets a simulated cluster run VMs, and checks their HA leases. */
+import assert from 'node:assert/strict';
+import { AppError } from '@quorate/core/errors/app-error';
 import { Volume } from '../kernel/volume';
 import { schedule, world } from '../kernel/world';
 import type { RunningMember } from '../models/etcd/member';
 import { findGuest, type Guest, guests } from '../models/qemu/guests';
-import { installQemu, watchdogDeadlines } from '../models/qemu/programs';
-import { SECOND, until } from '../scenario';
+import { installQemu, QEMU_SYSTEM, watchdogDeadlines } from '../models/qemu/programs';
+import { MINUTE, SECOND, until } from '../scenario';
 import { violate } from '../timeline';
+import { attempt } from '../workloads/workload';
 import { type Cluster, type ClusterOptions, startCluster } from './cluster';
 import type { Server } from './server';
 
@@ -69,6 +72,40 @@ export const untilRunning = (cluster: Cluster, name: string, withinMs?: number):
   return until(`VM ${name} runs`, findHost, withinMs);
 };
 
+/** Sends a request, and waits a while for its job. Returns the response if the job has succeeded, and otherwise null. */
+export const runVmJob = <T extends { readonly jobId: string | null }>(
+  cluster: Cluster,
+  description: string,
+  request: () => Promise<T>,
+): Promise<T | null> =>
+  attempt(description, async () => {
+    const response = await request();
+    if (response.jobId === null) return response;
+    const [job] = (await cluster.api.jobs.wait.mutate({ ids: [response.jobId] })).jobs;
+    if (job?.phase === 'succeeded') return response;
+    throw new AppError(job === undefined ? 'TIMEOUT' : 'VM_STATE', {
+      message: job?.error?.message ?? 'the job continues',
+    });
+  });
+
+/** Waits until no job works on a VM, and every QEMU process and every volume belongs to a VM that the API lists. */
+export const untilNoLeftovers = async (cluster: Cluster): Promise<void> => {
+  const requireNone = async (): Promise<true> => {
+    const { items } = await cluster.api.vms.list.query({});
+    for (const { metadata, status } of items) assert.equal(status.task?.kind, undefined, `${metadata.name} has a job`);
+    const expected = items.flatMap(({ status }) => (status.pid === null ? [] : `${status.node}/${status.pid}`));
+    const actual = cluster.hosts.flatMap((host) =>
+      host.findProcesses(QEMU_SYSTEM).map(({ pid }) => `${host.name}/${pid}`),
+    );
+    assert.equal(actual.sort().join(), expected.sort().join(), `QEMU runs as ${actual} instead of ${expected}`);
+    for (const name of ['local', SHARED_POOL])
+      for (const volume of (await cluster.api.pools.volumes.query({ name })).volumes)
+        assert.equal(volume.owner === null, volume.state === 'missing', `${volume.name} is missing or has no VM`);
+    return true;
+  };
+  await until('no job, process or volume is left over', requireNone, 10 * MINUTE);
+};
+
 /**
  * Checks that the lease of each running HA guest outlasts its watchdog's deadline by the margin. This shows a wrong
  * deadline long before a VM runs twice. A restore or recovery discards leases, so it ends the check.
@@ -90,7 +127,12 @@ const checkLease = ({ id, name, process }: Guest, leader: RunningMember, clockOr
   if (!deadlineMs || deadlineMs > MAX_DEADLINE_MS) return;
   const key = `/quorate/v1/compute/claims/${id}`;
   const range = { key, end: `${key}~`, limit: 0, revision: 0, minModRevision: 0 };
-  const { versions } = leader.state.store.range({ ...range, isDescending: false, isSerializable: true, isKeysOnly: false });
+  const { versions } = leader.state.store.range({
+    ...range,
+    isDescending: false,
+    isSerializable: true,
+    isKeysOnly: false,
+  });
   const expiries = versions
     .filter(({ value }) => JSON.parse(Buffer.from(value).toString()).node === process.host.name)
     .map(({ lease }) => clockOriginMs + (leader.peekLeaseDeadline(lease) ?? Number.POSITIVE_INFINITY));

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import type { Cluster } from '../cluster/cluster';
 import type { Server } from '../cluster/server';
 import { createVm, startVmCluster, untilRunning } from '../cluster/vms';
-import { cutPower, delayPackets, freezeHost, freezeProcess, isolate, killProcess, type Repair } from '../faults';
+import { cutPower, delayPackets, freezeHost, freezeProcess, isolate, type Repair } from '../faults';
 import type { Process } from '../kernel/process';
 import { sleep, world } from '../kernel/world';
 import type { Guest } from '../models/qemu/guests';
@@ -39,9 +39,9 @@ scenario('an HA VM fails over 25 to 33 seconds after its host dies or freezes', 
 });
 
 scenario('a partitioned host or a frozen agent loses its HA VM after 20 to 25 seconds, but no other VM', async () => {
-  const cluster = await startVmCluster({ nodes: 1 });
+  const cluster = await startVmCluster();
   const faults = [isolate, ({ daemon }: Server) => freezeProcess(daemon.process as Process)];
-  for (const [index, fault] of [...faults, ...faults].entries()) {
+  for (const [index, fault] of faults.entries()) {
     const host = cluster.host(index);
     const plain = await createVm(cluster, `plain${index}`, { node: host.name });
     const guest = await createVm(cluster, `ha${index}`, { ha: true, node: host.name });
@@ -54,24 +54,35 @@ scenario('a partitioned host or a frozen agent loses its HA VM after 20 to 25 se
   }
 });
 
-scenario('an HA VM keeps running, with the margin of its lease, through late replies and a daemon restart', async () => {
-  const cluster = await startVmCluster({ nodes: 1 });
-  const guest = await createVm(cluster, 'vm', { ha: true, node: cluster.host(3).name });
-  const repairs = cluster.replicas.map((replica) => delayPackets(replica, 400));
+scenario('an HA VM keeps running, and its lease keeps its margin, when replies are late', async () => {
+  const cluster = await startVmCluster({ replicas: 1, nodes: 1 });
+  const guest = await createVm(cluster, 'vm', { ha: true, node: cluster.host(1).name });
+  const { process } = guest;
+  delayPackets(cluster.host(0), 2 * SECOND);
   await sleep(MINUTE);
-  for (const repair of repairs) repair();
-  killProcess(cluster.host(3).daemon.process as Process);
-  await sleep(MINUTE);
-  assert.deepEqual([guest.bootCount, getHost(guest).name], [1, cluster.host(3).name]);
+  assert.ok(guest.process === process);
 });
 
-scenario('HA never gives up on a healthy guest whose hosts keep failing', async () => {
+scenario('an HA VM keeps running while its daemon is stopped for 15 seconds', async () => {
   const cluster = await startVmCluster();
   const guest = await createVm(cluster, 'vm', { ha: true });
-  for (let failure = 1; failure <= 7; failure += 1) {
-    const repair = cutPower(getHost(guest));
-    await sleep(SECOND).then(repair);
-    await until('the VM restarts within the longest delay', () => guest.process, 80 * SECOND + 5 * SLACK_MS);
-    await cluster.untilHealthy();
+  const { process } = guest;
+  const { daemon } = getHost(guest);
+  await Promise.all([daemon.stop(), sleep(15 * SECOND)]);
+  daemon.start();
+  await sleep(20 * SECOND);
+  assert.ok(guest.process === process);
+});
+
+scenario('HA never gives up on a healthy guest after more than five host failures', async () => {
+  const cluster = await startVmCluster({ replicas: 1, nodes: 1 });
+  const guest = await createVm(cluster, 'vm', { ha: true, node: cluster.host(1).name });
+  let restartedAtMs = world.nowMs;
+  for (const delay of [0, 5, 20, 45, 80, 80]) {
+    // The host returns immediately, but it may have lost the file from which it would release the lease.
+    cutPower(getHost(guest))();
+    await expectBetween('the VM restarts', () => guest.process, [restartedAtMs, delay - 1, Math.max(delay, 33)]);
+    restartedAtMs = world.nowMs;
+    await untilRunning(cluster, guest.name);
   }
 });

@@ -1,14 +1,25 @@
 import { access } from './access';
+import { haVms } from './ha-vms';
 import { jobs } from './jobs';
 import { keys } from './keys';
 import { membership } from './membership';
+import { migrations } from './migrations';
 import { recovery } from './recovery';
 import { restore } from './restore';
 import { rotation } from './rotation';
+import { vmOperations } from './vm-operations';
 import type { Workload } from './workload';
 
 /** The workloads of every random run. */
-export const EVERYDAY: readonly Workload[] = [keys, jobs, access];
+export const EVERYDAY: readonly Workload[] = [keys, jobs, access, haVms];
 
 /** What an administrator does in addition. Consecutive seeds take these entries in turn. */
-export const ADMINISTRATION: readonly (readonly Workload[])[] = [[], [membership], [rotation], [restore], [recovery]];
+export const ADMINISTRATION: readonly (readonly Workload[])[] = [
+  [],
+  [membership],
+  [rotation],
+  [restore],
+  [recovery],
+  [vmOperations],
+  [migrations],
+];

@@ -22,8 +22,8 @@ export class Guest {
   bootCount = 0;
   /** The last value that the guest has written to its first disk and flushed. */
   counter = 0;
-  /** The number of requested reverts. Each one allows one boot from an older disk. */
-  allowedReverts = 0;
+  /** Set this before a revert to a snapshot. It allows one boot from an older disk. */
+  mayRevert = false;
 
   constructor(id: string, name: string) {
     this.id = id;
@@ -59,7 +59,7 @@ export class Guest {
     if (memory === null) this.bootCount += 1;
     else if (memory !== this.counter) violate(`VM ${this.name} continues with outdated memory`);
     if (disk.inode.linkCount === 0) violate(`the disk of the running VM ${this.name} was deleted`);
-    if (data.counter !== this.counter && memory === null && this.allowedReverts > 0) this.allowedReverts -= 1;
+    if (data.counter !== this.counter && memory === null && this.mayRevert) this.mayRevert = false;
     else if (data.counter !== this.counter)
       violate(`VM ${this.name} has flushed the write ${this.counter}, but its disk has the write ${data.counter}`);
     this.counter += 1;

@@ -23,8 +23,8 @@ export const reportingFailures =
 const parseImgArguments = (self: Process) => {
   try {
     return parseArgs({ args: self.argv.slice(1), options: IMG_OPTIONS, allowPositionals: true });
-  } catch {
-    throw unknownCommand(self);
+  } catch (cause) {
+    throw Object.assign(unknownCommand(self), { cause });
   }
 };
 

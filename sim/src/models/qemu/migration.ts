@@ -101,7 +101,10 @@ export class Migration {
   /** As in QEMU without a return path, the source does not learn whether the final state has arrived. */
   #switchOver(): void {
     const vm = this.#vm;
-    if (!this.#socket?.writable) return this.#abort('failed');
+    if (!this.#socket?.writable) {
+      this.#abort('failed');
+      return;
+    }
     const devices = [...vm.devices].flatMap(({ id }) => id ?? []);
     const final: FinalState = { state: this.#stateBeforePause, memory: vm.memory, devices };
     for (const image of vm.nodes.values()) image.unlock();

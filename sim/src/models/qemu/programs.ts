@@ -10,6 +10,7 @@ import { unmodeled } from '../../node/unmodeled';
 import { runQemuImg, runQemuIo } from './image-tools';
 import { runQemuSystem } from './system';
 
+export const QEMU_SYSTEM = 'qemu-system-x86_64';
 const MAX_WATCHDOG_SLEEP_MS = 2_000;
 
 /** The simulated time at which a watchdog will kill a process, as it has last read it. */
@@ -55,6 +56,6 @@ const runShell: Program = (self) => {
 };
 
 export const installQemu = (host: Host): void => {
-  const programs = { 'qemu-system-x86_64': runQemuSystem, 'qemu-img': runQemuImg, 'qemu-io': runQemuIo, sh: runShell };
+  const programs = { [QEMU_SYSTEM]: runQemuSystem, 'qemu-img': runQemuImg, 'qemu-io': runQemuIo, sh: runShell };
   for (const [name, program] of Object.entries(programs)) host.installProgram(`/usr/bin/${name}`, program);
 };

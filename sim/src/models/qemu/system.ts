@@ -48,7 +48,8 @@ const openCharacterDevice = (vm: Vm, option: string): void => {
 export const runQemuSystem = reportingFailures(async (self) => {
   if (self.argv[1] === '--version')
     return self.stdout.write(`QEMU emulator version ${Object.values(VERSION.qemu).join('.')}\n`);
-  if (self.argv.slice(1).join(' ') === '-machine help') return self.stdout.write('Supported:\npc-q35-7.2 Standard PC\n');
+  if (self.argv.slice(1).join(' ') === '-machine help')
+    return self.stdout.write('Supported:\npc-q35-7.2 Standard PC\n');
   const list = parseOptions(self);
   const [id] = list('-uuid');
   const [incoming] = list('-incoming');

@@ -71,7 +71,8 @@ export class Vm {
   }
 
   addDevice(device: Device): void {
-    if (device.id !== undefined && this.findDevice(device.id)) throw new QemuError(`Duplicate device ID '${device.id}'`);
+    if (device.id !== undefined && this.findDevice(device.id))
+      throw new QemuError(`Duplicate device ID '${device.id}'`);
     if (device.drive !== undefined) this.requireNode(device.drive);
     this.devices.add(device);
   }
