@@ -1,4 +1,5 @@
 /** Replaces the timers and clocks of Node.js. */
+import { ServerResponse } from 'node:http';
 import timers from 'node:timers';
 import promises from 'node:timers/promises';
 import { cancel, EPOCH_MS, schedule, type Task, world } from '../kernel/world';
@@ -95,6 +96,17 @@ const hrtime = ([seconds, nanoseconds] = [0, 0]): [number, number] => {
   return [Math.floor(elapsed / 1e9), elapsed % 1e9];
 };
 
+/** Node.js would take the `Date` header from the real clock, and replicas compare their clocks through that header. */
+const installDateHeader = (): void => {
+  const { writeHead } = ServerResponse.prototype;
+  replace(ServerResponse.prototype, {
+    writeHead(this: ServerResponse, ...args: Parameters<typeof writeHead>) {
+      if (this.sendDate && !this.hasHeader('date')) this.setHeader('date', new Date().toUTCString());
+      return writeHead.apply(this, args);
+    },
+  });
+};
+
 export const installTimers = (): void => {
   replace(globalThis, timerFunctions);
   replace(timers, timerFunctions);
@@ -114,6 +126,7 @@ export const installTimers = (): void => {
     construct: (target, args, newTarget) =>
       Reflect.construct(target, args.length > 0 ? args : [readWallClock()], newTarget),
   });
+  installDateHeader();
   performance.now = readMonotonicClock;
   replace(process, {
     hrtime: Object.assign(hrtime, { bigint: readNanoseconds }),
