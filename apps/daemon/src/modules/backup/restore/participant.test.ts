@@ -8,7 +8,7 @@ import type { Manifest } from '@quorate/core/backup/manifest';
 import { AppError } from '@quorate/core/errors/app-error';
 import { silentLogger } from '@quorate/kit/logger';
 import { createFakeClock } from '@quorate/kit/testing/fake-clock';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { openJournal } from './journal';
 import { createParticipant } from './participant';
 import { restoreOperation } from './testing/records';
@@ -88,4 +88,21 @@ it('downloads the backup from the coordinator if the local copy is corrupt or mi
   await rm(join(dir, 'restore.json'));
   await rm(join(dir, NAME));
   expect(await prepare()).toEqual({ restoredFrom: [CONTENT], fetched: 1 });
+});
+
+it('aborts a failed preparation as soon as the journal can be written again', async () => {
+  const journal = await openJournal({ dataDir: dir, clock: createFakeClock(5_000), failpoint: () => undefined });
+  const advance = vi.fn(journal.advance).mockRejectedValueOnce(new AppError('DISK_FULL', { message: 'no space' }));
+  const reject = () => Promise.reject(new Error('not expected'));
+  const participant = createParticipant({
+    ...{ journal: { ...journal, advance }, etcdDir: dir, selfName: 'n1', generation: 1, logger: silentLogger },
+    ...{ failpoint: vi.fn(), fetch: vi.fn(), getSnapshotPath: vi.fn(), restartSoon: vi.fn() },
+    inspect: reject,
+    createMember: reject,
+    clock: { sleep: () => Promise.resolve() },
+    signal: new AbortController().signal,
+  });
+  await participant.prepare(restoreOperation({ source: null }));
+  await participant.waitUntilPrepared();
+  await expect.poll(() => journal.current()?.phase).toBe('aborted');
 });

@@ -105,8 +105,15 @@ export const createParticipant = (deps: ParticipantDeps) => {
         { id: operation.id, code: error.code, reason: error.message },
         'failed to prepare the restore on this replica',
       );
-      if (!deps.signal.aborted) await abort(operation.id, `${deps.selfName}: ${errorChain(error).join(': ')}`);
+      await abortWithRetries(operation.id, `${deps.selfName}: ${errorChain(error).join(': ')}`);
     });
+  };
+
+  /** Never rejects. The cause of a failed preparation, such as a full disk, can also fail the write of the journal. */
+  const abortWithRetries = async (id: string, reason: string): Promise<void> => {
+    if (deps.signal.aborted) return;
+    const retry = () => abortWithRetries(id, reason);
+    await abort(id, reason).catch(() => void deps.clock.sleep(RETRY_DELAY_MS, deps.signal).then(retry, retry));
   };
 
   /**
