@@ -27,7 +27,8 @@ import type { Process } from '../kernel/process';
 import { unmodeled } from '../node/unmodeled';
 import { createTimelineLogger, note } from '../timeline';
 
-const listenForStop = (self: Process): AbortSignal => {
+/** Returns a signal that aborts when the process gets SIGTERM. */
+export const listenForStop = (self: Process): AbortSignal => {
   const stop = new AbortController();
   self.signalHandlers.set('SIGTERM', () => stop.abort(new AppError('STOPPING', { message: 'the daemon is stopping' })));
   return stop.signal;

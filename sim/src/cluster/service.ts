@@ -29,6 +29,10 @@ export class Service {
     return this.#process?.exit === null ? this.#process : null;
   }
 
+  get isEnabled(): boolean {
+    return this.#isEnabled;
+  }
+
   start(): void {
     this.#isEnabled = true;
     cancel(this.#restart);

@@ -20,6 +20,7 @@ export class Host {
   readonly processes = new Map<number, Process>();
   /** Run after each boot, to start the host's services. */
   readonly bootHandlers: (() => void)[] = [];
+  kernelRelease = '6.12.0';
   isOn = false;
   isFrozen = false;
   bootCount = 0;

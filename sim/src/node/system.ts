@@ -31,7 +31,7 @@ const hostFunctions = {
     lo: [describeAddress('127.0.0.1', 8)],
     eth0: [describeAddress(world.current.host.address, 24)],
   }),
-  release: () => '6.12.0',
+  release: () => world.current.host.kernelRelease,
   tmpdir: () => '/tmp',
   totalmem: () => world.current.host.memoryBytes,
   uptime: () => world.current.host.uptimeMs / 1_000,

@@ -29,6 +29,8 @@ const parseImgArguments = (self: Process) => {
 };
 
 export const runQemuImg = reportingFailures(async (self) => {
+  // The product takes any message other than "Unknown driver" to mean that the driver is installed.
+  if (self.argv.at(-1) === 'driver=rbd') return self.stderr.write("qemu-img: Parameter 'pool' is missing\n");
   const { values, positionals } = parseImgArguments(self);
   const [command, file = '', size] = positionals;
   const [, format, path] = values['image-opts']

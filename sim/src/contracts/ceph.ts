@@ -1,0 +1,148 @@
+/**
+ * What the model of Ceph and the real Ceph must both do, as seen through the host service. The cases share one cluster
+ * of three hosts, so they must run in their order.
+ */
+import assert from 'node:assert/strict';
+import { isDeepStrictEqual } from 'node:util';
+import { readDaemons, readSpace } from '@quorate/agent/pools/rbd/ceph-status';
+import { createCephTools } from '@quorate/agent/pools/rbd/ceph-tools';
+import { isAppError } from '@quorate/core/errors/app-error';
+import { type CephChange, type CephState, RELEASED_RATIOS } from '@quorate/core/hosts/ceph';
+import { HOST_CALLS, type HostCallInput, type HostCallName, type HostCallOutput } from '@quorate/core/hosts/protocol';
+import { callHostService } from '@quorate/host/service/socket';
+
+export type CephHost = {
+  readonly name: string;
+  readonly address: string;
+  readonly serviceDir: string;
+  /** The directory of ceph.conf. */
+  readonly cephDir: string;
+  /** Runs a function on the host. */
+  readonly run: <T>(work: () => Promise<T>) => Promise<T>;
+  readonly powerOff: () => unknown;
+  readonly powerOn: () => unknown;
+};
+export type CephSubject = {
+  readonly hosts: readonly [CephHost, CephHost, CephHost];
+  /** Polls until `isMet` returns true. An error counts as "not yet". */
+  readonly until: (description: string, isMet: () => Promise<boolean>) => Promise<unknown>;
+};
+
+const fsid = '5e1f0c3a-7b52-4d0e-9c41-2f6a8d93b7e4';
+const GROUPS = 64;
+
+const call = async <Name extends HostCallName>(host: CephHost, name: Name, input: HostCallInput<Name>) => {
+  const output = await host.run(() => callHostService(host.serviceDir, { name, input }, new AbortController().signal));
+  return HOST_CALLS[name].output.parse(output) as HostCallOutput<Name>;
+};
+const read = ({ hosts: [a] }: CephSubject): Promise<CephState> => call(a, 'readCeph', { fsid });
+const change = async ({ hosts: [a] }: CephSubject, request: CephChange): Promise<boolean> =>
+  (await call(a, 'changeCeph', { fsid, change: request })).isApplied;
+const canStop = async ({ hosts: [a] }: CephSubject, { name }: CephHost): Promise<boolean> =>
+  (await call(a, 'checkCephStop', { fsid, host: name })).isSafe;
+const findUuid = async (subject: CephSubject, { name }: CephHost): Promise<string> =>
+  (await read(subject)).osds.find(({ host }) => host === name)?.uuid ?? '';
+
+const addDisk = async (host: CephHost) => {
+  const { id = '', fingerprint } = (await call(host, 'listDisks', {})).disks.find(({ use }) => use === null) ?? {};
+  return call(host, 'createOsd', { fsid, disk: { id, fingerprint: fingerprint ?? '' } });
+};
+
+/** Waits until the placement groups have these counts. The other counts must be 0. */
+const untilGroups = (subject: CephSubject, counts: { readonly clean?: number; readonly degraded?: number }) =>
+  subject.until(`the placement groups are ${JSON.stringify(counts)}`, async () => {
+    const { placementGroups, clean, degraded, inactive, unknown, recovering } = (await read(subject)).data ?? {};
+    const none = { clean: 0, degraded: 0, inactive: 0, unknown: 0, recovering: 0 };
+    const actual = { clean, degraded, inactive, unknown, recovering };
+    return placementGroups === GROUPS && isDeepStrictEqual(actual, { ...none, ...counts });
+  });
+
+export const cephContract: Record<string, (subject: CephSubject) => Promise<void>> = {
+  'stores three copies on three hosts': async (subject) => {
+    const [a, ...others] = subject.hosts;
+    const peers = subject.hosts.map(({ address }) => address);
+    await call(a, 'createCeph', { fsid, name: a.name, address: a.address, peers });
+    const { adminKey } = await call(a, 'readCephAdminKey', { fsid });
+    for (const host of others) {
+      await call(host, 'joinCeph', { fsid, name: host.name, address: host.address, peers, monitors: peers, adminKey });
+      await call(host, 'addCephMonitor', { fsid });
+    }
+    await call(a, 'configureCeph', { fsid, peers, monitors: peers });
+    for (const [id, host] of subject.hosts.entries()) assert.equal((await addDisk(host)).id, id);
+    await change(subject, { kind: 'createPool' });
+    await untilGroups(subject, { clean: GROUPS });
+    const { pool, monitors, osds } = await read(subject);
+    assert.deepEqual([pool?.copies, pool?.minCopies, pool?.isFull], [3, 2, false]);
+    assert.deepEqual(
+      monitors,
+      subject.hosts.map(({ name, address }) => ({ name, address, isInQuorum: true })),
+    );
+    assert.deepEqual(
+      osds.map(({ address, hasStarted, isUp, isIn }) => [address, hasStarted, isUp, isIn]),
+      peers.map((address) => [address, true, true, true]),
+    );
+    assert.equal(await canStop(subject, a), true);
+  },
+
+  'reports its ID, its space and its addresses to a node': async ({ hosts }) => {
+    const [a] = hosts;
+    const login = { conf: `${a.cephDir}/ceph.conf`, user: 'admin' };
+    const ceph = createCephTools({ name: 'replicated', type: 'rbd', path: 'vms' }, '/usr/bin', () => login);
+    assert.equal(await a.run(ceph.readFsid), fsid);
+    assert.ok((await a.run(() => readSpace(ceph))).freeBytes > 0);
+    assert.deepEqual(
+      (await a.run(() => readDaemons(ceph))).hosts,
+      hosts.map(({ address }) => address),
+    );
+  },
+
+  'stores maintenance flags and ratios': async (subject) => {
+    const host = subject.hosts[1].name;
+    await change(subject, { kind: 'setMaintenance', host, isOn: true });
+    await change(subject, { kind: 'setReserve', isReleased: true });
+    const { maintenanceHosts, ratios } = await read(subject);
+    assert.deepEqual({ maintenanceHosts, ratios }, { maintenanceHosts: [host], ratios: RELEASED_RATIOS });
+    await change(subject, { kind: 'setMaintenance', host, isOn: false });
+    assert.deepEqual((await read(subject)).maintenanceHosts, []);
+  },
+
+  'serves all data without one host, and protects the other two': async (subject) => {
+    const [, b, c] = subject.hosts;
+    const uuid = await findUuid(subject, c);
+    await c.powerOff();
+    await untilGroups(subject, { degraded: GROUPS });
+    assert.equal(await canStop(subject, b), false);
+    assert.equal(await change(subject, { kind: 'removeMonitor', name: b.name }), false);
+    await change(subject, { kind: 'startRemoval', uuid });
+    assert.equal(await change(subject, { kind: 'finishRemoval', uuid }), false);
+    await change(subject, { kind: 'cancelRemoval', uuid });
+  },
+
+  'does not respond without two hosts, and recovers when they return': async (subject) => {
+    const [, b, c] = subject.hosts;
+    await b.powerOff();
+    // The last monitor serves reads until its lease expires.
+    const isUnavailable = (error: unknown): boolean => isAppError(error, 'STORAGE_UNAVAILABLE');
+    await subject.until('Ceph does not respond', () => read(subject).then(() => false, isUnavailable));
+    for (const host of [b, c]) await host.powerOn();
+    await subject.until('all OSDs are up', async () => (await read(subject)).osds.every(({ isUp }) => isUp));
+    await untilGroups(subject, { clean: GROUPS });
+  },
+
+  'deletes a working disk only after another disk has its data': async (subject) => {
+    const [, b] = subject.hosts;
+    const uuid = await findUuid(subject, b);
+    await change(subject, { kind: 'startRemoval', uuid });
+    await untilGroups(subject, {});
+    assert.equal(await change(subject, { kind: 'finishRemoval', uuid }), false);
+    await addDisk(b);
+    await subject.until('the OSD is purged', () => change(subject, { kind: 'finishRemoval', uuid }));
+    await untilGroups(subject, { clean: GROUPS });
+    await call(b, 'cleanUpCeph', { fsid, mayLeave: true });
+    assert.equal((await call(b, 'readCephMembership', {})).membership?.osds.length, 1);
+    assert.deepEqual(
+      (await read(subject)).osds.map(({ id }) => id),
+      [0, 2, 3],
+    );
+  },
+};

@@ -1,0 +1,161 @@
+/** Ceph's daemons and clients, as far as the host service and the test of a storage pool use them. */
+import { randomUUID } from 'node:crypto';
+import { readFile, writeFile } from 'node:fs/promises';
+import { text } from 'node:stream/consumers';
+import { CEPH_DIR } from '@quorate/host/service/disks/osd-disks';
+import { requireEntry } from '../../kernel/files';
+import type { Host } from '../../kernel/host';
+import { type Process, type Program, runForever } from '../../kernel/process';
+import { sleep, world } from '../../kernel/world';
+import { unmodeled } from '../../node/unmodeled';
+import { violate } from '../../timeline';
+import { CephCluster, cephClusters, type Monitor } from './cluster';
+import { type Command, isRead, KEY, runCommand } from './commands';
+
+type MonitorMap = { readonly fsid: string; readonly epoch: number; readonly monitors: readonly Monitor[] };
+/** A monitor's database: its identity, and the map with which it was created. */
+type Store = { readonly monitor: Monitor; readonly map: MonitorMap };
+
+/** The `client_mount_timeout` of Quorate's clients. */
+const CONNECT_TIMEOUT_MS = 8_000;
+const TIMED_OUT = -110;
+const POLL_MS = 500;
+
+const getOption = ({ argv }: Process, name: string): string => argv[argv.indexOf(name) + 1] ?? '';
+const readJson = async <T>(path: string): Promise<T> => JSON.parse(await readFile(path, 'utf8'));
+const readSetting = async (conf: string, name: string): Promise<string> =>
+  new RegExp(`^${name} = (.*)`, 'm').exec(await readFile(conf, 'utf8'))?.[1] ?? '';
+const findOwnCluster = async (self: Process) => cephClusters.get(await readSetting(getOption(self, '--conf'), 'fsid'));
+
+/** Returns the first truthy result, or undefined after the timeout. */
+const poll = async <T>(timeoutMs: number, find: () => T | undefined): Promise<T | undefined> => {
+  await sleep(world.random.between(1, 10));
+  for (const endMs = world.nowMs + timeoutMs; world.nowMs < endMs; await sleep(POLL_MS)) {
+    const found = find();
+    if (found) return found;
+  }
+  return undefined;
+};
+
+/** Connects to one of the monitors that a configuration file lists. */
+const connect = async (self: Process, conf: string): Promise<CephCluster | undefined> => {
+  const addresses: string[] = (await readSetting(conf, 'mon_host')).match(/\d+(\.\d+){3}/g) ?? [];
+  const responds = (ceph: CephCluster) =>
+    ceph.listReachable(self.host, { isRead: true }).some(({ address }) => addresses.includes(address));
+  const ceph = await poll(CONNECT_TIMEOUT_MS, () => [...cephClusters.values()].find(responds));
+  if (ceph === undefined) self.stderr.write('RADOS timed out (error connecting to the cluster)\n');
+  return ceph;
+};
+
+/** The script with which the host service sends commands through Ceph's Python binding. */
+const runCommandScript: Program = async (self) => {
+  const [, , , script = '', conf = '', timeoutSeconds] = self.argv;
+  if (!script.includes('rados.Rados(')) throw unmodeled('python3');
+  const commands: Command[] = JSON.parse(await text(self.stdin));
+  const ceph = await connect(self, conf);
+  if (ceph === undefined) return 1;
+  for (const command of commands) {
+    const responds = () =>
+      command.toManager ? ceph.manager : ceph.listReachable(self.host, { isRead: isRead(command) })[0];
+    const isSent = await poll(Number(timeoutSeconds) * 1_000, responds);
+    const { code, output } = isSent ? runCommand(ceph, command) : { code: TIMED_OUT, output: '' };
+    self.stdout.write(`${JSON.stringify({ code, output: btoa(output), message: '' })}\n`);
+    if (!isSent) break;
+  }
+  return 0;
+};
+
+/** The programs `ceph`, `rados` and `rbd`. The pool has no images, and a request for an object only waits for it. */
+const runClient: Program = async (self) => {
+  const command = [self.name, ...self.argv.slice(1)].join(' ').replace(/ --(conf|id|pool) \S+| --format=json/g, '');
+  const ceph = await connect(self, getOption(self, '--conf'));
+  if (ceph === undefined) return 1;
+  if (command === 'ceph fsid') return void self.stdout.write(ceph.fsid);
+  if (self.name === 'ceph')
+    return void self.stdout.write(runCommand(ceph, { prefix: command.slice('ceph '.length) } as Command).output);
+  if (!/^(rbd (pool init|ls) \S+|rados (stat rbd_directory|(setomapval|rm) quorate\.test\..*))$/.test(command))
+    throw unmodeled(command);
+  await poll(Number.POSITIVE_INFINITY, () => ceph.listReachable(self.host).length > 0 && ceph.isAvailable());
+  if (command.startsWith('rbd pool init') && ceph.pool !== null) ceph.pool.isInitialized = true;
+  if (self.argv.includes('--format=json')) self.stdout.write('[]');
+  return 0;
+};
+
+const runMonmaptool: Program = async (self) => {
+  const [, action, , fsid, , name, address = '', path = ''] = self.argv;
+  const monitors = [{ name, address: address.split(':')[1] }];
+  if (action === '--create') return writeFile(path, JSON.stringify({ fsid, epoch: 0, monitors }));
+  if (action !== '--print') throw unmodeled(`monmaptool ${action}`);
+  const map = await readJson<MonitorMap>(getOption(self, '--print'));
+  const lines = map.monitors.map((monitor, rank) => `${rank}: v2:${monitor.address}:3300/0 mon.${monitor.name}\n`);
+  return void self.stdout.write(`epoch ${map.epoch}\n${lines.join('')}`);
+};
+
+const runMonitor: Program = async (self) => {
+  if (self.argv.includes('--mkfs')) {
+    const monitor = { name: getOption(self, '--id'), address: self.host.address, storeId: randomUUID() };
+    const store: Store = { monitor, map: await readJson(getOption(self, '--monmap')) };
+    return writeFile(`${getOption(self, '--mon-data')}/store`, JSON.stringify(store), { flush: true });
+  }
+  const { monitor, map } = await readJson<Store>(`${CEPH_DIR}/mon/store`);
+  const existing = cephClusters.get(map.fsid);
+  if (self.argv.includes('--extract-monmap')) {
+    const { epoch, monitors } = existing?.monitorProcesses.has(monitor.storeId) ? existing : map;
+    return writeFile(getOption(self, '--extract-monmap'), JSON.stringify({ epoch, monitors }));
+  }
+  if (!self.argv.includes('--foreground')) throw unmodeled(self.argv.join(' '));
+  const ceph = existing ?? new CephCluster(map.fsid, monitor);
+  if (existing?.monitorProcesses.has(monitor.storeId) === false) ceph.joining.add(monitor);
+  ceph.monitorProcesses.set(monitor.storeId, self);
+  return runForever();
+};
+
+const runManager: Program = async (self) => {
+  (await findOwnCluster(self))?.managers.set(self.host, self);
+  return runForever();
+};
+
+const runOsd: Program = async (self) => {
+  const device = requireEntry(`${getOption(self, '--osd-data')}/block`, 'open').inode;
+  const ceph = await findOwnCluster(self);
+  const osd = ceph?.osds.find(({ uuid }) => device.read().includes(uuid));
+  if (self.argv.includes('--mkfs')) {
+    if (ceph?.copies.some((group) => group.some((other) => other === osd))) violate(`osd.${osd?.id} is formatted`);
+    const data = Buffer.from(`bluestore block device\n${getOption(self, '--osd-uuid')}\n`);
+    device.content = { data, size: data.length };
+    return 0;
+  }
+  if (ceph === undefined || osd === undefined) return 1;
+  osd.process = self;
+  // With `osd_fast_shutdown_notify_mon`, the monitors need no grace period after a stop.
+  await new Promise<void>((resolve) => self.signalHandlers.set('SIGTERM', resolve));
+  if (ceph.listReachable(self.host).length > 0) ceph.markDown(osd);
+  return 0;
+};
+
+const PROGRAMS: Readonly<Record<string, Program>> = {
+  ceph: runClient,
+  'ceph-authtool': ({ argv, stdout }) => void (argv.includes('--gen-print-key') && stdout.write(KEY)),
+  'ceph-mgr': runManager,
+  'ceph-mon': runMonitor,
+  'ceph-osd': runOsd,
+  monmaptool: runMonmaptool,
+  python3: runCommandScript,
+  rados: runClient,
+  rbd: runClient,
+  sync: ({ host }) => host.disk.waitForFlush().then(() => host.disk.flush()),
+};
+
+/** Installs Ceph's packages. A program fails if it cannot read or write a file. */
+export const installCeph = (host: Host): void => {
+  for (const [name, program] of Object.entries(PROGRAMS))
+    host.installProgram(`/usr/bin/${name}`, async (self) => {
+      try {
+        return await program(self);
+      } catch (error) {
+        if ((error as NodeJS.ErrnoException).syscall === undefined) throw error;
+        self.stderr.write(`${error}\n`);
+        return 1;
+      }
+    });
+};

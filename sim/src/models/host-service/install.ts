@@ -1,0 +1,75 @@
+/**
+ * The host service on a simulated host. Its socket and its topics for the system, updates and Ceph are the real code.
+ * It reports a fixed network and no devices, and the other operations have no model.
+ */
+import { mkdir } from 'node:fs/promises';
+import { HOST_SERVICE_DIRS } from '@quorate/core/config/host-schema';
+import { exampleHostReport } from '@quorate/core/hosts/example-report';
+import { HOST_CALLS } from '@quorate/core/hosts/protocol';
+import type { CephRuntime } from '@quorate/host/service/ceph/local';
+import { createCeph } from '@quorate/host/service/ceph/service';
+import { serveHostCalls } from '@quorate/host/service/socket';
+import { createSystem } from '@quorate/host/service/system';
+import { startUpdates } from '@quorate/host/service/updates';
+import { untilAborted } from '@quorate/kit/abort';
+import { exec } from '@quorate/kit/exec';
+import { listenForStop } from '../../cluster/daemon';
+import type { Server } from '../../cluster/server';
+import { Service } from '../../cluster/service';
+import type { Process } from '../../kernel/process';
+import { unmodeled } from '../../node/unmodeled';
+import { createTimelineLogger } from '../../timeline';
+import { Apt } from './apt';
+import { createCephRuntime, listDisks } from './ceph-runtime';
+import { Systemd } from './systemd';
+
+type OperatingSystem = { readonly apt: Apt; readonly systemd: Systemd };
+
+const operatingSystems = new WeakMap<Server, OperatingSystem>();
+
+export const installHostService = (server: Server): void => {
+  const apt = new Apt(server);
+  const systemd = new Systemd(server, (self) => apt.runScript(self));
+  const runtime = createCephRuntime(server, systemd, apt);
+  const service = new Service(server, ['/usr/bin/quorate-host'], (self) => serve(self, runtime));
+  systemd.services.set('quorate-host', service);
+  service.start();
+  server.configure({ host: { service_dir: HOST_SERVICE_DIRS.run } });
+  operatingSystems.set(server, { apt, systemd });
+};
+
+/** Returns the models that `installHostService` has put on a host. */
+export const getOperatingSystem = (server: Server): OperatingSystem => {
+  const found = operatingSystems.get(server);
+  if (found === undefined) throw new Error(`${server.name} has no host service`);
+  return found;
+};
+
+const serve = async (self: Process, runtime: CephRuntime): Promise<void> => {
+  const signal = listenForStop(self);
+  const { run: runDir, state: stateDir } = HOST_SERVICE_DIRS;
+  const context = { runDir, stateDir, run: exec, logger: createTimelineLogger(), signal };
+  await mkdir(runDir, { recursive: true });
+  const system = await createSystem(context);
+  const updates = await startUpdates(context);
+  const ceph = createCeph(runtime, signal);
+  const rejections = Object.keys(HOST_CALLS).map((name) => [
+    name,
+    () => Promise.reject(unmodeled(`the host service's operation ${name}`)),
+  ]);
+  const stop = await serveHostCalls(runDir, {
+    ...Object.fromEntries(rejections),
+    ...ceph.handlers,
+    ...system.handlers,
+    ...updates.handlers,
+    listDisks: async () => ({ disks: await listDisks(), mounts: [], missingPackages: [] }),
+    observe: async () => ({
+      ...exampleHostReport(self.host.name),
+      ...(await ceph.observe().then((membership) => membership && { ceph: membership })),
+      system: await system.observe(),
+      updates: await updates.observe(),
+    }),
+  });
+  await untilAborted(signal);
+  await stop();
+};
