@@ -1,5 +1,7 @@
 import { access } from './access';
+import { clusterShutdown } from './cluster-shutdown';
 import { haVms } from './ha-vms';
+import { hostUpdates } from './host-updates';
 import { jobs } from './jobs';
 import { keys } from './keys';
 import { membership } from './membership';
@@ -7,6 +9,7 @@ import { migrations } from './migrations';
 import { recovery } from './recovery';
 import { restore } from './restore';
 import { rotation } from './rotation';
+import { storage } from './storage';
 import { vmOperations } from './vm-operations';
 import type { Workload } from './workload';
 
@@ -22,4 +25,7 @@ export const ADMINISTRATION: readonly (readonly Workload[])[] = [
   [recovery],
   [vmOperations],
   [migrations],
+  [hostUpdates],
+  [clusterShutdown],
+  [storage],
 ];
