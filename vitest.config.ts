@@ -22,7 +22,8 @@ const alwaysExcluded = [
 const alias = { '@/': `${fileURLToPath(new URL('./apps/web/src', import.meta.url))}/` };
 /** Service tests run on the simulator's model of etcd, unless `TEST_REAL_ETCD=1` is set. */
 const modelFile = fileURLToPath(new URL('./sim/src/models/etcd/start-service-etcd.ts', import.meta.url));
-const storeAlias = process.env['TEST_REAL_ETCD'] === '1' ? {} : { '@quorate/etcd/testing/start-service-etcd': modelFile };
+const storeAlias =
+  process.env['TEST_REAL_ETCD'] === '1' ? {} : { '@quorate/etcd/testing/start-service-etcd': modelFile };
 /** `npm run test:mutations` sets this variable. */
 const mutation = process.env['TEST_MUTATION'];
 const mutationPlugin: Plugin | undefined = mutation

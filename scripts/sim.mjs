@@ -87,8 +87,7 @@ async function runRequests(requests) {
       const result = await runSimulation(program, request, { onLine });
       const name = request.scenario ?? `seed ${request.seed} (${result.summary})`;
       print(`${result.outcome.padEnd(7)} ${name}, trace ${result.trace}`);
-      if (result.reason !== undefined)
-        print(`        ${result.reason.split('\n')[0].slice(0, 400)}`);
+      if (result.reason !== undefined) print(`        ${result.reason.split('\n')[0].slice(0, 400)}`);
       finished.push(result);
     }
   };

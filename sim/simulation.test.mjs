@@ -26,7 +26,9 @@ describe.concurrent('the simulated cluster', () => {
   });
 
   for (const seed of EXTENDED_SEEDS)
-    it(`keeps its guarantees with seed ${seed}`, { tags: ['extended'] }, ({ signal }) => expectToPass({ seed }, signal));
+    it(`keeps its guarantees with seed ${seed}`, { tags: ['extended'] }, ({ signal }) =>
+      expectToPass({ seed }, signal),
+    );
 
   for (const scenario of titles) it(scenario, ({ signal }) => expectToPass({ seed: 1, scenario }, signal));
 });

@@ -25,7 +25,9 @@ const simulate = async ({
   Object.assign(world, { seed, random: createRandom(seed, 'models') });
   record.logLevel = log;
   const plan =
-    scenario === undefined ? planRandomRun(seed, faultMinutes) : { run: scenarios.get(scenario), mayWait: false, summary: undefined };
+    scenario === undefined
+      ? planRandomRun(seed, faultMinutes)
+      : { run: scenarios.get(scenario), mayWait: false, summary: undefined };
   let isDone = false;
   let waitReason: string | undefined;
   const run = async (): Promise<void> => {

@@ -75,7 +75,8 @@ export const startEtcdSubject = async ({ directory, binaries, ports }: SubjectOp
   const findRoles = () =>
     eventually(async () => {
       const statuses = await Promise.all(members.map(({ client }) => client.status()));
-      const leader = members[statuses.findIndex(({ memberId }) => statuses.every(({ leaderId }) => leaderId === memberId))];
+      const leader =
+        members[statuses.findIndex(({ memberId }) => statuses.every(({ leaderId }) => leaderId === memberId))];
       const [follower, other] = members.filter((member) => member !== leader);
       if (leader === undefined || follower === undefined || other === undefined) throw new Error('there is no leader');
       return { leader, follower, other };

@@ -21,19 +21,30 @@ import { type EtcdSubject, eventually } from './etcd-subject';
 const { signal } = new AbortController();
 const put = (key: string, value = '', lease?: bigint): Op => ({ kind: 'put', key, value: Buffer.from(value), lease });
 const write = (client: EtcdClient, ...then: Op[]) => client.txn({ compares: [], then });
-const readText = async (client: EtcdClient, key: string) => Buffer.from((await client.get(key))?.value ?? 'missing').toString();
+const readText = async (client: EtcdClient, key: string) =>
+  Buffer.from((await client.get(key))?.value ?? 'missing').toString();
 
 /** Asserts that a call fails with one of these kinds of `packages/etcd/src/errors.ts`. */
 const rejectsWith = (call: Promise<unknown>, ...kinds: string[]) =>
   assert.rejects(call, (error) => isAppError(error) && kinds.includes(String(error.data.etcd)));
 
 const storeCases: Record<string, (subject: EtcdSubject) => Promise<void>> = {
-  'gives all writes of a transaction one revision, and none to a transaction that changes nothing': async ({ client }) => {
+  'gives all writes of a transaction one revision, and none to a transaction that changes nothing': async ({
+    client,
+  }) => {
     const { revision } = await write(client, put('a/1', 'x'), put('a/2', 'y'));
     assert.equal((await write(client, { kind: 'delete', key: 'a/missing' })).revision, revision);
-    const { gets } = await write(client, put('a/1', 'z'), { kind: 'get', key: 'a/1' }, { kind: 'get', key: 'a/11', through: 'a/9' });
+    const { gets } = await write(
+      client,
+      put('a/1', 'z'),
+      { kind: 'get', key: 'a/1' },
+      { kind: 'get', key: 'a/11', through: 'a/9' },
+    );
     const revisions = gets.map((kv) => [kv?.key, kv?.createRevision, kv?.modRevision]);
-    assert.deepEqual(revisions, [['a/1', revision, revision + 1n], ['a/2', revision, revision]]);
+    assert.deepEqual(revisions, [
+      ['a/1', revision, revision + 1n],
+      ['a/2', revision, revision],
+    ]);
   },
   'compares revisions, and treats a missing key as revision 0': async ({ client }) => {
     const { revision } = await write(client, put('b/1'));
@@ -46,7 +57,9 @@ const storeCases: Record<string, (subject: EtcdSubject) => Promise<void>> = {
     assert.equal(await holds({ kind: 'none-created-after', prefix: 'b/', revision: revision - 1n }), false);
     assert.equal(await holds({ kind: 'none-created-after', prefix: 'b/none/', revision: 1n }), true);
   },
-  'rejects a whole transaction with a repeated key, too many operations, too many bytes or a missing lease': async ({ client }) => {
+  'rejects a whole transaction with a repeated key, too many operations, too many bytes or a missing lease': async ({
+    client,
+  }) => {
     await rejectsWith(write(client, put('c'), put('c')), 'refused');
     await rejectsWith(write(client, put('c'), { kind: 'delete', key: 'b', through: 'd' }), 'refused');
     await rejectsWith(write(client, ...Array.from({ length: 1_025 }, (_, index) => put(`c${index}`))), 'refused');
@@ -103,7 +116,10 @@ const storeCases: Record<string, (subject: EtcdSubject) => Promise<void>> = {
 };
 
 const clusterCases: Record<string, (subject: EtcdSubject) => Promise<void>> = {
-  'transfers leadership only from the leader, and the new leader restarts all leases': async ({ client, findRoles }) => {
+  'transfers leadership only from the leader, and the new leader restarts all leases': async ({
+    client,
+    findRoles,
+  }) => {
     const { leader, follower } = await findRoles();
     const { memberId } = await follower.client.status();
     const lease = await client.leaseGrant(60);
@@ -114,7 +130,9 @@ const clusterCases: Record<string, (subject: EtcdSubject) => Promise<void>> = {
     await eventually(async () => assert.ok(((await client.leaseTimeToLive(lease)) ?? 0) > before));
     await client.leaseRevoke(lease);
   },
-  'keeps acknowledged writes when the leader is killed, and serves only local reads without a quorum': async (subject) => {
+  'keeps acknowledged writes when the leader is killed, and serves only local reads without a quorum': async (
+    subject,
+  ) => {
     const { leader, follower, other } = await subject.findRoles();
     await write(leader.client, put('g', 'acknowledged'));
     await leader.kill();
@@ -127,7 +145,9 @@ const clusterCases: Record<string, (subject: EtcdSubject) => Promise<void>> = {
     await Promise.all([leader.start(), other.start()]);
     await eventually(async () => assert.equal(await readText(leader.client, 'g'), 'acknowledged'));
   },
-  'adds a learner only to a stable cluster, promotes it once it has caught up, and stops a removed member': async (subject) => {
+  'adds a learner only to a stable cluster, promotes it once it has caught up, and stops a removed member': async (
+    subject,
+  ) => {
     const { client } = subject;
     const learner = subject.joiner;
     const { id } = await eventually(() => client.memberAddLearner(learner.peerUrl));
@@ -164,14 +184,26 @@ const fileCases: Record<string, (subject: EtcdSubject) => Promise<void>> = {
     for await (const chunk of stream(signal, createSnapshotHasher())) chunks.push(Buffer.from(chunk));
     const file = join(directory, 'snapshot.db');
     const dataDir = join(directory, 'restored');
-    const target = { file, dataDir, name: 'one', peerUrl: 'http://localhost:2380', clusterToken: 'new', bumpRevision: 1_000n };
+    const target = {
+      file,
+      dataDir,
+      name: 'one',
+      peerUrl: 'http://localhost:2380',
+      clusterToken: 'new',
+      bumpRevision: 1_000n,
+    };
     await writeFile(file, Buffer.concat([...chunks.slice(0, -1), Buffer.alloc(chunks.at(-1)?.length ?? 0)]));
-    await assert.rejects(restoreSnapshot(tools.etcdutl, { ...target, dataDir: `${dataDir}-corrupt` }, signal), { code: 'SNAPSHOT_CORRUPT' });
+    await assert.rejects(restoreSnapshot(tools.etcdutl, { ...target, dataDir: `${dataDir}-corrupt` }, signal), {
+      code: 'SNAPSHOT_CORRUPT',
+    });
     await writeFile(file, Buffer.concat(chunks));
     assert.equal(await readRevision(file), revision);
     await restoreSnapshot(tools.etcdutl, target, signal);
     assert.equal(await readRevision(databaseFilePath(dataDir)), revision + 1_000n);
-    const restored = await startPrivateEtcd({ ...tools.etcd, dataDir, directory, name: 'one', logger: silentLogger }, signal);
+    const restored = await startPrivateEtcd(
+      { ...tools.etcd, dataDir, directory, name: 'one', logger: silentLogger },
+      signal,
+    );
     try {
       assert.equal(await readText(restored.client, 'i'), 'saved');
       assert.notEqual(await restored.client.leaseTimeToLive(lease), null);
@@ -188,16 +220,29 @@ const fileCases: Record<string, (subject: EtcdSubject) => Promise<void>> = {
     const { memberId, clusterId, raftIndex, raftTerm } = await leader.client.status();
     await leader.kill();
     const wal = await readWal(leader.dataDir);
-    assert.deepEqual([wal.memberId, wal.clusterId, wal.lastIndex, wal.lastTerm], [memberId, clusterId, raftIndex, raftTerm]);
+    assert.deepEqual(
+      [wal.memberId, wal.clusterId, wal.lastIndex, wal.lastTerm],
+      [memberId, clusterId, raftIndex, raftTerm],
+    );
     assert.deepEqual((await readEtcdData(leader.dataDir))?.flaws, []);
     const dataDir = join(directory, 'copy');
     await mkdir(dataDir, { mode: 0o700 });
     await cp(join(leader.dataDir, 'member'), join(dataDir, 'member'), { recursive: true });
     await commitWalTail(dataDir);
-    const options = { ...tools.etcd, dataDir, directory, name: leader.name, logger: silentLogger, forceNewCluster: true };
+    const options = {
+      ...tools.etcd,
+      dataDir,
+      directory,
+      name: leader.name,
+      logger: silentLogger,
+      forceNewCluster: true,
+    };
     const alone = await startPrivateEtcd(options, signal);
     const members = await alone.client.memberList().finally(() => alone.stop({ graceful: true }));
-    assert.deepEqual(members.map(({ id }) => id), [memberId]);
+    assert.deepEqual(
+      members.map(({ id }) => id),
+      [memberId],
+    );
     const history: string[] = [];
     for await (const { key, value } of readNewestFirst(databaseFilePath(dataDir), (name) => /^[jk]$/.test(name)))
       history.push(`${key}=${value && Buffer.from(value)}`);

@@ -24,6 +24,7 @@ scenario('a power cut keeps flushed files, and loses the data and the names that
     await writeFile('/mnt/recent', 'data');
   });
   cutPower(host)();
-  const read = async () => Promise.all((await readdir('/mnt')).map(async (name) => `${name}=${await readFile(`/mnt/${name}`)}`));
+  const read = async () =>
+    Promise.all((await readdir('/mnt')).map(async (name) => `${name}=${await readFile(`/mnt/${name}`)}`));
   assert.deepEqual(await runOn(host, read), ['flushed=data', 'unflushed=']);
 });

@@ -31,7 +31,8 @@ const runFileOperations = async (directory: string): Promise<string[]> => {
     mkdirs: (path) => fs.mkdir(path, { recursive: true }).then(Boolean),
     read: (path) => fs.readFile(path, 'hex'),
     remove: async (path) => (await fs.lstat(path)) && fs.rm(path, { recursive: true }),
-    rename: async (path, other) => other.startsWith(`${path}/`) || path.startsWith(`${other}/`) || fs.rename(path, other),
+    rename: async (path, other) =>
+      other.startsWith(`${path}/`) || path.startsWith(`${other}/`) || fs.rename(path, other),
     rmdir: (path) => fs.rmdir(path),
     stat: (path) => fs.stat(path).then((stats) => stats.isDirectory() || stats.size),
     truncate: (path) => fs.truncate(path, 5),
@@ -87,10 +88,18 @@ export const systemContract: Record<string, (directory: string) => Promise<void>
     const expired = await createCertificates('expired', Date.now() - 3 * 86_400_000);
     assert.ok(new X509Certificate(own.certPem).verify(new X509Certificate(own.caPem).publicKey));
     const exchange = async (served: typeof own, client: tls.ConnectionOptions): Promise<unknown> => {
-      const options = { cert: served.certPem, key: served.keyPem, ca: own.caPem, requestCert: true, rejectUnauthorized: false };
+      const options = {
+        cert: served.certPem,
+        key: served.keyPem,
+        ca: own.caPem,
+        requestCert: true,
+        rejectUnauthorized: false,
+      };
       const server = tls.createServer(options, (socket) => socket.on('error', toCode).end(String(socket.authorized)));
       const socket = tls.connect({ host: '127.0.0.1', port: await listen(server), ca: served.caPem, ...client });
-      return text(socket).catch(toCode).finally(() => server.close());
+      return text(socket)
+        .catch(toCode)
+        .finally(() => server.close());
     };
     assert.equal(await exchange(own, { cert: own.certPem, key: own.keyPem }), 'true');
     assert.equal(await exchange(own, { cert: foreign.certPem, key: foreign.keyPem }), 'false');

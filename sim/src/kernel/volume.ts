@@ -14,10 +14,12 @@ const EMPTY: Buffer = Buffer.alloc(0);
 type Content = { readonly data: Buffer; readonly size: number };
 
 /** Computes a file's content when it is read. etcd uses this for files that change far more often than they are read. */
-export type FileSource = { 
+export type FileSource = {
   /** Returns the content. With `end`, the result may stop anywhere after that position. */
   readonly read: (end?: number) => Buffer;
- readonly size: () => number; readonly mtimeMs: () => number };
+  readonly size: () => number;
+  readonly mtimeMs: () => number;
+};
 
 export class Inode {
   readonly volume: Volume;

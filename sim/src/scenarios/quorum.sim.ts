@@ -33,7 +33,11 @@ scenario('a quorum recovery is possible after 20 seconds, and the old replicas w
   await survivor.admin.kv.put.mutate({ key: 'last', value: 'acknowledged' });
   const lostAtMs = world.nowMs;
   const repair = cutPower(...cluster.hosts.filter((host) => host !== survivor));
-  await until('a recovery is allowed', async () => (await survivor.admin.recovery.status.query()).rejection === null, 30 * SECOND);
+  await until(
+    'a recovery is allowed',
+    async () => (await survivor.admin.recovery.status.query()).rejection === null,
+    30 * SECOND,
+  );
   assert.ok(world.nowMs - lostAtMs >= 20 * SECOND);
   await until('the cluster is recovered', () => recover(survivor));
   repair();

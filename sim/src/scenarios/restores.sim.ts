@@ -29,7 +29,10 @@ scenario('a restore has one outcome on all replicas after a crash or freeze at a
     const { hasFired, repair } = atFailpoint([cluster.host(victim)], `restore:${step}`, fault);
     // The client must not retry after the crash, because that would start a second restore.
     const start = () => admin.restore.start.mutate({ name, confirm: name }, { signal: AbortSignal.timeout(SECOND) });
-    await until(`the restore has reached ${step}`, () => hasFired() || attempt('starts a restore', start).then(hasFired));
+    await until(
+      `the restore has reached ${step}`,
+      () => hasFired() || attempt('starts a restore', start).then(hasFired),
+    );
     if (fault === freezeProcess) await sleep(MINUTE).then(repair);
     await until('the restore has ended', () => findSettledGeneration(cluster));
     await cluster.untilHealthy();

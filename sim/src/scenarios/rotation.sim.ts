@@ -12,5 +12,6 @@ scenario('a CA rotation finishes after a crash, and all replicas boot with the n
   await until('the rotation has finished', () => areRotationsDone(cluster));
   cutPower(...cluster.hosts)();
   await cluster.untilHealthy();
-  for (const { admin } of cluster.replicas) assert.equal((await admin.cluster.status.query()).caFingerprint, rotation?.to);
+  for (const { admin } of cluster.replicas)
+    assert.equal((await admin.cluster.status.query()).caFingerprint, rotation?.to);
 });

@@ -37,7 +37,8 @@ export const jobs: Workload = {
       verify: async () => {
         const list = () => cluster.api.jobs.list.query({ kind: 'http.request', limit: 200 });
         const stored = (await until('jobs can be listed', list)).jobs;
-        if (new Set(stored.map(({ maxAttempts }) => maxAttempts)).size < stored.length) violate('a job was created twice');
+        if (new Set(stored.map(({ maxAttempts }) => maxAttempts)).size < stored.length)
+          violate('a job was created twice');
         for (const { id, path } of log.list()) {
           if (!stored.some((job) => job.id === id)) violate(`the acknowledged job ${id} is lost`);
           const hasSucceeded = async () => (await cluster.api.jobs.show.query({ id })).phase === 'succeeded';

@@ -31,8 +31,11 @@ export const keys: Workload = {
     return {
       step: () => log.add(() => attempt(null, write)).then(() => read(log.list().at(-1))),
       verify: async () => {
-        const { entries } = await until('keys can be read', () => cluster.api.kv.list.query({ prefix: 'log/', limit: 200 }));
-        for (const key of log.list()) if (!entries.some((entry) => entry.key === key)) violate(`the key ${key} is lost`);
+        const { entries } = await until('keys can be read', () =>
+          cluster.api.kv.list.query({ prefix: 'log/', limit: 200 }),
+        );
+        for (const key of log.list())
+          if (!entries.some((entry) => entry.key === key)) violate(`the key ${key} is lost`);
         await until('a key can be written', write);
       },
     };

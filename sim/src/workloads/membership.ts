@@ -11,7 +11,8 @@ const MAX_JOINS = 3;
 export const removeMember = async (cluster: Cluster, { name }: Server): Promise<boolean> => {
   const api = cluster.connect(cluster.replicas.filter((replica) => replica.name !== name));
   const member = (await api.cluster.members.query()).members.find((candidate) => candidate.name === name);
-  if (member !== undefined) await api.cluster.removeMember.mutate({ id: member.id, force: cluster.replicas.length <= 2 });
+  if (member !== undefined)
+    await api.cluster.removeMember.mutate({ id: member.id, force: cluster.replicas.length <= 2 });
   return true;
 };
 

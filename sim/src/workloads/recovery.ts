@@ -50,7 +50,8 @@ export const recovery: Workload = {
     };
     const moveLeader = async () => {
       const { servedBy } = await survivor.admin.cluster.status.query();
-      if (cluster.leader !== survivor) await survivor.admin.cluster.transferLeadership.mutate({ to: servedBy.memberId });
+      if (cluster.leader !== survivor)
+        await survivor.admin.cluster.transferLeadership.mutate({ to: servedBy.memberId });
     };
     return {
       step: async () => {
@@ -59,7 +60,8 @@ export const recovery: Workload = {
         await attempt(null, advance);
       },
       finish: async () => {
-        if (phase !== 'healthy') await until('the cluster is recovered and all replicas have rejoined', advance, 10 * MINUTE);
+        if (phase !== 'healthy')
+          await until('the cluster is recovered and all replicas have rejoined', advance, 10 * MINUTE);
       },
       verify: async () => undefined,
     };

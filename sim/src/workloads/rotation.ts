@@ -24,7 +24,11 @@ export const rotation: Workload = {
     finish: async () => void (await until('the rotations have finished', () => areRotationsDone(cluster), 10 * MINUTE)),
     verify: async () => {
       const statuses = await Promise.all(cluster.replicas.map(({ admin }) => admin.cluster.status.query()));
-      await until('all replicas have one CA', () => new Set(statuses.map((status) => status.caFingerprint)).size === 1, 0);
+      await until(
+        'all replicas have one CA',
+        () => new Set(statuses.map((status) => status.caFingerprint)).size === 1,
+        0,
+      );
     },
   }),
 };

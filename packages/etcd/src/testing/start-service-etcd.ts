@@ -12,4 +12,5 @@ export type ServiceEtcd = Pick<TestEtcd, 'client' | 'clear' | 'stop'> & {
  * This real etcd runs only with `TEST_REAL_ETCD=1`, as in `npm run test:release`. Otherwise `vitest.config.ts` replaces
  * this file with the simulator's model.
  */
-export const startServiceEtcd = (options: { readonly address?: string } = {}): Promise<ServiceEtcd> => startTestEtcd(options);
+export const startServiceEtcd = (options: { readonly address?: string } = {}): Promise<ServiceEtcd> =>
+  startTestEtcd(options);

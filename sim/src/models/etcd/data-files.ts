@@ -91,7 +91,8 @@ const encodeLeaf = (id: number, elements: readonly Element[]): Buffer => {
 
 /** Returns the first `HEAD_BYTES` of a database. They contain the small buckets, which a running daemon often reads. */
 export const encodeDatabaseHead = ({ members, appliedIndex }: Pick<StateData, 'members' | 'appliedIndex'>): Buffer => {
-  const listIds = (isLearner: boolean) => members.filter((member) => member.isLearner === isLearner).map(({ id }) => id);
+  const listIds = (isLearner: boolean) =>
+    members.filter((member) => member.isLearner === isLearner).map(({ id }) => id);
   const toBucket = ([name, page]: [string, number]): Element => [name, Buffer.concat([toUint64(page, 'LE')], 16)];
   const toRecord = ({ id, name, isLearner }: Member): Element => [id.toString(16), JSON.stringify({ name, isLearner })];
   return Buffer.concat([

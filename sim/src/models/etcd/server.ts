@@ -117,7 +117,8 @@ export const openCall = (member: RunningMember, options: CallOptions) => {
     if (!(error instanceof EtcdError)) throw error;
     stream.end(error);
   };
-  const receive = (request: Uint8Array): void => void (isOpen && handle(stream, { method, request }, limits).catch(fail));
+  const receive = (request: Uint8Array): void =>
+    void (isOpen && handle(stream, { method, request }, limits).catch(fail));
   return { receive, cancel };
 };
 
