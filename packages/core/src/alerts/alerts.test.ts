@@ -202,6 +202,12 @@ describe('an alert for any other health check', () => {
     expect(summarize(plan('n2', { extraChecks: [DISK] }))).toEqual(['raise DISK_NEARLY_FULL/n2']);
   });
 
+  it('is raised for a dead host even without a channel', () => {
+    const extraChecks = [buildHealthCheck('HOST_DOWN', exampleFacts.HOST_DOWN)];
+    const steps = plan('n0', { extraChecks, minSubscribedSeverity: null });
+    expect(steps).toMatchObject([{ kind: 'raise', incident: { code: 'HOST_DOWN', severity: 'critical' } }]);
+  });
+
   it('escalates within its episode, and is resolved after the check has passed for a while', () => {
     const incidents = applySteps(plan('n0', { extraChecks: [DISK] }));
     expect(

@@ -169,9 +169,8 @@ const planRaise = (view: IncidentView, key: string, condition: HealthCheck): Inc
   const { status, hasLeader, minSubscribedSeverity, nowMs } = view;
   const self = status.servedBy.name;
   const before = view.incidents.get(key);
-  const isTracked =
-    isOutage(condition.code) ||
-    (hasLeader && minSubscribedSeverity !== null && isSeverityAtLeast(condition.severity, minSubscribedSeverity));
+  const isSubscribed = minSubscribedSeverity !== null && isSeverityAtLeast(condition.severity, minSubscribedSeverity);
+  const isTracked = isOutage(condition.code) || (hasLeader && (isSubscribed || condition.code === 'HOST_DOWN'));
   // A replica also raises alerts about itself, because some problems are visible only locally.
   if (!isTracked || (chooseReporter(status) !== self && condition.subject !== self)) return [];
   if (before?.untilMs === null)

@@ -140,7 +140,7 @@ const NoAlerts = ({ channels }: { readonly channels: readonly Channel[] }) => (
   <Empty icon={BellOff} title={channels.length === 0 ? 'No outages recorded' : 'No alerts'}>
     <p className="max-w-prose">
       {channels.length === 0
-        ? 'Without a channel, only an unreachable replica or a loss of quorum raises an alert.'
+        ? 'Without a channel, only an unreachable host or a loss of quorum raises an alert.'
         : 'Apart from outages, a health check raises an alert only if a channel receives its severity.'}{' '}
       Other health checks may be failing. The Overview page lists them.
     </p>
