@@ -42,6 +42,12 @@ describe('planHostUpgrade', () => {
     expect(getBlockers(hosts, createReplica('r0'), createReplica('r1'))).toMatch(/^r1 has Quorate 0.6.0 installed/);
   });
 
+  it('does not report a replica as safe if it has not responded', () => {
+    const view = { replicas: [createReplica('r0')], blockers: ['r1 is unreachable.'] };
+    const { hosts } = planHostUpgrade([createHost('r1'), createHost('r0')], view);
+    expect(hosts.map(({ blockers }) => blockers)).toEqual([view.blockers, []]);
+  });
+
   it('skips the nodes that cannot get the release, and lets no node choose the version', () => {
     const nodes = [
       { ...createHost('n1'), isOnline: false },

@@ -39,7 +39,8 @@ export const needsApt = ({ updates }: Pick<PlannedHost, 'updates'>, version: str
  * Plans the upgrade to the latest release that a replica runs, has installed or is offered. Every replica must have
  * that release, or get it from apt. A node that cannot is skipped, if the release supports the node's version.
  *
- * @param candidates - The hosts in the order of installation. The last one also gets the blockers of the whole cluster.
+ * @param candidates - The hosts in the order of installation. The blockers of the whole cluster go to the replicas
+ *   without a report, or else to the last host.
  */
 export const planHostUpgrade = (candidates: readonly UpgradeCandidate[], view: UpgradeView): HostOperationPlan => {
   const offers = candidates.flatMap(({ member, updates }) => (member && updates?.release) ?? []);
@@ -54,6 +55,8 @@ export const planHostUpgrade = (candidates: readonly UpgradeCandidate[], view: U
     const { name, updates } = host;
     const replica = replicas.find((other) => other.name === name);
     const blockers = replica ? findVersionBlockers(replica, replicas, version) : [];
+    // The reason why a replica has no report is among the blockers of the cluster.
+    if (host.member !== null && replica === undefined) blockers.push(...view.blockers);
     const running = getRunningVersion(host);
     if (running !== null && compareNatural(running, oldest) < 0)
       blockers.push(
@@ -66,7 +69,7 @@ export const planHostUpgrade = (candidates: readonly UpgradeCandidate[], view: U
     return { name, skipReason, blockers, warnings, losesQuorum: false, vms: [], updates };
   });
   const last = hosts.at(-1);
-  last?.blockers.push(...view.blockers);
+  last?.blockers.push(...view.blockers.filter((text) => !hosts.some(({ blockers }) => blockers.includes(text))));
   if (hosts.every(({ blockers }) => blockers.length === 0)) {
     if (!hosts.some((host) => needsApt(host, version)) && !replicas.some(({ programs }) => needsRestart(programs)))
       last?.blockers.push(`No release newer than Quorate ${version} is known. Check for updates, or install one.`);
