@@ -122,7 +122,8 @@ describe.skipIf(installedQemu === null)('a host reboot during the copy', { timeo
     await node.waitForState(later, 'running');
     expect(await node.status(vm)).toMatchObject(waiting);
 
-    // The VM without a disk shows that the time for retries has ended.
+    // The VM without a disk shows that the time for retries has ended. That time starts with its first failed start.
+    await expect.poll(() => node.status(broken)).toMatchObject({ detail: expect.stringContaining('(retrying)') });
     const now = performance.now.bind(performance);
     const spy = vi.spyOn(performance, 'now').mockImplementation(() => now() + 3_600_000);
     onTestFinished(() => spy.mockRestore());
