@@ -86,7 +86,8 @@ async function runRequests(requests) {
     for (const request of queue) {
       const result = await runSimulation(program, request, { onLine });
       const name = request.scenario ?? `seed ${request.seed} (${result.summary})`;
-      print(`${result.outcome.padEnd(7)} ${name}, trace ${result.trace}`);
+      const cost = `${result.faultCount} faults, ${result.cpuSeconds.toFixed(1)} CPU seconds`;
+      print(`${result.outcome.padEnd(7)} ${name}, ${cost}, trace ${result.trace}`);
       if (result.reason !== undefined) print(`        ${result.reason.split('\n')[0].slice(0, 400)}`);
       finished.push(result);
     }

@@ -24,6 +24,8 @@ const simulate = async ({
 }: Request): Promise<Pick<Result, 'outcome' | 'reason' | 'summary'>> => {
   Object.assign(world, { seed, random: createRandom(seed, 'models') });
   record.logLevel = log;
+  // Faults cause thousands of errors, and their stack traces would cost a tenth of a run.
+  if (log !== 'debug') Error.stackTraceLimit = 0;
   const plan =
     scenario === undefined
       ? planRandomRun(seed, faultMinutes)

@@ -12,7 +12,36 @@ import type { Workload } from './workloads/workload';
 /** Starts a fault on a host, or returns nothing if it does not apply there. */
 type RandomFault = (server: Server, choice: { cluster: Cluster; random: Random }) => faults.Repair | null | undefined;
 
-const MAX_FAULT_DURATIONS_MS = [2 * SECOND, 10 * SECOND, 35 * SECOND, 70 * SECOND];
+/** A distribution of times. With each probability, the time is uniform between zero and the limit. */
+type Times = readonly (readonly [probability: number, maxMs: number])[];
+type Pace = { readonly name: string; readonly gaps: Times; readonly durations: Times };
+
+/** Most faults are short, and hit the recovery from the previous one. A few outlast the HA lease of 30 seconds. */
+const RAPID: Pace = {
+  name: 'rapid',
+  gaps: [
+    [0.72, SECOND],
+    [0.26, 3 * SECOND],
+    [0.02, 30 * SECOND],
+  ],
+  durations: [
+    [0.62, 1.5 * SECOND],
+    [0.32, 4 * SECOND],
+    [0.045, 15 * SECOND],
+    [0.015, 70 * SECOND],
+  ],
+};
+/** Timeouts expire, and operations that need a healthy cluster have time to start. */
+const SLOW: Pace = {
+  name: 'slow',
+  gaps: [[1, 15 * SECOND]],
+  durations: [
+    [0.25, 2 * SECOND],
+    [0.25, 10 * SECOND],
+    [0.25, 35 * SECOND],
+    [0.25, 70 * SECOND],
+  ],
+};
 const CLOCK_JUMPS_MS = [-2 * MINUTE, 5 * SECOND, 60 * MINUTE];
 
 const RANDOM_FAULTS: readonly RandomFault[] = [
@@ -41,10 +70,19 @@ const SITE_FAULTS: readonly RandomFault[] = [
   () => faults.cutAllLinks(),
 ];
 
+const drawMs = (times: Times, random: Random): number => {
+  let rest = random.next();
+  for (const [probability, maxMs] of times) {
+    if (rest < probability) return random.between(0, maxMs);
+    rest -= probability;
+  }
+  return 0;
+};
+
 /** Injects one fault after another on hosts that are not in `busy`. Each is repaired before the next one starts. */
 const injectFaults = async (
   cluster: Cluster,
-  { random, busy, endMs }: { random: Random; busy: Set<Server> | null; endMs: number },
+  { random, pace, busy, endMs }: { random: Random; pace: Pace; busy: Set<Server> | null; endMs: number },
 ) => {
   while (world.nowMs < endMs) {
     const strike = (server: Server | undefined, fault: RandomFault) => {
@@ -67,10 +105,10 @@ const injectFaults = async (
       repair = strike(daemon.host as Server, fault);
       return () => undefined;
     });
-    await sleep(random.between(0, 15 * SECOND));
+    await sleep(drawMs(pace.gaps, random));
     trap.repair();
     if (!trap.hasFired()) repair = strike(random.pick(cluster.hosts), fault);
-    if (repair !== undefined) await sleep(random.between(0, random.pick(MAX_FAULT_DURATIONS_MS)));
+    if (repair !== undefined) await sleep(drawMs(pace.durations, random));
     repair?.();
   }
 };
@@ -80,10 +118,11 @@ type Plan = {
   readonly faultMinutes: number;
   readonly nodes: number;
   readonly concurrentFaults: number;
+  readonly pace: Pace;
   readonly workloads: readonly Workload[];
 };
 
-const run = async ({ seed, faultMinutes, nodes, concurrentFaults, workloads }: Plan): Promise<void> => {
+const run = async ({ seed, faultMinutes, nodes, concurrentFaults, pace, workloads }: Plan): Promise<void> => {
   const cluster = await startCluster({
     nodes,
     install: [...new Set(workloads.flatMap(({ install = [] }) => install))],
@@ -99,7 +138,7 @@ const run = async ({ seed, faultMinutes, nodes, concurrentFaults, workloads }: P
   });
   const busy = concurrentFaults === 1 ? null : new Set<Server>();
   const injectors = Array.from({ length: concurrentFaults }, (_, index) =>
-    injectFaults(cluster, { random: createRandom(seed, `faults ${index}`), busy, endMs }),
+    injectFaults(cluster, { random: createRandom(seed, `faults ${index}`), pace, busy, endMs }),
   );
   await Promise.all([...work, Promise.all(injectors).then(() => note('the faults have ended'))]);
   for (const { finish } of users) await finish?.();
@@ -112,12 +151,13 @@ export const planRandomRun = (seed: number, faultMinutes: number) => {
   const random = createRandom(seed, 'plan');
   const concurrentFaults = random.pick([1, 2, 3]);
   const nodes = random.pick([0, 0, 1]);
+  const pace = random.pick([RAPID, RAPID, RAPID, SLOW]);
   const administration = ADMINISTRATION[seed % ADMINISTRATION.length] ?? [];
   const workloads = [...EVERYDAY, ...administration];
   const faultText = concurrentFaults === 1 ? 'one fault at a time' : `up to ${concurrentFaults} faults at a time`;
   return {
-    summary: `${administration.map(({ name }) => name).join(', ') || 'everyday work'}; ${3 + nodes} hosts; ${faultText}`,
+    summary: `${administration.map(({ name }) => name).join(', ') || 'everyday work'}; ${3 + nodes} hosts; ${faultText}; ${pace.name}`,
     mayWait: concurrentFaults > 1,
-    run: () => run({ seed, faultMinutes, nodes, concurrentFaults, workloads }),
+    run: () => run({ seed, faultMinutes, nodes, concurrentFaults, pace, workloads }),
   };
 };

@@ -2,7 +2,7 @@
  * Replaces the randomness of Node.js with a seeded stream, and the functions that would use its thread pool. Keys and
  * signatures are real, but they are derived from the seed, because their bytes decide IDs, sizes and sort orders.
  */
-import crypto, { type KeyObject } from 'node:crypto';
+import crypto, { type KeyObject, type X509Certificate } from 'node:crypto';
 import { Transform } from 'node:stream';
 import { promisify } from 'node:util';
 import zlib from 'node:zlib';
@@ -102,8 +102,21 @@ const createGunzip = (): Transform => {
   });
 };
 
+/** A certificate is immutable, so all hosts can share it. Every new connection would otherwise parse it again. */
+const cacheCertificates = (): void => {
+  const certificates = new Map<string, X509Certificate>();
+  const construct = (Certificate: typeof X509Certificate, [content]: [string | Uint8Array]): X509Certificate => {
+    const key = typeof content === 'string' ? content : Buffer.from(content).toString('latin1');
+    const certificate = certificates.get(key) ?? new Certificate(content);
+    certificates.set(key, certificate);
+    return certificate;
+  };
+  replace(crypto, { X509Certificate: new Proxy(crypto.X509Certificate, { construct }) });
+};
+
 export const installCrypto = (): void => {
   Math.random = nextRandom;
+  cacheCertificates();
   replace(globalThis.crypto, { randomUUID, getRandomValues: fill });
   replace(crypto, { randomBytes, randomInt, randomUUID, randomFillSync: fill, sign, generateKeyPairSync });
   replace(crypto, { generateKeyPair: toCallback(generateKeyPairSync), scrypt: toCallback(crypto.scryptSync) });

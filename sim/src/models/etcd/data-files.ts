@@ -186,8 +186,13 @@ export const attachFiles = (
     const inode = entry.inode ?? createInode(entry, 'file', 0o600);
     let cache: { readonly version: unknown; readonly bytes: Buffer } | undefined;
     const findCached = () => (cache !== undefined && cache.version === file.getVersion() ? cache.bytes : undefined);
+    let head: typeof cache;
     const read: FileSource['read'] = (end = Number.POSITIVE_INFINITY) => {
-      if (end <= HEAD_BYTES && file.encodeHead !== undefined) return file.encodeHead();
+      if (end <= HEAD_BYTES && file.encodeHead !== undefined) {
+        const version = file.getVersion();
+        if (head === undefined || head.version !== version) head = { version, bytes: file.encodeHead() };
+        return head.bytes;
+      }
       cache = { version: file.getVersion(), bytes: findCached() ?? file.encode() };
       return cache.bytes;
     };

@@ -46,6 +46,8 @@ export class RunningMember {
   flushCount = 0;
   /** Called after entries were applied or a message was processed. */
   readonly observers = new Set<() => void>();
+  /** Called only after entries were applied, and at each tick. A member has dozens of watches. */
+  readonly streamObservers = new Set<() => void>();
   readonly #results = new Map<string, Pending>();
   /** The monotonic time at which each lease expires. Only the leader knows it. */
   readonly #leaseDeadlines = new Map<bigint, number>();
@@ -53,6 +55,8 @@ export class RunningMember {
   #stored: { readonly data: RaftData; readonly entryCount: number; readonly atMs: number };
   #isBusy = false;
   #leaderTerm = 0;
+  /** The applied index that `streamObservers` have seen, or null if a tick has passed since. */
+  #observedIndex: number | null = null;
 
   constructor(options: MemberOptions) {
     const { identity, heartbeatMs, electionMs, peer } = options;
@@ -86,7 +90,7 @@ export class RunningMember {
     this.observers.add(() => this.state.removedIds.includes(identity.memberId) && onRemoved());
     this.change(() => undefined);
     this.#timers = [
-      setInterval(() => this.change(() => this.raft.tick()), heartbeatMs),
+      setInterval(() => this.#tick(), heartbeatMs),
       setInterval(() => this.#revokeExpiredLeases(), LEASE_CHECK_EVERY_MS),
     ];
   }
@@ -236,6 +240,11 @@ export class RunningMember {
     return deadlineMs;
   }
 
+  #tick(): void {
+    this.#observedIndex = null;
+    this.change(() => this.raft.tick());
+  }
+
   #revokeExpiredLeases(): void {
     if (this.raft.role !== 'leader') return;
     for (const id of this.state.store.leases.keys())
@@ -296,6 +305,9 @@ export class RunningMember {
 
   #notify(): void {
     for (const observer of [...this.observers]) observer();
+    if (this.#observedIndex === this.state.appliedIndex) return;
+    this.#observedIndex = this.state.appliedIndex;
+    for (const observer of [...this.streamObservers]) observer();
   }
 
   #attachFiles(dataDir: string): void {

@@ -13,7 +13,7 @@ type Stream = {
   readonly member: RunningMember;
   readonly send: (fields: Fields) => void;
   readonly end: (error?: EtcdError) => void;
-  /** Calls a function after each change of the member, until the stream ends. */
+  /** Calls a function after each write and each tick of the member, until the stream ends. */
   readonly observe: (observer: () => void) => void;
 };
 
@@ -100,11 +100,11 @@ export const openCall = (member: RunningMember, options: CallOptions) => {
   let isOpen = true;
   const cancel = (): void => {
     isOpen = false;
-    for (const observer of observers) member.observers.delete(observer);
+    for (const observer of observers) member.streamObservers.delete(observer);
   };
   const stream: Stream = {
     member,
-    observe: (observer) => void (observers.push(observer) && member.observers.add(observer)),
+    observe: (observer) => void (observers.push(observer) && member.streamObservers.add(observer)),
     send: (fields) => void (isOpen && options.onMessage(encode({ 1: encodeHeader(member), ...fields }))),
     end: (error) => {
       if (isOpen) options.onEnd(error);
