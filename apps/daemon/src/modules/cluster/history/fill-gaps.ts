@@ -28,6 +28,7 @@ const COLLECTING_MINUTES = 2;
 export const fillGaps = async (deps: FillDeps, peers: readonly HistoryPeer[], signal: AbortSignal) => {
   const { store, clock, isStarting } = deps;
   const skippedMinutes = isStarting ? 0 : COLLECTING_MINUTES;
+  const firstRecentMinute = clock.now() / MINUTE_MS - COLLECTING_MINUTES - RECENT_MINUTES;
   const digests = await Promise.all(peers.map((peer) => peer.readDigest().catch(() => null)));
   // Minutes are copied first, because each new minute is also added to the longer steps.
   for (const { stepMinutes } of TIERS) {
@@ -40,8 +41,10 @@ export const fillGaps = async (deps: FillDeps, peers: readonly HistoryPeer[], si
       );
       if (steps === undefined || steps.length === 0) continue;
       const gaps = await store.call('findGaps', [{ steps }, clock.now()], signal);
+      // After a start, the hosts deliver only some rows of the recent minutes. A count cannot show which are missing.
+      const recent = isStarting && stepMinutes === 1 ? steps.filter(([, start]) => start >= firstRecentMinute) : [];
       // Users need the latest steps first.
-      const starts = gaps.map(([, start]) => start).sort((a, b) => b - a);
+      const starts = [...new Set([...gaps, ...recent].map(([, start]) => start))].sort((a, b) => b - a);
       for (let after = 0; starts.length > 0; ) {
         const page = await peer
           .readRows({ stepMinutes, starts: starts.slice(0, MAX_COPIED_STEPS), after })

@@ -207,6 +207,15 @@ describe.runIf(hasSqlite())('the history store', () => {
     expect(restarted.read(toQuery(1)).average).toEqual([4]);
   });
 
+  it('copies a recent minute to a replica that has just started, although both have equally many rows', async () => {
+    const running = openStore();
+    const restarted = openStore();
+    running.write([toRow(NOW - 5, [4])]);
+    restarted.write([toRow(NOW - 5, [7], { kind: 'pool' })]);
+    await fill(restarted, [asPeer(running)], true);
+    expect(restarted.read(toQuery(5)).average).toEqual([4, null, null, null, null]);
+  });
+
   it('runs in a thread, keeps its data over a restart, and reports a failing disk as an error', async () => {
     const directory = join(createDirectory(), 'history');
     const loadProgram = async () => (await import('./store-program.ts?program')).program;
