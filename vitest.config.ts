@@ -34,7 +34,7 @@ const minuteMs = 60_000;
 /** The timeout of `expect.poll`. The default of one second is too short on a busy host. */
 const expectOptions = { poll: { timeout: 15_000 } };
 
-/** `npm test` omits tests with this tag, and `npm run test:all` runs them. See CONTRIBUTING.md. */
+/** `npm test` omits tests with this tag, and a longer suite runs them. See e2e/README.md. */
 const tags = [{ name: 'extended', description: 'A slow variant of behavior that a faster test covers.' }];
 
 /**

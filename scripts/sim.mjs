@@ -15,12 +15,13 @@ const help = `Usage: npm run sim [-- OPTIONS]
 
 Without options, run random seeds for a minute.
 
-  --seed N         Replay one seed, and print its timeline.
-  --scenario TEXT  Run the scenarios whose title contains TEXT. A single scenario prints its timeline.
-  --log LEVEL      Add the daemons' log to a timeline: ${logLevels.slice(0, -1).join(', ')}.
-  --minutes N      Start new seeds for N minutes.
-  --from N         Start with this seed instead of a random one.
-  --jobs N         Run N simulations concurrently. The default is one for each CPU.`;
+  --seed N           Replay one seed, and print its timeline.
+  --scenario TEXT    Run the scenarios whose title contains TEXT. A single scenario prints its timeline.
+  --log LEVEL        Add the daemons' log to a timeline: ${logLevels.slice(0, -1).join(', ')}.
+  --fault-minutes N  Inject faults for N simulated minutes in each seed. The default is 5.
+  --minutes N        Start new seeds for N minutes.
+  --from N           Start with this seed instead of a random one.
+  --jobs N           Run N simulations concurrently. The default is one for each CPU.`;
 
 const print = (line) => process.stdout.write(`${line}\n`);
 const options = readArguments();
@@ -42,7 +43,7 @@ process.exitCode = count('failed') > 0 ? 1 : 0;
 
 function readArguments() {
   try {
-    const numbers = ['seed', 'minutes', 'from', 'jobs'];
+    const numbers = ['seed', 'fault-minutes', 'minutes', 'from', 'jobs'];
     const texts = Object.fromEntries([...numbers, 'scenario', 'log'].map((name) => [name, { type: 'string' }]));
     const { values } = parseArgs({ options: { ...texts, help: { type: 'boolean' } } });
     if (values.help) {
@@ -71,10 +72,11 @@ async function listRequests() {
     process.stderr.write(`No scenario matches "${scenario}". These exist:\n${titles.join('\n')}\n`);
     process.exit(exitUsage);
   }
-  if (seed !== undefined) return [{ seed, log }];
+  const faultMinutes = options['fault-minutes'];
+  if (seed !== undefined) return [{ seed, log, faultMinutes }];
   const endMs = performance.now() + minutes * 60_000;
   return (function* () {
-    for (let next = from; performance.now() < endMs; next += 1) yield { seed: next };
+    for (let next = from; performance.now() < endMs; next += 1) yield { seed: next, faultMinutes };
   })();
 }
 

@@ -25,7 +25,7 @@ const classNames = ['checks', ...testClasses.map(({ name }) => name)];
 const help = `Usage: npm test | npm run test:changed | npm run test:all | npm run test:release  [-- OPTIONS] [FILTER…]
 
   FILTER        Run only the files whose path contains FILTER, with their extended tests.
-  --only CLASS  Run only one class: ${classNames.join(', ')}.
+  --only CLASS  Run only one class, or one part of test:release: ${classNames.join(', ')}.
   --list        List the files instead of running them.
   --since REF   Compare with this Git commit (test:changed).
   --resume      Keep the results of files that passed, unless a later change affects them (test:all, test:release).
@@ -156,7 +156,7 @@ async function runStep({ name, run }) {
 
 async function runTests(stage, context, isInterrupted) {
   const results = await runStage(stage, context);
-  if (isStrict || (stage.name === 'ci-drills' && canInstallPackages())) return results.map(failUnexpectedSkips);
+  if (isStrict || (stage.name === 'ci-stories' && canInstallPackages())) return results.map(failUnexpectedSkips);
   const files = results.filter(hasFailed).map(({ file }) => file);
   if (!stage.mayRetry || isInterrupted() || files.length === 0 || files.length > maxRetriedFiles) return results;
   print(`\n${stage.name}: retrying the failed files one at a time: ${files.join(', ')}`);

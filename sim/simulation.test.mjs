@@ -5,8 +5,10 @@ import { afterAll, describe, expect, it } from 'vitest';
 import { buildSimulator } from './build.mjs';
 import { runSimulation } from './run.mjs';
 
-/** Consecutive seeds cover the workloads in turn. */
-const EXTENDED_SEEDS = Array.from({ length: 12 }, (_, index) => index + 1);
+/** Consecutive seeds cover the ten workloads in turn. `npm test` runs those of VM operations and migrations. */
+const SEEDS = Array.from({ length: 10 }, (_, index) => index + 1);
+const SHORT_SEEDS = [5, 6];
+const extended = { tags: ['extended'] };
 
 const program = await buildSimulator(process.env.TEST_MUTATION);
 const { titles } = await runSimulation(program, { seed: 1, isListing: true });
@@ -14,7 +16,8 @@ afterAll(() => rmSync(dirname(program), { recursive: true }));
 
 async function expectToPass(request, signal) {
   const { outcome, reason, trace } = await runSimulation(program, request, { signal });
-  const replay = request.scenario === undefined ? `--seed ${request.seed}` : `--scenario "${request.scenario}"`;
+  const { seed, faultMinutes, scenario } = request;
+  const replay = scenario === undefined ? `--seed ${seed} --fault-minutes ${faultMinutes}` : `--scenario "${scenario}"`;
   expect(outcome, `${reason}\nReplay it with: npm run sim -- ${replay}\n`).not.toBe('failed');
   return trace;
 }
@@ -25,10 +28,10 @@ describe.concurrent('the simulated cluster', () => {
     expect(await expectToPass(request, signal)).toBe(await expectToPass(request, signal));
   });
 
-  for (const seed of EXTENDED_SEEDS)
-    it(`keeps its guarantees with seed ${seed}`, { tags: ['extended'] }, ({ signal }) =>
-      expectToPass({ seed }, signal),
+  for (const seed of SEEDS)
+    it(`keeps its guarantees with seed ${seed}`, SHORT_SEEDS.includes(seed) ? {} : extended, ({ signal }) =>
+      expectToPass({ seed, faultMinutes: SHORT_SEEDS.includes(seed) ? 1 : 2 }, signal),
     );
 
-  for (const scenario of titles) it(scenario, ({ signal }) => expectToPass({ seed: 1, scenario }, signal));
+  for (const scenario of titles) it(scenario, extended, ({ signal }) => expectToPass({ seed: 1, scenario }, signal));
 });

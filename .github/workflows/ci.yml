@@ -18,7 +18,7 @@ jobs:
     # As root on Debian, set-up installs etcd, Chromium and QEMU itself, so no test is skipped for a missing tool.
     container:
       image: node:24-bookworm
-      # The failover drill creates network namespaces and FUSE mounts.
+      # The smoke test creates network namespaces.
       options: --privileged --init --shm-size=1g
     timeout-minutes: 45
     steps:

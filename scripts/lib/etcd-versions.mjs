@@ -1,4 +1,4 @@
-// Builds the additional etcd versions that `npm run test:all` uses: the newer minor versions, and one release before
+// Builds the additional etcd versions that the long suites use: the newer minor versions, and one release before
 // 3.5.20, whose data is incompatible with them.
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
@@ -32,7 +32,7 @@ export async function ensureEtcdVersions({ log }) {
       ]
         .filter(Boolean)
         .join('\n');
-      throw new SetupProblem(`etcd ${version} is missing and is required for the upgrade tests in "npm run test:all"`, {
+      throw new SetupProblem(`etcd ${version} is missing and is required for the upgrade tests`, {
         detail,
         cause: error,
       });

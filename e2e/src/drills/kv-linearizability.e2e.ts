@@ -5,7 +5,6 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { findViolations } from '../checks/linearizability';
 import { hasNamespaces } from '../harness/namespaces';
-import { repetitions } from '../harness/repetitions';
 import type { Replica } from '../harness/replica';
 import { useCluster } from '../harness/test-cluster';
 import { waitFor } from '../harness/wait-for';
@@ -14,7 +13,7 @@ import { startKvOperations } from '../traffic/kv-operations';
 type Fault = { readonly inject: (victim: Replica) => unknown; readonly heal: (victim: Replica) => unknown };
 
 const isolated = await hasNamespaces();
-const ROUNDS = repetitions(1, 8);
+const ROUNDS = 8;
 /** The number of puts that must be acknowledged during each fault, and again after it. */
 const PUTS_PER_PHASE = 20;
 

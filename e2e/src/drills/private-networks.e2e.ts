@@ -15,14 +15,13 @@ import { runInGuest } from '../harness/guest-shell';
 import { createNodeHosts, createVmHelpers, type NodeHost } from '../harness/node-host';
 import { canRunOverlay } from '../harness/overlay-requirements';
 import { repoRoot } from '../harness/paths';
-import { repetitions } from '../harness/repetitions';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
 import { hasQemu } from '../harness/vm-processes';
 import { TINY_GUEST } from '../harness/vm-requests';
 
 const IMAGE = path.join(repoRoot(), '.quorate/tools/tiny-linux.qcow2');
-const MIGRATIONS = repetitions(2, 20);
+const MIGRATIONS = 20;
 const NODES = ['host-0', 'host-1', 'host-2'];
 const PORTS = { web: 30_080, echo: 30_007, forward: 30_017, taken: 30_099 };
 const POLL = { timeout: 40_000, interval: 300 };

@@ -8,7 +8,6 @@ import { afterAll, describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { createNodeHosts } from '../harness/node-host';
 import { canRunOverlay } from '../harness/overlay-requirements';
-import { repetitions } from '../harness/repetitions';
 import { useCluster } from '../harness/test-cluster';
 import { hasQemu } from '../harness/vm-processes';
 import { OPERATIONS } from '../vm-model/operations';
@@ -17,8 +16,8 @@ import { startTestbed } from '../vm-model/testbed';
 
 const LONG_OPERATIONS = 500;
 const IntegerSchema = z.coerce.number().int();
-const SEEDS = process.env['DRILL_SEED']?.split(',') ?? ['1', '2', '3', '4'].slice(0, repetitions(1, 4));
-const TARGET = IntegerSchema.parse(process.env['DRILL_OPERATIONS'] ?? repetitions(40, LONG_OPERATIONS));
+const SEEDS = process.env['DRILL_SEED']?.split(',') ?? ['1'];
+const TARGET = IntegerSchema.parse(process.env['DRILL_OPERATIONS'] ?? LONG_OPERATIONS);
 const config = { workers: { backup: { enabled: false, copies: false, retention: 100 } } };
 
 describe.runIf(hasQemu() && canRunOverlay())('random VM operations with faults', () => {

@@ -39,7 +39,7 @@ const LIST_DRIVERS = 'for device in /sys/class/net/e*/device; do basename "$(rea
 const canRun = hasQemu() && existsSync(DEBIAN_IMAGE) && canRunOverlay() && (await hasNamespaces());
 if (!canRun)
   process.stderr.write(
-    'skipped: real-guests needs root, network namespaces, QEMU and the Debian guest that "npm run test:all" builds\n',
+    'skipped: real-guests needs root, network namespaces, QEMU and the Debian guest that "npm run test:release" builds\n',
   );
 
 type DefineStep = (title: string, run: () => Promise<unknown>) => void;

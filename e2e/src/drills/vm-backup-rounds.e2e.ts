@@ -20,14 +20,13 @@ import { afterAll, describe, expect, it } from 'vitest';
 import { createNodeHosts, createVmHelpers, type NodeHost } from '../harness/node-host';
 import { childEnv } from '../harness/paths';
 import { sendSignal } from '../harness/processes';
-import { repetitions } from '../harness/repetitions';
 import { useCluster } from '../harness/test-cluster';
 import { findBlockDevice, findNodeProcesses, hasQemu, runDiskCommand, withSpareMonitor } from '../harness/vm-processes';
 import { runVmRequest, TINY_GUEST, waitForJob } from '../harness/vm-requests';
 
 const SEED = process.env['DRILL_SEED'] ?? '1';
-const SHORT_ROUNDS = 12;
-const ROUNDS = Number(process.env['DRILL_ROUNDS'] ?? repetitions(SHORT_ROUNDS, 110));
+const ORDERED_ROUNDS = 12;
+const ROUNDS = Number(process.env['DRILL_ROUNDS'] ?? 110);
 const MIB = 2 ** 20;
 const SECTOR_BYTES = 512;
 /** The cluster size of an overlay, which is a multiple of the cluster size of other disks. */
@@ -292,7 +291,7 @@ describe.runIf(hasQemu())(`random rounds of VM backups with seed ${SEED}`, () =>
     for (let round = 1; round <= ROUNDS; round += 1) {
       await write(chooseWrites(random(5)));
       // The first rounds run each event once, so that a short run also covers all of them.
-      const index = round <= SHORT_ROUNDS ? round - 1 : random(events.length + 8);
+      const index = round <= ORDERED_ROUNDS ? round - 1 : random(events.length + 8);
       const [name, runEvent] = events[index] ?? ['rounds without an event'];
       await runEvent?.();
       count(name);

@@ -177,7 +177,10 @@ describe.skipIf(!hasQemu())('VM migration', () => {
     await expectVmIntact(to);
   });
 
-  it("keeps the VM's metrics history, and copies it to a replica that has lost its file", async () => {
+  it("keeps the VM's metrics history, and copies it to a replica that has lost its file", {
+    tags: ['extended'],
+    timeout: 360_000,
+  }, async () => {
     const readHistory = async (index: number, until?: string) =>
       HistoryOutputSchema.parse(await replicaAt(index).query('history.vm', { name: 'web', span: '1h', until }));
     const listMeasured = async (index: number, until?: string) =>
@@ -195,7 +198,7 @@ describe.skipIf(!hasQemu())('VM migration', () => {
     replicaAt(JOB_RUNNER).start();
     await replicaAt(JOB_RUNNER).waitReady({ timeoutMs: POLL.timeout });
     await expect.poll(() => listMeasured(JOB_RUNNER, until), { ...POLL, timeout: 200_000 }).toEqual(measured);
-  }, 360_000);
+  });
 
   it('never ran the guest twice', () => {
     expect(overlaps).toBe(0);

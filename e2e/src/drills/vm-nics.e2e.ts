@@ -7,7 +7,6 @@ import { afterAll, describe, expect, it } from 'vitest';
 import { addLinuxImage, hasLinuxImage, LINUX_GUEST, openGuestShell } from '../harness/linux-guests';
 import { createNodeHosts, createVmHelpers, type NodeHost } from '../harness/node-host';
 import { canRunOverlay } from '../harness/overlay-requirements';
-import { repetitions } from '../harness/repetitions';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
 import { findNodeProcesses, hasQemu, sendQmpCommand } from '../harness/vm-processes';
@@ -16,7 +15,7 @@ import { TINY_GUEST } from '../harness/vm-requests';
 const POLL = { timeout: 40_000, interval: 200 };
 const FIRST = 'quorate-0';
 const SECOND = 'host-a';
-const MIGRATIONS = repetitions(2, 20);
+const MIGRATIONS = 20;
 const config = { node: { enabled: true, accel: 'tcg' } };
 
 describe.runIf(hasQemu() && hasLinuxImage() && canRunOverlay())('overlay NICs', { timeout: 300_000 }, () => {

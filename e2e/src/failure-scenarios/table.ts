@@ -31,7 +31,7 @@ export const renderScenarioDocs = (topics: readonly Topic[]): string => {
   );
   const count = topics.reduce((sum, { scenarios }) => sum + scenarios.length, 0);
   const testing = `Each of the ${count} scenarios is an automated test that runs against real replicas. In a source checkout,
-\`npm run test:all -- failure-scenarios\` runs them. The systemd scenarios run with \`npm run test:release -- systemd\`.`;
+\`npm run test:release -- failure-scenarios\` runs them. The systemd scenarios run with \`npm run test:release -- systemd\`.`;
   return `${[INTRODUCTION, testing, ...sections].join('\n\n')}\n`;
 };
 

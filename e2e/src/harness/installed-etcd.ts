@@ -13,7 +13,7 @@ type EtcdName = keyof typeof versions;
 export const describeMissingEtcd = (name: EtcdName): string | null =>
   existsSync(path.join(etcdVersionDir(name), 'etcd'))
     ? null
-    : `etcd ${versions[name]} is missing: "npm run test:all" downloads it`;
+    : `etcd ${versions[name]} is missing: "npm run test:release" downloads it`;
 
 /** Creates a handle for installing etcd versions into `dir`. */
 export const createEtcdInstallation = (dir: string) => ({

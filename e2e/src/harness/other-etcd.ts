@@ -11,6 +11,6 @@ import { repoRoot } from './paths';
 export const findEtcdVersion = (name: keyof typeof versions): { readonly version: string; readonly dir: string } => {
   const version = versions[name];
   const dir = path.join(repoRoot(), '.quorate/tools/etcd-versions', version);
-  if (!existsSync(path.join(dir, 'etcd'))) throw new Error(`${dir} is missing: "npm run test:all" downloads it`);
+  if (!existsSync(path.join(dir, 'etcd'))) throw new Error(`${dir} is missing: "npm run test:release" downloads it`);
   return { version, dir };
 };

@@ -114,7 +114,7 @@ export const runRandomOperations = async (
   } catch (cause) {
     const summary = [
       `The run with seed ${seed} failed: ${cause instanceof Error ? cause.message : cause}`,
-      `Repeat it with DRILL_SEED=${seed} DRILL_OPERATIONS=${target} npm test -- --only drills random-operations`,
+      `Repeat it with DRILL_SEED=${seed} DRILL_OPERATIONS=${target} npm run test:release -- random-operations`,
       `The model before the failed step: ${JSON.stringify(state.model.vms)}`,
       `The security groups: ${JSON.stringify(state.model.groups)}, held: ${JSON.stringify(state.model.review)}`,
       `The end of ${logFile}, next to which the agents' logs are stored:`,

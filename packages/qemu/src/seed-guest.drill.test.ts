@@ -16,7 +16,7 @@ import { adaptSeedState, changeSeedState, newSeedState, type SeedState } from '.
 const IMAGE = join(import.meta.dirname, '../../../.quorate/tools/debian-guest.qcow2');
 const canRun = process.getuid?.() === 0 && existsSync(IMAGE);
 if (!canRun)
-  process.stderr.write('skipped: seed-guest needs root and the Debian guest that "npm run test:all" builds\n');
+  process.stderr.write('skipped: seed-guest needs root and the Debian guest that "npm run test:release" builds\n');
 
 const run = promisify(execFile);
 const createKey = (letter: string, comment = letter) =>

@@ -14,6 +14,8 @@ import { qemu10BinDir } from '../qemu-10.mjs';
  * @property {string[]} needs What setup must provide.
  * @property {boolean} [isBrowser]
  * @property {boolean} [isVariant] The class runs files of other classes again, in a different environment.
+ * @property {string} [repeats] A variant selects only files of this class.
+ * @property {boolean} [omitsExtended] The extended tests are left to a variant in `test:release`.
  * @property {RegExp} [contains] Selects only the files whose text matches.
  * @property {boolean} [mayRetry] A suite that is not strict runs failed files once more. Classes that run whole
  *   clusters never set this, because a retry would hide a race that breaks a guarantee only now and then.
@@ -36,64 +38,114 @@ export const checks = [
   'lint:terminology',
 ];
 
+/**
+ * The stories of `test:all`: tests of real clusters, by their path below `e2e/src`. `npm test` runs the two of the classes
+ * `smoke` and `ui-smoke`. There are at most twelve in total, so a new story must replace one.
+ */
+const stories = ['ceph', 'quorum-lost', 'restore', 'rolling-upgrade', 'vm-ha', 'vm-migration', 'vm-restore-in-place'];
+const uiStories = ['failover', 'failover-operations', 'failover-partition'];
+
+/** The shortest stories, which CI runs after `npm test`. */
+export const ciStories = ['restore', 'vm-migration'].map((name) => `e2e/src/drills/${name}.e2e.ts`);
+
+/** Matches the end-to-end test files of a directory whose names match one of the patterns. */
+const named = (dir, names) => new RegExp(`/${dir}/(${names.join('|')})\\.e2e\\.ts$`);
+/** Matches the drills with one of these names, in `e2e/src/drills` or next to the code. */
+const drillsNamed = (names) =>
+  new RegExp(`/drills/(${names.join('|')})\\.e2e\\.ts$|/(${names.join('|')})\\.drill\\.test`);
+const toParts = (base, patterns) => Object.entries(patterns).map(([name, pattern]) => ({ ...base, name, pattern }));
+
 const cluster = ['etcd', 'build', 'qemu'];
-const drill = { suite: 'all', project: 'drills', needs: cluster };
-const browserDrill = { ...drill, project: 'ui-drills', isBrowser: true, needs: [...cluster, 'chromium'] };
-const releaseDrill = { ...drill, suite: 'release', workers: 1 };
+const drill = { suite: 'release', project: 'drills', needs: cluster };
+const uiDrill = { ...drill, project: 'ui-drills', isBrowser: true, needs: [...cluster, 'chromium'] };
+const aloneDrill = { ...drill, workers: 1 };
 const variant = { suite: 'release', isVariant: true, needs: cluster };
 const qemu10 = { ...variant, needs: [...cluster, 'qemu10'], env: { PATH: `${qemu10BinDir}:${process.env.PATH}` } };
-const repeated = { suite: 'release', isVariant: true, contains: /\brepetitions\(/, env: { TEST_REPETITIONS: 'long' } };
+const hasExtendedTests = /'extended'|@module-tag extended/;
+const servicePattern = { pattern: /\.int\.test\.ts$/, contains: /\bstartServiceEtcd\(/ };
 
-/** @type {TestClass[]} The classes, in the order in which they run. */
+const int = { name: 'int', pattern: /\.int\.test\.ts$/, project: 'int', needs: cluster };
+const pages = {
+  name: 'pages',
+  pattern: /\.page\.test\.ts$/,
+  project: 'pages',
+  isBrowser: true,
+  needs: ['build', 'chromium'],
+};
+const story = { ...drill, name: 'stories', pattern: named('drills', stories) };
+
+/** @type {TestClass[]} The classes, in the order in which they run. Those of `test:release` are its parts. */
 export const testClasses = [
   { name: 'unit', suite: 'test', pattern: /\.test\.(tsx?|mjs)$/, project: 'unit', needs: [] },
-  // The story mostly waits for elections and leases.
-  { name: 'story', suite: 'test', pattern: /^e2e\/src\/story\//, project: 'story', needs: cluster, runsWith: 'unit' },
+  // Real clusters mostly wait for elections and leases, so other classes use the CPUs meanwhile.
+  { name: 'smoke', suite: 'test', pattern: /^e2e\/src\/story\//, project: 'story', needs: cluster, runsWith: 'unit' },
+  { ...int, suite: 'all', omitsExtended: true },
+  { ...int, ...servicePattern, name: 'services', suite: 'test', mayRetry: true },
   { name: 'sim', suite: 'test', pattern: /^sim\/simulation\.test\.mjs$/, project: 'sim', needs: [] },
-  { name: 'int', suite: 'test', pattern: /\.int\.test\.ts$/, project: 'int', needs: cluster, mayRetry: true },
+  { ...int, name: 'contracts', suite: 'all', pattern: /^sim\/src\/contracts\/.*\.int\.test\.ts$/ },
+  { ...pages, suite: 'all', omitsExtended: true },
+  ...toParts(drill, {
+    'drills-api': /^(?!e2e\/src\/story\/).*\.(e2e|drill\.test)\.ts$/,
+    'drills-members': drillsNamed([
+      ...['join-.*', 'removed-member', 'leadership-.*', 'standbys', 'corrupt-data', 'rejoin', 'replica-nodes', 'nodes'],
+      ...['etcd-upgrade', 'snapshot-version', 'ca-rotation'],
+    ]),
+    'drills-recovery': drillsNamed([
+      ...['backup-copies', 'continuous-backup', 'restore-crash', 'recovery-kit', 'site-recovery', 'object-lock'],
+      ...['cluster-lifecycle', 'host-replacement', 'files'],
+    ]),
+    'drills-vms': drillsNamed([
+      ...['vms', 'vm-firmware', 'images', 'ha-suspension', 'cluster-shutdown', 'manifests', 'ignition', '.*-guest'],
+    ]),
+    'drills-storage': drillsNamed(['storage', 'replicated-storage', 'ceph', 'rbd', 'hung-pools', 'lost-pool']),
+    'drills-vm-backups': drillsNamed(['vm-backup-.*', 'file-restore']),
+    'drills-networks': drillsNamed([
+      ...['private-networks', 'overlay-control', 'security-groups', 'vm-nics', 'projects', 'vlans', 'debian-kernel'],
+      ...['setup-lan', '.*virtual-ip'],
+    ]),
+    'failure-scenarios': named('failure-scenarios', ['.*']),
+  }),
+  { ...story, suite: 'all', omitsExtended: true },
+  { ...uiDrill, name: 'ui-drills', pattern: named('ui', ['.*']), workers: 3 },
   {
-    name: 'pages',
+    ...uiDrill,
+    name: 'ui-smoke',
     suite: 'test',
-    pattern: /\.page\.test\.ts$/,
-    project: 'pages',
-    isBrowser: true,
-    needs: ['build', 'chromium'],
-    mayRetry: true,
-  },
-  { ...drill, name: 'drills', pattern: /^(?!e2e\/src\/story\/).*\.(e2e|drill\.test)\.ts$/ },
-  { ...browserDrill, name: 'ui-drills', pattern: /^e2e\/src\/ui\/.*\.e2e\.ts$/, workers: 3 },
-  // This drill limits the CPU time of its replicas, so it leaves the CPUs idle but must not wait for them.
-  {
-    ...drill,
-    name: 'slow-hosts',
-    pattern: /drills\/slow-hosts\.e2e/,
-    workers: 1,
-    runsWith: 'pages',
+    pattern: named('ui', ['smoke']),
+    runsWith: 'sim',
     needsPriority: true,
   },
-  // This drill uses all CPUs, which would disturb the timing of other drills.
-  { ...drill, name: 'noisy-project', pattern: /drills\/noisy-project\.e2e/, workers: 1 },
-  { ...releaseDrill, name: 'real-hosts', pattern: /^e2e\/src\/release\//, needs: [...cluster, 'realHosts'] },
-  {
-    ...releaseDrill,
-    name: 'installation',
-    pattern: /^e2e\/src\/installation\/.*\.e2e\.ts$/,
-    needs: [...cluster, 'podman'],
-  },
-  {
-    ...releaseDrill,
-    name: 'long-drills',
-    pattern: /drills\/(guest-access|guest-workloads|lab|opentofu|real-guests|release|upgrade)\.e2e/,
-  },
-  { ...drill, ...repeated, name: 'repetitions', pattern: /\/drills\/|\.drill\./ },
-  {
-    ...variant,
-    name: 'services-on-etcd',
-    pattern: /\.int\.test\.ts$/,
-    contains: /\bstartServiceEtcd\(/,
-    project: 'int',
-    env: { TEST_REAL_ETCD: '1' },
-  },
+  { ...uiDrill, name: 'ui-stories', suite: 'all', pattern: named('ui', uiStories) },
+  ...toParts(aloneDrill, {
+    // These drills limit the CPU time of their replicas or use all of it.
+    overload: named('drills', ['slow-hosts', 'noisy-project']),
+    'random-operations': named('drills', ['random-operations']),
+    'real-guests': named('drills', ['real-guests']),
+    'long-drills': named('drills', ['guest-access', 'guest-workloads', 'lab', 'opentofu', 'release', 'upgrade']),
+  }),
+  ...toParts(
+    { ...aloneDrill, needs: [...cluster, 'realHosts'] },
+    {
+      'real-hosts': named('release', ['.*']),
+      'real-hosts-nfs': named('release', ['nfs', 'host-disks']),
+      'real-hosts-failover': named('release', ['.*-failover', 'installer-journey']),
+      installer: named('release', ['installer']),
+    },
+  ),
+  ...toParts(
+    { ...aloneDrill, needs: [...cluster, 'podman'] },
+    {
+      installation: named('installation', ['.*']),
+      'installation-documents': named('installation', ['documents', 'compose']),
+      'installation-hosts': named('installation', ['host-.*', 'cluster-shutdown']),
+      'installation-upgrades': named('installation', ['.*upgrade', 'replicated-storage-forky']),
+      'installation-storage': named('installation', ['replicated-storage']),
+    },
+  ),
+  { ...int, ...variant, name: 'int-extended', repeats: 'int', contains: hasExtendedTests },
+  { ...pages, suite: 'release', isVariant: true, name: 'pages-extended' },
+  { ...story, ...variant, name: 'stories-extended', contains: hasExtendedTests },
+  { ...int, ...variant, ...servicePattern, name: 'services-on-etcd', env: { TEST_REAL_ETCD: '1' } },
   ...['3.5', '3.7'].map((minor) => ({
     ...variant,
     name: `etcd-${minor}`,
@@ -123,14 +175,14 @@ export const testClasses = [
   },
 ];
 
-/** The tools that are slow to provide, with the files that need them when their extended tests run. */
+/** The tools that are slow to provide, with the files that need them. The tests of `npm test` need none of them. */
 const filesByNeed = {
   extended: /\.(int\.test|drill\.test|e2e)\.ts$/,
   age: /stock-age\.test/,
   acme: /(drills\/|forms-)acme\.e2e/,
   shells: /completion\.test/,
   // The hosts of the installation drill have their own Ceph.
-  ceph: /(ceph|rbd)[^/]*\.(e2e|drill)|drills\/replicated-storage\.e2e/,
+  ceph: /(ceph|rbd)[^/]*\.(e2e|drill)|contracts\/ceph|drills\/replicated-storage\.e2e/,
   debianGuest: /(real-guests|guest-access|vlans|scsi-guest|seed-guest)\.(e2e|drill)/,
   debianWorkloads: /guest-workloads\.e2e/,
   debianKernel: /debian-kernel\.drill/,
@@ -148,14 +200,9 @@ const filesByNeed = {
     /(etcd-upgrade|offline-upgrade|etcd-versions|snapshot-version|\/upgrades?|standbys?|multiple-learners|drills\/restore|documents)\.(e2e|drill)/,
 };
 
-/** The drills that CI runs, without their extended tests. */
-export const ciDrills = ['vm-ha', 'vm-migration', 'vm-restore-in-place', 'restore', 'rolling-upgrade'].map(
-  (name) => `e2e/src/drills/${name}.e2e.ts`,
-);
-
 /**
  * The suites. `includes` selects classes by their `suite`. A strict suite requires every tool, uses the shipped etcd,
- * runs the extended tests, retries nothing, fails on unexpected skips and continues after a failure.
+ * runs the extended tests of most classes, retries nothing, fails on unexpected skips and continues after a failure.
  */
 export const suites = {
   changed: { includes: ['test'], isStrict: false },
@@ -193,13 +240,13 @@ export function planStages({ suite, only, filters = [] }) {
   const stages = testClasses
     .filter((testClass) => (only === undefined ? includes.includes(testClass.suite) : testClass.name === only))
     .map((testClass) => {
-      const isExtended = isStrict || testClass.suite !== 'test' || filters.length > 0;
+      const isExtended = filters.length > 0 || (!testClass.omitsExtended && (isStrict || testClass.suite !== 'test'));
       // Loading a file whose tests are all omitted would only cost time.
       const hasTests = (file) => isExtended || !/^\W*@module-tag extended/m.test(readText(file));
       const files = candidates.filter((file) => belongsTo(testClass, file) && hasTests(file));
       return { ...testClass, isExtended, files };
     });
-  if (suite === 'ci') stages.push({ ...drill, name: 'ci-drills', isExtended: false, workers: 2, files: ciDrills });
+  if (suite === 'ci') stages.push({ ...story, name: 'ci-stories', isExtended: false, files: ciStories });
   return stages.filter(({ files }) => files.length > 0);
 }
 
@@ -216,16 +263,20 @@ export function groupStages(stages) {
 
 /** Returns the argument of `setup` for these stages. */
 export function collectNeeds(stages) {
-  const names = stages.flatMap(({ needs, files, isExtended }) => [
+  const names = stages.flatMap(({ needs, files, isExtended, suite }) => [
     ...needs,
-    ...Object.keys(filesByNeed).filter((need) => isExtended && files.some((file) => filesByNeed[need].test(file))),
+    ...Object.keys(filesByNeed).filter(
+      (need) => (isExtended || suite === 'all') && files.some((file) => filesByNeed[need].test(file)),
+    ),
   ]);
   return { etcd: false, build: false, ...Object.fromEntries(names.map((name) => [name, true])) };
 }
 
 function belongsTo(testClass, file) {
-  if (testClass.isVariant) return testClass.pattern.test(file) && (testClass.contains?.test(readText(file)) ?? true);
-  return testClass === testClasses.findLast(({ pattern, isVariant }) => !isVariant && pattern.test(file));
+  const matches = ({ pattern, contains }) => pattern.test(file) && (contains?.test(readText(file)) ?? true);
+  if (!matches(testClass)) return false;
+  const { name } = testClasses.findLast((candidate) => !candidate.isVariant && matches(candidate));
+  return testClass.isVariant ? name === (testClass.repeats ?? name) : name === testClass.name;
 }
 
 function readText(file) {

@@ -1,11 +1,11 @@
-import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { capture } from '../exec.mjs';
 import { root } from '../paths.mjs';
 import { createAffectedFinder } from './affected.mjs';
-import { ciDrills, collectNeeds, isTestFile, listRepositoryFiles, planStages } from './plan.mjs';
+import { ciStories, collectNeeds, isTestFile, listRepositoryFiles, planStages } from './plan.mjs';
 import { appendResult, failUnexpectedSkips, formatTotals, readResults } from './results.mjs';
 import { findUnreportedFailures } from './run-stage.mjs';
 import { selectRemaining } from './select.mjs';
@@ -29,10 +29,25 @@ function createDirectory() {
 
 describe('the suites', () => {
   it('run every test file in exactly one class of test:all or test:release', () => {
-    const stages = ['all', 'release'].flatMap((suite) => planStages({ suite })).filter(({ isVariant }) => !isVariant);
-    const files = stages.flatMap((stage) => stage.files);
+    // With a filter, the plan includes the files that have only extended tests.
+    const stages = ['all', 'release'].flatMap((suite) => planStages({ suite, filters: ['.'] }));
+    const files = stages.filter(({ isVariant }) => !isVariant).flatMap((stage) => stage.files);
     expect(files.toSorted()).toEqual(listRepositoryFiles().filter(isTestFile).toSorted());
-    expect(files).toEqual(expect.arrayContaining(ciDrills));
+    expect(files).toEqual(expect.arrayContaining(ciStories));
+  });
+
+  it('start real clusters for at most twelve stories in test:all', () => {
+    const files = planStages({ suite: 'all' }).flatMap((stage) => stage.files);
+    expect(files.filter((file) => /\.(e2e|drill\.test)\.ts$/.test(file)).length).toBeLessThanOrEqual(12);
+  });
+
+  it('run the extended tests that test:all omits in test:release', () => {
+    const release = planStages({ suite: 'release' }).flatMap(({ isExtended, files }) => (isExtended ? files : []));
+    for (const { name } of planStages({ suite: 'all' }).filter(({ isExtended }) => !isExtended)) {
+      const files = planStages({ suite: 'all', only: name, filters: ['.'] }).flatMap((stage) => stage.files);
+      const tagged = files.filter((file) => /[ '@]extended['\n]/.test(readFileSync(join(root, file), 'utf8')));
+      expect(release).toEqual(expect.arrayContaining(tagged));
+    }
   });
 
   it('need no compiler in CI', () => {
@@ -100,8 +115,8 @@ describe('a resumed run', () => {
 
   // This parses every source file, which takes long on a busy host.
   it('repeats a file that passed on unknown code', { tags: ['extended'], timeout: 180_000 }, async () => {
-    const stages = [{ name: 'int', files: [ciDrills[0]] }];
-    const results = [toResult(ciDrills[0])];
+    const stages = [{ name: 'int', files: [ciStories[0]] }];
+    const results = [toResult(ciStories[0])];
     expect(await selectRemaining(stages, { results, tree: 'two' })).toMatchObject({ stages, kept: [] });
   });
 });

@@ -50,7 +50,7 @@ const ExitSchema = z.object({ exited: z.literal(true), exitcode: z.number(), 'ou
 
 const canRun = installedQemu !== null && existsSync(IMAGE);
 if (!canRun)
-  process.stderr.write('skipped: vlans.drill needs QEMU and the Debian guest that "npm run test:all" builds\n');
+  process.stderr.write('skipped: vlans.drill needs QEMU and the Debian guest that "npm run test:release" builds\n');
 
 describe.runIf(canRun)('TAP devices on a VLAN-aware bridge', { timeout: WAIT.timeout }, () => {
   let dir: string;

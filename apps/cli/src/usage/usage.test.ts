@@ -128,7 +128,7 @@ describe('suggestions', () => {
     expect(await errorOutput(line)).toContain(hint);
   });
 
-  it('never proposes a more harmful command for a misspelled one', { timeout: 120_000 }, () => {
+  it('never proposes a more harmful command for a misspelled one', { tags: ['extended'], timeout: 120_000 }, () => {
     const known = new Set([
       ...flattenCommands(program).flatMap(commandNames),
       ...SYNONYMS.flatMap(({ typed }) => typed),

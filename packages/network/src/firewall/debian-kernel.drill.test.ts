@@ -21,7 +21,8 @@ const KERNEL_OPTIONS =
   'console=ttyS0 quiet panic=-1 no_timer_check cryptomgr.notests mitigations=off init_on_alloc=0 norandmaps';
 
 const canRun = existsSync(KERNEL_DIR);
-if (!canRun) process.stderr.write('skipped: debian-kernel.drill needs the kernel that "npm run test:all" downloads\n');
+if (!canRun)
+  process.stderr.write('skipped: debian-kernel.drill needs the kernel that "npm run test:release" downloads\n');
 
 it.runIf(canRun)(
   "overlay networks and the firewall work on Debian's kernel",
