@@ -49,3 +49,13 @@ export const until = async <T>(
     }
   throw new WaitTimeout(`waited ${withinMs / SECOND} s in vain until ${description}${lastError}`);
 };
+
+/** Polls until `read` returns a value that deeply equals `expected`. The timeout's error shows the last value. */
+export const untilEqual = async (read: () => unknown, expected: unknown, withinMs?: number): Promise<void> => {
+  const requireEqual = async (): Promise<true> => {
+    const actual = await read();
+    assert.deepEqual(actual, expected, `it is ${JSON.stringify(actual)}`);
+    return true;
+  };
+  await until(`the value is ${JSON.stringify(expected)}`, requireEqual, withinMs);
+};

@@ -10,6 +10,8 @@ export const record = {
   /** The run ends as soon as this is set. */
   violation: null as string | null,
   faultCount: 0,
+  /** Called in the logging process with each line of the product's log, except for debug messages. */
+  onLog: null as ((line: string) => void) | null,
 };
 
 /** Adds a line to the timeline, with the time in seconds. The default subject is the current host. */
@@ -34,10 +36,11 @@ export const createTimelineLogger = (context: LogFields = {}): Logger => {
   const createMethod =
     (level: 'debug' | 'info' | 'warn' | 'error'): LogMethod =>
     (fields: LogFields | string, message?: string) => {
-      if (!isShown(level) || world.current.exit !== null) return;
-      note(
-        `${level}: ${typeof fields === 'string' ? `${fields} ${toJson(context)}` : `${message} ${toJson({ ...context, ...fields })}`}`,
-      );
+      const onLog = level === 'debug' ? null : record.onLog;
+      if ((!isShown(level) && onLog === null) || world.current.exit !== null) return;
+      const line = `${level}: ${typeof fields === 'string' ? `${fields} ${toJson(context)}` : `${message} ${toJson({ ...context, ...fields })}`}`;
+      onLog?.(line);
+      if (isShown(level)) note(line);
     };
   return {
     dropsDebug: !isShown('debug'),

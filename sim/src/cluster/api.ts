@@ -1,6 +1,7 @@
 /** Quorate's own client library on the simulated network. */
 import http from 'node:http';
 import https from 'node:https';
+import { toClientError } from '@quorate/client/client-error';
 import type { FetchInit } from '@quorate/client/ports';
 import { createQuorateClient, type QuorateClient } from '@quorate/client/quorate-client';
 import type { AppRouter } from '@quorate/daemon/router';
@@ -43,6 +44,13 @@ export const createApi = (hosts: readonly Host[], token: string): Api => {
   const endpoints = hosts.map(({ address }) => `https://${address}:8080`);
   return createQuorateClient<AppRouter>({ endpoints, credentials: token, ports: { fetch }, learns: false }).api;
 };
+
+/** Returns a test of an API call's error, for `assert.rejects`. */
+export const hasCode = (code: string) => (error: unknown) => toClientError(error).code === code;
+
+/** Returns the types of the latest events about a VM or a host, oldest first. */
+export const listEventTypes = async (api: Api, subject: string): Promise<string[]> =>
+  (await api.events.list.query({ subject, limit: 200 })).events.map(({ type }) => type).reverse();
 
 /** Runs a function in a new process on a host, as root would in a shell. Rejects if the host is off or loses power. */
 export const runOn = async <T>(host: Host, work: () => T | Promise<T>, signal?: AbortSignal): Promise<T> => {

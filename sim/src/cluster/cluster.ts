@@ -77,12 +77,13 @@ export class Cluster {
   }
 
   /** Starts a new host that joins as a replica. Does not wait for the join. */
-  async startReplica(prepare?: (server: Server) => void): Promise<Server> {
-    const token = await until('a join token is created', () => this.api.joinTokens.create.mutate({ kind: 'cluster' }));
+  async startReplica({ standby = false } = {}): Promise<Server> {
+    const token = await until('a join token is created', () =>
+      this.api.joinTokens.create.mutate({ kind: 'cluster', standby }),
+    );
     const server = this.#addHost();
     const join = { cp_url: token.replicaUrls[0], token: token.plaintext, ca_fingerprint: token.caFingerprint };
     server.configure({ etcd: { mode: 'join' }, cluster_join: join });
-    prepare?.(server);
     server.powerOn();
     server.daemon.start();
     this.api = this.connect();

@@ -1,9 +1,12 @@
 import assert from 'node:assert/strict';
+import { toClientError } from '@quorate/client/client-error';
 import type { Cluster } from '../cluster/cluster';
+import type { Server } from '../cluster/server';
 import { createVm, startVmCluster, untilNoLeftovers, untilRunning } from '../cluster/vms';
 import { atFailpoint, cutLink } from '../faults';
 import type { Guest } from '../models/qemu/guests';
-import { scenario } from '../scenario';
+import { scenario, until } from '../scenario';
+import { untilInService } from '../workloads/host-updates';
 
 const FAILPOINTS = ['marked', 'prepared', 'mirrored', 'transferred', 'decided', 'source-released'];
 
@@ -35,3 +38,38 @@ scenario('a replica relays a live migration between two nodes that cannot reach 
   await migrate(cluster, guest);
   assert.ok((await cluster.api.vms.get.query({ name: 'vm' })).status.lastMigration?.relayReason);
 });
+
+scenario(
+  'a live migration can be canceled after a crash only if the VM has not moved, and is otherwise finished',
+  async () => {
+    const runJobsOnLastHost = (server: Server) => server.configure({ workers: { enabled: server.name === 'host-2' } });
+    const cluster = await startVmCluster({ install: [runJobsOnLastHost] });
+    const guest = await createVm(cluster, 'vm', { node: 'host-0' });
+    const runner = cluster.host(2);
+    const { admin } = cluster.host(0);
+    // In the last two cases, the daemon that crashes is also the target, and then the source.
+    for (const { point, to, cancellation, endsOn } of [
+      { point: 'mirrored', to: 'host-1', cancellation: 'accepted', endsOn: 'host-0' },
+      { point: 'transferred', to: 'host-1', cancellation: 'accepted', endsOn: 'host-0' },
+      { point: 'decided', to: 'host-1', cancellation: 'JOB_COMMITTED', endsOn: 'host-1' },
+      { point: 'transferred', to: 'host-2', endsOn: 'host-2' },
+      { point: 'transferred', to: 'host-0', endsOn: 'host-0' },
+    ]) {
+      await untilInService(cluster);
+      const { hasFired } = atFailpoint([runner], `migration.${point}`);
+      const { jobId } = await admin.vms.migrate.mutate({ name: 'vm', node: to });
+      await until('the daemon has crashed', hasFired);
+      await runner.daemon.stop();
+      const cancel = () =>
+        admin.jobs.cancel.mutate({ id: jobId }).then(
+          () => 'accepted',
+          (error) => toClientError(error).code,
+        );
+      if (cancellation !== undefined) assert.equal(await cancel(), cancellation);
+      runner.daemon.start();
+      await cluster.untilHealthy();
+      await untilNoLeftovers(cluster);
+      assert.deepEqual([(await untilRunning(cluster, 'vm')).name, guest.bootCount], [endsOn, 1]);
+    }
+  },
+);

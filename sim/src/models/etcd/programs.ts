@@ -144,7 +144,7 @@ const transferLeadership = async (member: RunningMember): Promise<void> => {
   if (successor !== undefined) await moveLeader(member, successor.id).catch(() => undefined);
 };
 
-const runEtcd: Program = async (self) => {
+export const runEtcd: Program = async (self) => {
   if (self.argv.includes('--version')) return self.stdout.write(`etcd Version: ${ETCD_VERSION}\n`);
   const flag = parseFlags(self.argv);
   const exit = (msg: string, code: number): void => {

@@ -40,10 +40,7 @@ export const createPowerCommands = (vm: Vm): Commands => ({
   system_reset: () => void setTimeout(() => vm.reset()),
   system_powerdown: () => {
     vm.emit('POWERDOWN');
-    vm.inGuest(() => {
-      vm.emit('SHUTDOWN', { guest: true, reason: 'guest-shutdown' });
-      vm.halt('shutdown');
-    });
+    if (!vm.guest?.ignoresPowerButton) vm.shutDown();
   },
 });
 

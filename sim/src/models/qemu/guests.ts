@@ -24,6 +24,9 @@ export class Guest {
   counter = 0;
   /** Set this before a revert to a snapshot. It allows one boot from an older disk. */
   mayRevert = false;
+  ignoresPowerButton = false;
+  /** Makes the running guest power itself off. */
+  shutDown = (): void => undefined;
 
   constructor(id: string, name: string) {
     this.id = id;

@@ -2,7 +2,7 @@
 import { appendFileSync } from 'node:fs';
 import { TINY_GREETING } from '@quorate/qemu/tiny-guest';
 import type { Process } from '../../kernel/process';
-import { world } from '../../kernel/world';
+import { schedule, world } from '../../kernel/world';
 import { unmodeled } from '../../node/unmodeled';
 import type { Guest } from './guests';
 import { Image, QemuError } from './images';
@@ -83,6 +83,7 @@ export class Vm {
     this.state = 'running';
     this.emit('RESUME');
     this.guest?.start(this.memory === null);
+    if (this.guest !== null) this.guest.shutDown = () => schedule(0, () => this.shutDown(), this.process);
     this.#writer = setInterval(() => this.#write(), WRITE_EVERY_MS);
     this.#write();
   }
@@ -95,6 +96,13 @@ export class Vm {
     clearInterval(this.#writer);
     this.guest?.stop(this.process, state);
     this.emit('STOP');
+  }
+
+  shutDown(): void {
+    this.inGuest(() => {
+      this.emit('SHUTDOWN', { guest: true, reason: 'guest-shutdown' });
+      this.halt('shutdown');
+    });
   }
 
   reset(): void {
