@@ -1,6 +1,7 @@
 /**
- * Tests alerts on three real replicas, with local webhook and SMTP receivers. Each failure is recorded once as an event
- * with the time at which it occurred, and is delivered once to each channel, even while the cluster has no quorum.
+ * Tests alerts on three real replicas, with local webhook and SMTP receivers. A failure is recorded once as an
+ * event, and is delivered once to each channel. `sim/src/scenarios/alerts.sim.ts` covers a lost quorum, mutes, failing
+ * receivers and the VMs of a dead host.
  */
 import { createHmac } from 'node:crypto';
 import { once } from 'node:events';
@@ -9,11 +10,9 @@ import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { type AlertMessage, AlertsOutputSchema } from '@quorate/core/api/alerts';
 import { SMTPServer } from 'smtp-server';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { createNodeHosts, createVmHelpers } from '../harness/node-host';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
-import { TINY_GUEST } from '../harness/vm-requests';
 import { waitFor } from '../harness/wait-for';
 
 const WAIT = { timeoutMs: 40_000 };
@@ -28,12 +27,11 @@ describe('alerts', () => {
     readonly atMs: number;
   }[] = [];
   const mails: string[] = [];
-  let isBroken = false;
   const web = createServer(async (request, response) => {
     const { url = '', headers } = request;
     const body = await text(request);
-    if (!isBroken) requests.push({ url, headers, body, atMs: Date.now() });
-    response.writeHead(isBroken ? 503 : 204).end();
+    requests.push({ url, headers, body, atMs: Date.now() });
+    response.writeHead(204).end();
   });
   const smtp = new SMTPServer({
     ...{ allowInsecureAuth: true, closeTimeout: 100, disableReverseLookup: true, disabledCommands: ['STARTTLS'] },
@@ -61,7 +59,6 @@ describe('alerts', () => {
       description: `"${summary}" (so far: ${alertSummaries().join(', ')})`,
     });
   const listAlerts = async () => AlertsOutputSchema.parse(await getCluster().replica(1).query('alerts.list'));
-  const findMemberAlert = async () => (await listAlerts()).alerts.find(({ code }) => code === 'MEMBER_UNREACHABLE');
   /**
    * Waits until all alerts are resolved and every replica sees all voters, so that any duplicate would have arrived.
    */
@@ -136,74 +133,5 @@ describe('alerts', () => {
     ]);
     expect((await newOutages(before)).map(({ type }) => type)).toEqual(['member.returned', 'member.lost']);
     await expect.poll(() => mails.join()).toContain(`In-Reply-To: <${raised.id}.raised@`);
-  });
-
-  it('report a lost quorum during the outage, and record the events with their original times afterwards', async () => {
-    const survivor = getCluster().replica(1);
-    const first = getCluster().replica(2);
-    const second = getCluster().replica(0);
-    const before = await outages();
-    // The remaining tests count the notifications about replicas.
-    expectSuccess('quorate alert mute', await alert('mute HOST_DOWN --for 1h'));
-    requests.length = 0;
-    await first.killAll();
-    await waitForAlert(`raised MEMBER_UNREACHABLE ${first.name}`);
-    await expect.poll(async () => (await findMemberAlert())?.notifiedChannels.length).toBe(2);
-    await second.killAll();
-    const lost = await waitForAlert('raised NO_QUORUM');
-    expect(lost.sentBy).toBe(survivor.name);
-    await expect.poll(() => requests.find(({ url }) => url.startsWith('/topic'))?.url).toContain('priority=urgent');
-    for (const victim of [first, second]) victim.start();
-    expect((await waitForAlert('resolved NO_QUORUM')).id).toBe(lost.id);
-    await waitUntilResolved();
-
-    const events = await newOutages(before);
-    expect(events.map(({ type, subject }) => `${type} ${subject}`).sort()).toEqual([
-      'member.lost quorate-0',
-      'member.lost quorate-2',
-      'member.returned quorate-0',
-      'member.returned quorate-2',
-      'quorum.lost cluster',
-      'quorum.regained cluster',
-    ]);
-    expect(
-      events.filter(({ type }) => type.endsWith('lost')).map(({ at: time }) => Date.parse(time) <= lost.atMs),
-    ).toEqual([true, true, true]);
-    expect(alertSummaries()).toEqual([...new Set(alertSummaries())]);
-  });
-
-  it('are suppressed while muted, and are retried until a failing receiver accepts them', async () => {
-    const victim = getCluster().replica(2);
-    expectSuccess('quorate alert mute', await alert(`mute MEMBER_UNREACHABLE ${victim.name} --for 1h`));
-    requests.length = 0;
-    await victim.killAll();
-    await expect
-      .poll(findMemberAlert)
-      .toMatchObject({ subject: victim.name, until: null, isMuted: true, notifiedChannels: [] });
-    isBroken = true;
-    expectSuccess('quorate alert unmute', await alert(`unmute MEMBER_UNREACHABLE ${victim.name}`));
-    await expect.poll(() => mails.at(-1)).toContain('Alerts cannot be delivered to channel hook');
-    expect(requests).toEqual([]);
-    isBroken = false;
-    await waitForAlert(`raised MEMBER_UNREACHABLE ${victim.name}`);
-    await expect
-      .poll(async () => (await listAlerts()).channels.map(({ failure }) => failure))
-      .toEqual([null, null, null, null]);
-  });
-
-  it('name the VMs of a dead host to a channel that accepts only critical alerts', async () => {
-    const nodeHosts = createNodeHosts();
-    onTestFinished(() => nodeHosts.close());
-    expectSuccess('quorate alert unmute', await alert('unmute HOST_DOWN'));
-    const host = await nodeHosts.add(getCluster(), 'rack-1');
-    const vms = createVmHelpers(getCluster().replica(0));
-    await vms.waitForNodeState(host.name, 'ready');
-    for (const name of ['db', 'off']) await vms.createVm(name, { ...TINY_GUEST, node: host.name, nics: [] });
-    await vms.task('stop', { name: 'off', force: true });
-    await host.kill();
-    await waitForAlert('raised HOST_DOWN rack-1');
-    await expect
-      .poll(() => requests.filter(({ url, body }) => url.startsWith('/chat') && body.includes('rack-1')))
-      .toMatchObject([{ body: expect.stringContaining('*[critical] Host rack-1 is down. 1 VM is down: db.*') }]);
   });
 });

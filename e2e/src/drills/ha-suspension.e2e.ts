@@ -1,6 +1,6 @@
 /**
  * Tests that no HA VM stops or runs twice while HA is suspended, and that failover works again afterward. The drill
- * `vm-ha` is the control experiment: without a suspension, a frozen agent or a loss of quorum kills the VM.
+ * `vm-ha` is the control experiment: without a suspension, a frozen agent or a partition kills the VM.
  */
 import { mkdirSync } from 'node:fs';
 import path from 'node:path';

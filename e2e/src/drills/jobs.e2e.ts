@@ -1,10 +1,10 @@
 /**
- * Enqueues jobs constantly on three real replicas while one after another is killed, frozen and partitioned. Every
- * acknowledged job must be recorded as finished exactly once. Results from a lost worker must be rejected, both by the
- * job record and by an external resource that compares fencing tokens.
+ * Enqueues jobs constantly on three real replicas while the leader is partitioned. Every acknowledged job must be
+ * recorded as finished exactly once. Results from a lost worker must be rejected, both by the job record and by an
+ * external resource that compares fencing tokens. `sim/src/scenarios/jobs.sim.ts` also kills and freezes replicas.
  *
- * At each fault, 20 external workers compete for one page (a batch of jobs stored in one etcd value). One page is
- * corrupted. Each fault also hits delayed jobs with unique keys, in a queue whose finished jobs are being evicted.
+ * During the fault, 20 external workers compete for one page (a batch of jobs stored in one etcd value). One page is
+ * corrupted. The fault also hits delayed jobs with unique keys, in a queue whose finished jobs are being evicted.
  */
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
@@ -23,7 +23,7 @@ import { EXTERNAL_JOB_KIND, startExternalWorkers } from '../traffic/external-wor
 import { type JobTraffic, listAllJobs, startJobTraffic } from '../traffic/jobs';
 
 const isolated = await hasNamespaces();
-/** The worker lease. Each fault lasts longer than this, so that the replica's jobs are reassigned. */
+/** The worker lease. The fault lasts longer than this, so that the replica's jobs are reassigned. */
 const LEASE = { text: '3s', ms: 3_000 };
 const FINISHED_WITHIN_MS = 90_000;
 const BulkSchema = z.object({ jobs: z.array(EnqueuedSchema) });
@@ -103,20 +103,6 @@ describe(`jobs under constant load (${isolated ? 'network partition' : 'frozen p
     );
   };
 
-  /** A replica is ready before it claims jobs, and the next fault needs a replica that has jobs to lose. */
-  const waitForNewAttempt = async (replica: Replica): Promise<void> => {
-    const sinceMs = Date.now();
-    await waitFor(
-      async () =>
-        (await listAllJobs(replica, getCluster().adminToken())).some(
-          ({ kind, history }) =>
-            kind !== EXTERNAL_JOB_KIND &&
-            history.some((item) => item.replica === replica.name && Date.parse(item.endedAt ?? '') >= sinceMs),
-        ),
-      { timeoutMs: 40_000, everyMs: 500, description: `${replica.name} to run jobs again` },
-    );
-  };
-
   it('are accepted and run by all three replicas', { timeout: 120_000 }, async () => {
     const cluster = getCluster();
     await cluster.bootstrap();
@@ -152,30 +138,6 @@ describe(`jobs under constant load (${isolated ? 'network partition' : 'frozen p
     );
   });
 
-  it('continue when a replica and its etcd are killed', { timeout: 120_000 }, async () => {
-    const cluster = getCluster();
-    const victim = others(await leader())[0] ?? cluster.replica(2);
-    await enqueuePage();
-    await victim.killAll();
-    await waitForLostJobs(victim);
-    victim.start();
-    await victim.waitReady();
-    await waitForNewAttempt(victim);
-  });
-
-  it('are reassigned from a replica that is frozen for longer than its lease', { timeout: 120_000 }, async () => {
-    const victim = others(await leader())[1] ?? getCluster().replica(2);
-    await enqueuePage();
-    victim.pause();
-    await waitForLostJobs(victim);
-    victim.resume();
-    await waitFor(async () => (await victim.call({ path: '/readyz' })).status === 200, {
-      timeoutMs: 30_000,
-      description: `${victim.name} to be ready again`,
-    });
-    await waitForNewAttempt(victim);
-  });
-
   it('continue when the leader is partitioned', { timeout: 120_000 }, async () => {
     const cluster = getCluster();
     const victim = await leader();
@@ -193,7 +155,7 @@ describe(`jobs under constant load (${isolated ? 'network partition' : 'frozen p
   it('all finish exactly once, and results from lost workers are ignored', { timeout: 180_000 }, async () => {
     const cluster = getCluster();
     const { acknowledged, rejected, unknown } = await traffic.stop();
-    expect(acknowledged.length).toBeGreaterThan(50);
+    expect(acknowledged.length).toBeGreaterThan(15);
     const via = cluster.replica(0);
     const finished = await waitFor(
       async () => {

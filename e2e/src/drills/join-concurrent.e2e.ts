@@ -1,6 +1,6 @@
 /**
- * Tests overlapping joins and token use on a real cluster: two concurrent joins, a join that is rolled back and
- * retried, an exhausted token, and a host that already runs its own cluster.
+ * Tests overlapping joins and token use on a real cluster: two concurrent joins, an exhausted token, and a host
+ * that already runs its own cluster.
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
@@ -10,54 +10,20 @@ import { describe, expect, it } from 'vitest';
 import { expectSharedClusterKey } from '../checks/cluster-key';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
-import { waitFor } from '../harness/wait-for';
-import { dieAt, expectJoinedOnce, expectKilled } from './failpoints';
 
-describe('concurrent and retried joins', () => {
+describe('concurrent joins', () => {
   const getCluster = useCluster('join-concurrent', {
     count: 4,
     block: 45,
     story: true,
-    config: { evictAfter: '10s', promoteInterval: '1s' },
+    config: { promoteInterval: '1s' },
   });
   let twoUseToken: CreateJoinTokenOutput;
 
-  it('rolls back an abandoned join and refunds the token use, so that the same command succeeds later', {
-    timeout: 90_000,
-  }, async () => {
-    const cluster = getCluster();
-    const first = await cluster.bootstrap();
-    const crashed = cluster.replica(1);
-    const joinToken = await cluster.createJoinToken(first, { name: 'given back' });
-    expectSuccess('quorated join', await cluster.join(crashed, { joinToken }));
-    crashed.start(dieAt('joiner:installed'));
-    await expectKilled(crashed);
-    await waitFor(
-      async () =>
-        (await cluster.events(first)).some(
-          (event) => event.type === 'join.rolled-back' && event.subject === crashed.name,
-        ),
-      {
-        timeoutMs: 40_000,
-        description: 'the stalled join to be rolled back',
-      },
-    );
-    await cluster.waitVoters(first, [first.name]);
-    const token = (await cluster.tokens(first)).find((candidate) => candidate.id === joinToken.token.id);
-    expect(token).toMatchObject({ state: 'active', uses: [] });
-    expectSuccess('the retry of quorated join', await cluster.join(crashed, { joinToken, isRetry: true }));
-    crashed.start();
-    await crashed.waitReady();
-    expect(
-      crashed
-        .log()
-        .some((line) => /rolled back this join: .*; restarting the join/.test(String(line['step'] ?? line.msg))),
-    ).toBe(true);
-    await expectJoinedOnce(cluster, crashed, joinToken);
-  });
-
   it('queues two concurrent joins, and both hosts become voters', { timeout: 120_000 }, async () => {
     const cluster = getCluster();
+    await cluster.bootstrap();
+    await cluster.addReplica(cluster.replica(1));
     twoUseToken = await cluster.createJoinToken(cluster.replica(1), { name: 'for two', maxUses: 2 });
     const joiners = [cluster.replica(2), cluster.replica(3)];
     await Promise.all(

@@ -1,11 +1,9 @@
 /**
- * Tests quorum recovery after two of three replicas are lost with their disks. The recovery is killed at
- * every step, and no acknowledged write may be lost. The cluster then grows back to three replicas.
- *
- * A lost replica that returns with its old data must stop itself, even if the new cluster later becomes unreachable,
- * and can rejoin with the command that it prints.
+ * Tests the command `quorated recover` after two of three replicas are lost. No acknowledged write may be lost. A lost
+ * replica that returns with its old data must stop itself, and can rejoin with the command that it prints.
+ * `sim/src/scenarios/quorum.sim.ts` covers the other crash points, and old replicas that return together.
  */
-import { cpSync, existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { getErrorDefinition } from '@quorate/core/errors/codes';
 import { describe, expect, it } from 'vitest';
@@ -17,10 +15,6 @@ import { waitFor } from '../harness/wait-for';
 import { createWriteLog, type WriteLog } from '../traffic/token-writes';
 import { dieAt } from './failpoints';
 
-const STEPS = ['started', 'replayed', 'verified', 'clearing', 'cleared', 'installed', 'done'].map(
-  (step) => `recover:${step}`,
-);
-
 describe('quorum recovery', () => {
   const getCluster = useCluster('quorum-lost', { count: 3, founders: 3, block: 87, story: true });
   let writes: WriteLog;
@@ -30,15 +24,6 @@ describe('quorum recovery', () => {
       .replica(0)
       .quorated(['recover', ...args, '--config', cluster.replica(0).configFile], { timeoutMs: 60_000, ...options });
   const oldDir = (cluster: Cluster, index = 2) => `${cluster.replica(index).dir}.old`;
-  /** Restores the old data directories of the lost replicas. */
-  const restoreLostReplicas = (cluster: Cluster) => {
-    for (const index of [1, 2]) {
-      const old = cluster.replica(index);
-      old.wipe();
-      cpSync(oldDir(cluster, index), old.dir, { recursive: true, filter: (file) => !file.endsWith('.sock') });
-    }
-    return [cluster.replica(1), cluster.replica(2)] as const;
-  };
   const waitFenced = async (old: Replica) => {
     const isWaiting = () =>
       old.log().some((line) => line['code'] === 'GENERATION_FENCED' && line['exitReason'] === 'left-behind');
@@ -75,7 +60,7 @@ describe('quorum recovery', () => {
     const second = cluster.replica(1);
     const third = cluster.replica(2);
     await Promise.all([second.killAll(), third.killAll()]);
-    // Keep the data directories, because the lost replicas return in later steps.
+    // Keep the data directories, because a lost replica returns in a later step.
     renameSync(second.dir, oldDir(cluster, 1));
     renameSync(third.dir, oldDir(cluster));
     const plan = await recover(cluster, ['plan', '--json']);
@@ -111,22 +96,23 @@ describe('quorum recovery', () => {
     expect(plan.stdout).toContain('No acknowledged writes will be lost');
   });
 
-  it('completes although the command is killed at every step', { timeout: 300_000 }, async () => {
+  it('keeps the replica waiting if the command is killed, until the command runs again', {
+    timeout: 120_000,
+  }, async () => {
     const cluster = getCluster();
-    for (const step of STEPS) {
-      const died = await recover(cluster, ['apply', '--confirm', 'quorate-0-g2'], dieAt(step));
-      expect(died.code, `${step}: ${died.stdout}${died.stderr}`).toBeNull();
-      if (step !== 'recover:clearing') continue;
-      const survivor = cluster.replica(0);
-      survivor.start();
-      const isWaiting = () =>
-        survivor.log().some((line) => line['code'] === 'RECOVERY_UNFINISHED' && line['exitReason'] === 'waiting');
-      await waitFor(isWaiting, {
-        timeoutMs: 20_000,
-        description: 'the replica to wait for its recovery to be completed',
-      });
-      await survivor.stop();
-    }
+    const apply = ['apply', '--confirm', 'quorate-0-g2'];
+    const died = await recover(cluster, apply, dieAt('recover:clearing'));
+    expect(died.code, `${died.stdout}${died.stderr}`).toBeNull();
+    const survivor = cluster.replica(0);
+    survivor.start();
+    const isWaiting = () =>
+      survivor.log().some((line) => line['code'] === 'RECOVERY_UNFINISHED' && line['exitReason'] === 'waiting');
+    await waitFor(isWaiting, {
+      timeoutMs: 20_000,
+      description: 'the replica to wait for its recovery to be completed',
+    });
+    await survivor.stop();
+    expectSuccess('quorated recover apply', await recover(cluster, apply));
     expect(generationOnDisk(cluster, 0)).toBe(2);
     const status = await recover(cluster, ['status', '--json']);
     expect(JSON.parse(status.stdout)).toMatchObject({ state: { phase: 'done', toGeneration: 2 } });
@@ -146,47 +132,6 @@ describe('quorum recovery', () => {
     expect(generationOnDisk(cluster, 0)).toBe(2);
   });
 
-  it('prevents both lost replicas from starting etcd when they return together as an old majority', {
-    timeout: 120_000,
-  }, async () => {
-    const cluster = getCluster();
-    const both = restoreLostReplicas(cluster);
-    for (const old of both) old.start();
-    for (const old of both) await waitFenced(old);
-    for (const old of both) expect(old.log().some((line) => line['from'] === 'etcd')).toBe(false);
-    await cluster.waitVoters(cluster.replica(0), ['quorate-0']);
-  });
-
-  it('stops the old replicas that formed a quorum while the new cluster was down, once it returns', {
-    timeout: 120_000,
-  }, async () => {
-    const cluster = getCluster();
-    await cluster.replica(0).stop();
-    // While the new cluster is down, the two old replicas cannot learn of the recovery and form a quorum.
-    // docs/troubleshooting/lost-quorum.md documents this limitation.
-    const both = restoreLostReplicas(cluster);
-    for (const old of both) old.start();
-    for (const old of both) await old.waitReady();
-    cluster.replica(0).start();
-    for (const old of both) await waitFenced(old);
-    await cluster.replica(0).waitReady();
-    await cluster.waitVoters(cluster.replica(0), ['quorate-0']);
-    expect(writes.missingFrom(await cluster.tokens(cluster.replica(0)))).toEqual([]);
-    // From now on, the old replicas stay fenced even if the new cluster is unreachable.
-    await cluster.replica(0).stop();
-    both[0].start();
-    await waitFenced(both[0]);
-    expect(both[0].output()).toContain('currently unreachable');
-    cluster.replica(0).start();
-    await cluster.replica(0).waitReady();
-    for (const old of both) old.wipe();
-  });
-
-  it('lets the cluster grow again with a normal join', { timeout: 120_000 }, async () => {
-    const cluster = getCluster();
-    await cluster.addReplica(cluster.replica(1));
-  });
-
   it('makes a replica that returns with old data stop and explain why', {
     timeout: 120_000,
   }, async () => {
@@ -198,7 +143,7 @@ describe('quorum recovery', () => {
     expect(old.output()).toContain(`quorated join --invite qri_… --name ${old.name} --force`);
     // The replica never started its etcd.
     expect(old.log().some((line) => line['from'] === 'etcd')).toBe(false);
-    await cluster.waitVoters(cluster.replica(0), ['quorate-0', 'quorate-1']);
+    await cluster.waitVoters(cluster.replica(0), ['quorate-0']);
   });
 
   it('lets that replica rejoin with --force, which moves its old data aside', { timeout: 120_000 }, async () => {
@@ -207,10 +152,11 @@ describe('quorum recovery', () => {
     expectSuccess('quorated join --force', await cluster.join(old, { extraArgs: ['--force'] }));
     old.start();
     await old.waitReady();
-    await cluster.waitVoters(cluster.replica(0), ['quorate-0', 'quorate-1', 'quorate-2']);
+    await cluster.waitVoters(cluster.replica(0), ['quorate-0', 'quorate-2']);
     expect(generationOnDisk(cluster, 2)).toBe(2);
     expect(existsSync(path.join(old.dataDir, 'newer-generation.json'))).toBe(false);
-    for (const replica of cluster.replicas) expect(await writes.write(replica)).toMatchObject({ kind: 'acknowledged' });
-    for (const replica of cluster.replicas) expect(writes.missingFrom(await cluster.tokens(replica))).toEqual([]);
+    const voters = [cluster.replica(0), old];
+    for (const replica of voters) expect(await writes.write(replica)).toMatchObject({ kind: 'acknowledged' });
+    for (const replica of voters) expect(writes.missingFrom(await cluster.tokens(replica))).toEqual([]);
   });
 });

@@ -1,6 +1,6 @@
 /** Helpers for drills that restore a cluster: creating snapshots, starting a restore and waiting for its outcome. */
 import { createHash, randomUUID } from 'node:crypto';
-import { mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import {
   RestoreStartedOutputSchema,
@@ -11,7 +11,6 @@ import {
 import { formatSnapshotName } from '@quorate/core/backup/snapshot-name';
 import type { Cluster } from '../harness/cluster';
 import { etcdctlFlags } from '../harness/etcdctl';
-import { findEtcdVersion } from '../harness/other-etcd';
 import { childEnv, testDir } from '../harness/paths';
 import type { Replica } from '../harness/replica';
 import { expectSuccess, runCommand } from '../harness/run-command';
@@ -21,7 +20,7 @@ import { waitFor } from '../harness/wait-for';
 export const drillBackupDir = (drill: string): string => testDir(`${drill}-backups`);
 
 /** Returns the current revision of the replica's etcd member. */
-export const getRevision = async (replica: Replica): Promise<bigint> => {
+const getRevision = async (replica: Replica): Promise<bigint> => {
   const result = await runCommand(['etcdctl', ...etcdctlFlags(replica), 'endpoint', 'status', '-w', 'json'], {
     env: childEnv({ ETCDCTL_API: '3' }),
   });
@@ -123,26 +122,4 @@ export const startRestore = async (cluster: Cluster, name: string): Promise<stri
     },
     { timeoutMs: 60_000, description: 'a replica to accept the restore request' },
   );
-};
-
-/**
- * Converts a snapshot to etcd 3.7's storage format by running a temporary etcd on it and saving a new snapshot. Returns
- * the new snapshot's name.
- */
-export const convertToNewerEtcd = async (dir: string, name: string): Promise<string> => {
-  const { dir: tools } = findEtcdVersion('3.7');
-  const work = path.join(dir, 'newer');
-  mkdirSync(work, { recursive: true });
-  const newer = formatSnapshotName(Date.now());
-  const script = `set -e
-cd "${work}"
-"${tools}/etcdutl" snapshot restore "${path.join(dir, name)}" --data-dir=data --name=n --initial-cluster=n=unix://p:0 --initial-advertise-peer-urls=unix://p:0
-"${tools}/etcd" --name=n --data-dir=data --listen-client-urls=unix://c:0 --advertise-client-urls=unix://c:0 --listen-peer-urls=unix://p:0 --initial-advertise-peer-urls=unix://p:0 2>etcd.log &
-trap "kill $!" EXIT
-until "${tools}/etcdctl" --endpoints=unix://c:0 endpoint status -w json 2>/dev/null | grep -q '"storageVersion":"3.7'; do sleep 0.2; done
-"${tools}/etcdctl" --endpoints=unix://c:0 snapshot save "${path.join(dir, newer)}"
-`;
-  expectSuccess('saving the snapshot with a newer etcd', await runCommand(['sh', '-c', script], { env: childEnv() }));
-  rmSync(work, { recursive: true, force: true });
-  return newer;
 };

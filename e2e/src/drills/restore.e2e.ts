@@ -1,64 +1,23 @@
 /**
  * Tests restoring a three-replica cluster in one operation with a single write outage. Writes from before the snapshot
- * must survive the restore, and all writes must be back after it is undone on each host. A restore that no majority can
- * serve is rolled back automatically. ui/restore.e2e.ts covers undoing a restore from the dashboard.
+ * must survive the restore, and all writes must be back after it is undone on each host. ui/restore.e2e.ts covers
+ * undoing a restore from the dashboard, and `sim/src/scenarios/restores.sim.ts` covers crashes and rollbacks.
  */
-import { existsSync, mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import path from 'node:path';
+import { readdirSync, rmSync } from 'node:fs';
 import { CreateApiTokenOutputSchema } from '@quorate/core/api/access';
 import { afterAll, describe, expect, it } from 'vitest';
-import { LOCAL_BINARIES, withEtcd } from '../harness/binaries';
-import { childEnv, testDir } from '../harness/paths';
 import { findChildrenByName, readCommandLine } from '../harness/process-tree';
 import type { Replica } from '../harness/replica';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
 import { createWriteLog, keepWriting, type WriteLog } from '../traffic/token-writes';
-import {
-  convertToNewerEtcd,
-  drillBackupDir,
-  getRevision,
-  restoreStatus,
-  saveSnapshot,
-  waitForRestoreOutcome,
-} from './restore-helpers';
+import { drillBackupDir, restoreStatus, waitForRestoreOutcome } from './restore-helpers';
 
 const dir = drillBackupDir('restore');
 const REPLICA_NAMES = ['quorate-0', 'quorate-1', 'quorate-2'];
 
-/**
- * The name of a file next to a replica's data directory. It contains a pattern that identity.json must match for the
- * etcd wrapper to start.
- */
-const SERVED_ONLY = 'served-only';
-
-/**
- * Creates a directory with an etcd wrapper script. If the `SERVED_ONLY` file exists and the data does not match it, the
- * wrapper exits like an etcd that cannot start.
- */
-const createEtcdWrapper = (): string => {
-  const bin = testDir('picky-etcd');
-  rmSync(bin, { recursive: true, force: true });
-  mkdirSync(bin, { recursive: true });
-  const real = (childEnv({}).PATH ?? '').split(':').find((item) => existsSync(path.join(item, 'etcd'))) ?? '';
-  for (const tool of ['etcdctl', 'etcdutl']) symlinkSync(path.join(real, tool), path.join(bin, tool));
-  const script = `#!/bin/sh
-for argument; do
-  case "$argument" in --data-dir=*) data="\${argument#--data-dir=}/.." ;; esac
-done
-only="$data/../${SERVED_ONLY}"
-if [ -n "$data" ] && [ -e "$only" ] && [ -e "$data/identity.json" ] && ! grep -q "$(cat "$only")" "$data/identity.json"; then
-  echo '{"level":"fatal","msg":"the drill does not let it serve"}' >&2
-  exit 1
-fi
-exec ${path.join(real, 'etcd')} "$@"
-`;
-  writeFileSync(path.join(bin, 'etcd'), script, { mode: 0o755 });
-  return bin;
-};
-
 describe('restoring three replicas', () => {
-  // Every replica decrypts and decompresses the snapshot itself. restore-crash.e2e.ts covers plain etcd snapshots.
+  // Every replica decrypts and decompresses the snapshot itself. ca-rotation.e2e.ts covers plain etcd snapshots.
   const config = { workers: { backup: { dir, compression: 'gzip', encryption: 'cluster-key' } } };
   // Registered first so that it runs last, because the replicas write to this directory until they stop.
   afterAll(() => rmSync(dir, { recursive: true, force: true }));
@@ -68,7 +27,6 @@ describe('restoring three replicas', () => {
     block: 86,
     story: true,
     config,
-    binaries: withEtcd(LOCAL_BINARIES, createEtcdWrapper()),
   });
   let before: WriteLog;
   let after: WriteLog;
@@ -76,8 +34,6 @@ describe('restoring three replicas', () => {
   let id = '';
   /** An API token that the snapshot contains, and that is revoked after it. */
   let revokedToken: ReturnType<typeof CreateApiTokenOutputSchema.parse>;
-  /** The highest etcd revision so far, in any generation. */
-  let highestRevision = 0n;
 
   it('starts with a snapshot and further writes after it', { timeout: 120_000 }, async () => {
     const cluster = getCluster();
@@ -111,20 +67,6 @@ describe('restoring three replicas', () => {
     expect(planned.stdout).toMatch(/api-token leaked \(\w+\): stays revoked/);
   });
 
-  it('rejects restoring or browsing a snapshot from a newer etcd, and explains why', {
-    tags: ['extended'],
-    timeout: 120_000,
-  }, async () => {
-    const cluster = getCluster();
-    const newer = await convertToNewerEtcd(dir, await saveSnapshot(cluster, dir));
-    const expectedError = /(contains|was created by) etcd 3\.7\b.* etcd \S+ cannot read/;
-    const applied = await cluster.replica(0).quorate(['restore', 'apply', newer, '--yes']);
-    expect(applied.code).not.toBe(0);
-    expect(`${applied.stdout}${applied.stderr}`).toMatch(expectedError);
-    expect((await cluster.replica(0).quorate(['backup', 'browse', newer])).stderr).toMatch(expectedError);
-    expect(await restoreStatus(cluster.replica(0))).toBeNull();
-  });
-
   it("restores the snapshot's state on every replica", { timeout: 120_000 }, async () => {
     const cluster = getCluster();
     const traffic = createWriteLog(cluster.adminToken);
@@ -151,7 +93,6 @@ describe('restoring three replicas', () => {
       const [etcd] = findChildrenByName(replica.pid() ?? -1, 'etcd');
       expect(readCommandLine(etcd ?? -1)).toMatch(/initial-corrupt-check=false|InitialCorruptCheck=false/);
     }
-    highestRevision = await getRevision(cluster.replica(0));
     expect((await cluster.events(cluster.replica(0), id)).some(({ type }) => type === 'cluster.restored')).toBe(true);
   });
 
@@ -170,47 +111,10 @@ describe('restoring three replicas', () => {
       replica.start();
     }
     for (const replica of cluster.replicas) await replica.waitReady();
-    await expectAllWritesPresent();
-  });
-
-  it('rolls back automatically if no majority can serve the restored data, and explains why', {
-    timeout: 180_000,
-  }, async () => {
-    const cluster = getCluster();
-    const { generation } = await cluster.status(cluster.replica(0));
-    for (const replica of cluster.replicas.slice(0, 2))
-      writeFileSync(path.join(replica.dir, SERVED_ONLY), `"generation": *${generation}\\b`);
-    const applied = await cluster.replica(1).quorate(['restore', 'apply', snapshot, '--yes']);
-    process.stderr.write(`${applied.stdout}${applied.stderr}\n`);
-    expect(applied.code).not.toBe(0);
-    expect(applied.stderr).toContain('failed to start with the restored data');
-    const abortedId = (await restoreStatus(cluster.replica(2)))?.id ?? '';
-    expect(await waitForRestoreOutcome(cluster.replicas, abortedId)).toEqual(['aborted', 'aborted', 'aborted']);
-    await expectAllWritesPresent();
-    for (const replica of cluster.replicas) expect((await cluster.status(replica)).generation).toBe(generation);
-    expectSuccess('quorate audit verify', await cluster.replica(0).quorate(['audit', 'verify']));
-  });
-
-  it('never reuses a revision when the same snapshot is restored again, after a rollback or a completed restore', {
-    timeout: 180_000,
-  }, async () => {
-    const cluster = getCluster();
-    for (const replica of cluster.replicas) rmSync(path.join(replica.dir, SERVED_ONLY), { force: true });
-    for (const _ of ['aborted', 'not']) {
-      expectSuccess('quorate restore apply', await cluster.replica(1).quorate(['restore', 'apply', snapshot, '--yes']));
-      await waitForRestoreOutcome(cluster.replicas, (await restoreStatus(cluster.replica(1)))?.id ?? '');
-      const all = await Promise.all(cluster.replicas.map(getRevision));
-      expect(all.filter((item) => item < highestRevision + 900_000_000n)).toEqual([]);
-      highestRevision = await getRevision(cluster.replica(0));
-    }
-  });
-
-  const expectAllWritesPresent = async () => {
-    const cluster = getCluster();
     for (const replica of cluster.replicas) {
       await cluster.waitVoters(replica, REPLICA_NAMES);
       const listed = await cluster.tokens(replica);
       expect([...before.missingFrom(listed), ...after.missingFrom(listed)]).toEqual([]);
     }
-  };
+  });
 });

@@ -1,9 +1,8 @@
 /**
- * Tests the lifecycle of a standby (a replica without a vote) on real clusters. In the first cluster, every replica
- * also rotates its issuing CA every ten seconds, which must have no visible effect.
+ * Tests a standby (a replica without a vote) on real clusters. In the first cluster, every replica also rotates its
+ * issuing CA every ten seconds, which must have no visible effect. `sim/src/scenarios/standbys.sim.ts` covers the
+ * replacement of a voter, restores and key rotations.
  */
-import { readFileSync } from 'node:fs';
-import path from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { LOCAL_BINARIES, withEtcd } from '../harness/binaries';
 import { createEtcdInstallation } from '../harness/installed-etcd';
@@ -86,50 +85,8 @@ describe('a standby', () => {
       ...WAIT,
       description: 'the defragmentation to finish',
     });
-  });
-
-  it('stays a standby after a restart and replaces a dead leader, which returns as a standby', async () => {
-    const { replica, replicas, leader, events } = getCluster();
-    const standby = replica(3);
-    await run(standby, 'cluster', 'member', 'set', standby.name, '--replaces-after', '10s');
-    await standby.kill();
-    standby.start();
-    await standby.waitReady(WAIT);
-    const dead = await leader(replicas);
-    await dead.killAll();
-    await waitFor(() => standby.mutate('kv.put', { key: 'master', value: 'later' }), {
-      ...WAIT,
-      description: 'a write through the next leader',
-    });
-    await waitForRoles(standby, 'voter,voter,voter');
-    dead.start();
-    await dead.waitReady(WAIT);
-    await waitForRoles(standby, replicas.map((member) => (member === dead ? 'standby' : 'voter')).join());
-    expect(await dead.query('kv.get', { key: 'master' })).toMatchObject({ value: 'later' });
-    const eventTypes = async (name: string) => (await events(standby, name)).map(({ type }) => type).reverse();
-    expect(
-      (await eventTypes(standby.name)).filter((type) => ['member.standby-ready', 'member.promoted'].includes(type)),
-    ).toEqual(['member.standby-ready', 'member.promoted']);
-    expect(await eventTypes(standby.name)).toContain('certificates.rotated');
-  });
-
-  it('is excluded by a restore, and becomes a standby again when its rejoin is approved', async () => {
-    const { replica, replicas, members } = getCluster();
-    const voter = replica(3);
-    const { name } = (await members(voter)).members.find(({ role }) => role === 'standby') ?? { name: '' };
-    await run(voter, 'backup', 'create', '--replica', voter.name, '--wait');
-    const [{ name: snapshot }] = JSON.parse(await run(voter, 'backup', 'list', '--json')).snapshots;
-    await voter.mutate('kv.put', { key: 'master', value: 'lost' });
-    await run(voter, 'restore', 'apply', snapshot, '--yes');
-    await waitFor(() => run(voter, 'cluster', 'rejoin', 'approve', name), {
-      ...WAIT,
-      everyMs: 1_000,
-      description: `${name} to request a rejoin`,
-    });
-    await waitForRoles(voter, replicas.map((member) => (member.name === name ? 'standby' : 'voter')).join());
-    const rejoined = replicas.find((member) => member.name === name) ?? voter;
-    await rejoined.waitReady(WAIT);
-    expect(await rejoined.query('kv.get', { key: 'master' })).toMatchObject({ value: 'later' });
+    const listEventTypes = async () => (await getCluster().events(voter, standby.name)).map(({ type }) => type);
+    await expect.poll(listEventTypes, { timeout: WAIT.timeoutMs }).toContain('certificates.rotated');
   });
 });
 
@@ -161,10 +118,8 @@ describe('a cluster with a standby', () => {
     expect(await replica(0).query('kv.get', { key: 'master' })).toMatchObject({ value });
   };
 
-  it('rotates the CA and the cluster key on the standby as on the voters', {
-    timeout: 400_000,
-  }, async () => {
-    const { bootstrap, join, replica, replicas, status, waitVoters } = getCluster();
+  it('upgrades etcd on all replicas, including the standby, without a failed write', { timeout: 400_000 }, async () => {
+    const { bootstrap, join, replica, replicas, adminToken, waitVoters } = getCluster();
     const first = await bootstrap();
     const standby = replica(3);
     await waitVoters(first, ['quorate-0', 'quorate-1', 'quorate-2']);
@@ -173,21 +128,6 @@ describe('a cluster with a standby', () => {
     standby.start();
     await standby.waitReady(WAIT);
     await expectHealthy('before');
-    const before = (await status(standby)).caFingerprint;
-    await run(first, 'ca', 'rotate', 'start', '--yes');
-    await expectHealthy('rotated');
-    await run(standby, 'cluster-key', 'rotate', '--yes');
-    expect((await status(standby)).caFingerprint).not.toBe(before);
-    for (const file of ['ca/cluster-ca.key', 'ca/cluster.key'])
-      await expect
-        .poll(() => new Set(replicas.map(({ dataDir }) => readFileSync(path.join(dataDir, file), 'utf8'))).size, {
-          timeout: 20_000,
-        })
-        .toBe(1);
-  });
-
-  it('upgrades etcd on all replicas, including the standby, without a failed write', { timeout: 400_000 }, async () => {
-    const { replica, replicas, adminToken } = getCluster();
     const writes = startClientWrites({ replicas, adminToken });
     await writes.warmUp();
     const version = etcd.install('3.7');

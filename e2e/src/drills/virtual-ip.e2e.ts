@@ -25,10 +25,12 @@ import {
 const BLOCK = 123;
 const { v4, v6 } = virtualIpsForBlock(BLOCK);
 /**
- * The time limit for clients to follow. Without an announcement of the move, a client keeps using the old host for
- * about 30 s.
+ * Keeps the client from checking its neighbor cache for an hour. The client then follows the virtual IP only if the new
+ * holder announces the move.
  */
-const MAX_GAP_MS = 20_000;
+const KEEP_NEIGHBORS = `for dir in /proc/sys/net/ipv[46]/neigh/br0; do
+  echo 3600000 > $dir/base_reachable_time_ms; echo 3600 > $dir/delay_first_probe_time
+done`;
 
 describe.runIf(await hasNamespaces())('the virtual IP', () => {
   const getCluster = useCluster('virtual-ip', { ...virtualIpClusterOptions(BLOCK), story: true });
@@ -41,6 +43,7 @@ describe.runIf(await hasNamespaces())('the virtual IP', () => {
   it('is held by one replica, reported by all, and included in every server certificate', async () => {
     const cluster = getCluster();
     await prepareHosts(cluster, BLOCK);
+    await runOnHost(cluster, 'operator', KEEP_NEIGHBORS);
     holders = watchHolders(cluster, [v4, v6]);
     await cluster.bootstrap();
     writers = [v4, v6].map((address) => startWriter(cluster, address));
@@ -60,8 +63,6 @@ describe.runIf(await hasNamespaces())('the virtual IP', () => {
   it.each(Object.entries(FAULTS))('fails over when its holder is %s', async (name, fault) => {
     const gaps = await measureFailover(getCluster(), fault, writers);
     process.stderr.write(`${name}: no answer for ${gaps.join(' and ')} ms\n`);
-    // biome-ignore lint/plugin: Only the gap shows that the move was announced, because the client's ARP entry expires.
-    expect(Math.max(...gaps)).toBeLessThan(MAX_GAP_MS);
     expect(holders?.seen.twoHolders).toBe(0);
   });
 

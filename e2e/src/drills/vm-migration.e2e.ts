@@ -1,6 +1,7 @@
 /**
- * Live-migrates a real QEMU VM back and forth while the replica that runs the migration job crashes at each step. The
- * guest must never run twice, reboot, or lose data that it wrote.
+ * Live-migrates a real QEMU VM with a local disk back and forth, also while the replica that runs the migration job
+ * crashes. The guest must never run twice, reboot, or lose data that it wrote. The simulator covers each crash for a
+ * shared disk. It cannot copy disks, so the extended tests repeat the crashes that affect the copy.
  */
 import { once } from 'node:events';
 import { closeSync, existsSync, openSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -13,6 +14,8 @@ import { createVmHelpers } from '../harness/node-host';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
 import { findNodeProcesses, hasQemu, sendQmpCommand } from '../harness/vm-processes';
+
+type Crash = { readonly point: string; readonly to?: string; readonly isCanceled?: boolean };
 
 const POLL = { timeout: 90_000, interval: 100 };
 const config = { node: { enabled: true, accel: 'tcg' }, workers: { enabled: false } };
@@ -128,54 +131,32 @@ describe.skipIf(!hasQemu())('VM migration', () => {
     await runCli('vm set web --require-node none');
   });
 
-  const crashMigrationAt = async (point: string, to: string) => {
+  const otherNode = (node: string): string => (node === 'quorate-0' ? 'quorate-1' : 'quorate-0');
+  const migrateWithCrash = async ({ point, to, isCanceled }: Crash): Promise<void> => {
+    const { node } = await getVmStatus();
+    const target = to ?? otherNode(node);
     await restartJobRunner(`migration.${point}`);
     await expect.poll(async () => (await runCli('node list')).match(/ ready/g)?.length, POLL).toBe(3);
-    const { jobId } = VmTaskSchema.parse(await replicaAt(0).mutate('vms.migrate', { name: 'web', node: to }));
+    const { jobId } = VmTaskSchema.parse(await replicaAt(0).mutate('vms.migrate', { name: 'web', node: target }));
     expect(await replicaAt(JOB_RUNNER).exited()).toMatchObject({ signal: 'SIGKILL' });
-    return jobId;
-  };
-  const otherNode = (node: string): string => (node === 'quorate-0' ? 'quorate-1' : 'quorate-0');
-
-  it.each(['marked', 'prepared', 'mirrored', 'transferred', 'decided', 'source-released'])(
-    'is finished by the next attempt after a crash at "%s"',
-    { tags: ['extended'] },
-    async (point) => {
-      const to = otherNode((await getVmStatus()).node);
-      const jobId = await crashMigrationAt(point, to);
-      await restartJobRunner();
-      await runCli(`job wait ${jobId}`);
-      await expectVmIntact(to);
-    },
-  );
-
-  it.each([
-    ['mirrored', false],
-    ['transferred', false],
-    ['decided', true],
-  ])(
-    'can be canceled after a crash at "%s" only if the VM has not moved',
-    { tags: ['extended'] },
-    async (point, isMigrated) => {
-      const { node } = await getVmStatus();
-      const jobId = await crashMigrationAt(point, otherNode(node));
-      if (isMigrated) expect((await replicaAt(0).quorate(['job', 'cancel', jobId])).stderr).toContain('JOB_COMMITTED');
-      else await runCli(`job cancel ${jobId}`);
-      // The restarted replica finishes the job or undoes it.
-      await restartJobRunner();
-      await expectVmIntact(isMigrated ? otherNode(node) : node);
-    },
-  );
-
-  it.each([
-    ['the target', 'quorate-2'],
-    ['the source', 'quorate-0'],
-  ])('is finished when the daemon that crashes after the transfer is also %s', async (_, to) => {
-    const jobId = await crashMigrationAt('transferred', to);
+    if (isCanceled) await runCli(`job cancel ${jobId}`);
+    // The restarted replica finishes the job or undoes it.
     await restartJobRunner();
-    await runCli(`job wait ${jobId}`);
-    await expectVmIntact(to);
-  });
+    if (!isCanceled) await runCli(`job wait ${jobId}`);
+    await expectVmIntact(isCanceled ? node : target);
+  };
+
+  it('is finished by the next attempt after a crash at "mirrored"', () => migrateWithCrash({ point: 'mirrored' }));
+
+  it.each<Crash>([
+    { point: 'prepared' },
+    { point: 'decided' },
+    { point: 'source-released' },
+    { point: 'mirrored', isCanceled: true },
+    // The daemon that crashes is also the target, and then the source.
+    { point: 'transferred', to: 'quorate-2' },
+    { point: 'transferred', to: 'quorate-0' },
+  ])('leaves one intact disk after the crash %j', { tags: ['extended'] }, migrateWithCrash);
 
   it("keeps the VM's metrics history, and copies it to a replica that has lost its file", {
     tags: ['extended'],

@@ -1,6 +1,7 @@
 /**
  * Interrupts in-place restores of an HA VM at each step. The VM must end up with either all of its old disks or all of
- * the restored disks, and the pool must contain no other volume of the VM.
+ * the restored disks, and the pool must contain no other volume of the VM. The simulator has no VM backups, so
+ * the extended tests cover the further interruptions.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdirSync, readdirSync, rmSync } from 'node:fs';
@@ -17,6 +18,7 @@ const POLL = { timeout: 60_000, interval: 100 };
 const BACKED_UP = 1;
 const CURRENT = 2;
 const REGION = '1M 30M';
+const EXTENDED = { tags: ['extended'] };
 const config = { workers: { backup: { enabled: false, copies: false } } };
 
 describe.skipIf(!hasQemu())('restore in place', { timeout: 180_000 }, () => {
@@ -80,11 +82,7 @@ describe.skipIf(!hasQemu())('restore in place', { timeout: 180_000 }, () => {
     backupId = JSON.parse(await runCli('vm backup create web --node node-b --no-verify --json')).id;
   });
 
-  it.each([
-    ...['recorded', 'written', 'switched', 'deleting'].map((step) => `restore-in-place.${step}`),
-    'restore-copy.copying',
-    'restore-copy.complete',
-  ])('finishes once if the daemon is killed at "%s"', async (step) => {
+  const restoreWithCrash = async (step: string): Promise<void> => {
     const countRestores = async () =>
       (await helpers().events('web')).filter(({ type }) => type === 'vm.restored').length;
     await restartReplica(step);
@@ -95,9 +93,18 @@ describe.skipIf(!hasQemu())('restore in place', { timeout: 180_000 }, () => {
     await runCli(`job wait ${jobId}`);
     await expectDisks(BACKED_UP);
     expect(await countRestores()).toBe(before + 1);
-  });
+  };
 
-  it('finishes if the agent is killed while it writes the disks', async () => {
+  it('finishes once if the daemon is killed after the disks are written', () =>
+    restoreWithCrash('restore-in-place.written'));
+
+  it.each([
+    ...['recorded', 'switched', 'deleting'].map((step) => `restore-in-place.${step}`),
+    'restore-copy.copying',
+    'restore-copy.complete',
+  ])('finishes once if the daemon is killed at "%s"', EXTENDED, restoreWithCrash);
+
+  it('finishes if the agent is killed while it writes the disks', EXTENDED, async () => {
     const jobId = await requestRestore(true);
     await killAgentWhileWriting();
     node.start();
@@ -105,7 +112,7 @@ describe.skipIf(!hasQemu())('restore in place', { timeout: 180_000 }, () => {
     await expectDisks(BACKED_UP);
   });
 
-  it('keeps the old disks if the job is canceled while the agent is down, and rejects a retry', async () => {
+  it('keeps the old disks if the job is canceled while the agent is down, and rejects a retry', EXTENDED, async () => {
     const jobId = await requestRestore(true);
     await killAgentWhileWriting();
     await replica().mutate('jobs.cancel', { id: jobId });

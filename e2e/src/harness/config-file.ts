@@ -23,7 +23,6 @@ export type ReplicaConfig = {
   readonly clusterToken?: string;
   /** All members of a cluster that is bootstrapped from several replicas (etcd mode `bootstrap`). */
   readonly initialCluster?: string | undefined;
-  readonly evictAfter?: string;
   readonly promoteInterval?: string;
   /** The rejoin policy. Defaults to `never`, because most drills control how a replica rejoins. */
   readonly rejoin?: 'automatic' | 'approval';
@@ -85,7 +84,6 @@ export const renderConfig = (config: ReplicaConfig): string => {
     node: config.node,
     cluster_ca: config.rotateEvery === undefined ? undefined : { rotate_every: config.rotateEvery },
     membership: {
-      evict_after: config.evictAfter,
       promote_interval: config.promoteInterval,
       rejoin: config.rejoin ?? 'never',
       rebuild_corrupt: config.rebuildCorrupt,

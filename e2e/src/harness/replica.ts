@@ -40,7 +40,6 @@ export type ReplicaSpec = {
     | 'hasTls'
     | 'acmePort'
     | 'clusterToken'
-    | 'evictAfter'
     | 'rotateEvery'
     | 'promoteInterval'
     | 'rejoin'

@@ -1,4 +1,4 @@
-/** Tests the dashboard of a real standby (a replica without a vote). `drills/standbys.e2e.ts` covers its lifecycle. */
+/** Tests the dashboard of a real standby (a replica without a vote). `standbys.sim.ts` covers its lifecycle. */
 import { expect } from '@playwright/test';
 import { LOCAL_BINARIES, withEtcd } from '../harness/binaries';
 import { saveScreenshot } from '../harness/browser';
