@@ -1,5 +1,5 @@
 // Bundles the simulator, its scenarios and the product's unchanged sources into one program.
-import { readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { build } from 'esbuild';
 import { applyMutation, mutations } from '../scripts/lib/mutations.mjs';
@@ -18,7 +18,38 @@ const unusedCode = /\?program$|^(@aws-sdk\/|nodemailer$)/;
 export async function buildSimulator(mutation) {
   const outfile = join(root, '.quorate', 'sim', String(process.pid), 'simulator.mjs');
   const scenarios = readdirSync(sourceDir, { recursive: true }).filter((file) => file.endsWith('.sim.ts'));
-  const imports = ['node/install.ts', ...scenarios.sort(), 'main.ts'].map((file) => `import './${file}';`);
+  await bundle([...scenarios.sort(), 'main.ts'], outfile, mutation);
+  return outfile;
+}
+
+/**
+ * Builds the program that serves clusters to page and CLI tests, unless none of its sources has changed. The workers of
+ * a test run share the program, because a build takes longer than most test files.
+ *
+ * @returns {Promise<string>} The path of the program.
+ */
+export async function buildServedSimulator() {
+  const program = join(root, '.quorate', 'served-sim', 'simulator.mjs');
+  const listFile = `${program}.sources`;
+  const changedAt = (file) => statSync(file, { throwIfNoEntry: false })?.ctimeMs ?? Number.POSITIVE_INFINITY;
+  if (existsSync(program) && existsSync(listFile)) {
+    const { startedAtMs, sources } = JSON.parse(readFileSync(listFile, 'utf8'));
+    if (sources.every((file) => changedAt(file) < startedAtMs)) return program;
+  }
+  // Another worker may be building or loading the program, so both files are replaced atomically.
+  const temporary = `${program}.${process.pid}`;
+  const startedAtMs = Date.now();
+  const { inputs } = await bundle(['served/main.ts'], temporary);
+  const sources = [import.meta.filename, ...Object.keys(inputs).map((file) => join(root, file))].filter(existsSync);
+  renameSync(temporary, program);
+  writeFileSync(temporary, JSON.stringify({ startedAtMs, sources }));
+  renameSync(temporary, listFile);
+  return program;
+}
+
+/** Bundles a program that replaces the modules of Node.js and then loads files of `src`. Returns esbuild's metafile. */
+async function bundle(files, outfile, mutation) {
+  const imports = ['node/install.ts', ...files].map((file) => `import './${file}';`);
   const plugin = {
     name: 'simulator',
     setup(builder) {
@@ -30,7 +61,9 @@ export async function buildSimulator(mutation) {
       }));
     },
   };
-  await build({
+  const { metafile } = await build({
+    absWorkingDir: root,
+    metafile: true,
     stdin: { contents: imports.join('\n'), resolveDir: sourceDir },
     outfile,
     bundle: true,
@@ -43,5 +76,5 @@ export async function buildSimulator(mutation) {
     plugins: [plugin],
     logLevel: 'error',
   });
-  return outfile;
+  return metafile;
 }

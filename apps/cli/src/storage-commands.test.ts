@@ -5,6 +5,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { fakeJobs, job } from '@quorate/daemon/api/testing/fake-jobs';
 import { fakeReplicatedStorage } from '@quorate/daemon/api/testing/fake-replicated-storage';
 import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
+import { fakeImages } from '@quorate/daemon/api/testing/fake-storage';
 import { fakeVms } from '@quorate/daemon/api/testing/fake-vms';
 import { describe, expect, it } from 'vitest';
 import { useFakeDaemon } from './testing/fake-daemon';
@@ -320,4 +321,13 @@ describe('quorate storage move-vms', () => {
     ]);
     expect(await listMoved()).toEqual(['logs']);
   });
+});
+
+it('filters images by their labels, and shows the labels in the details', async () => {
+  daemon.fake = fakeServices({ images: fakeImages(true) });
+  await daemon.run(['image', 'label', 'installer', 'os=debian']);
+  expect(JSON.parse((await daemon.run(['image', 'list', '-l', 'os=debian', '--json'])).out).items).toMatchObject([
+    { metadata: { name: 'installer' } },
+  ]);
+  expect((await daemon.run(['image', 'show', 'installer'])).out).toMatch(/^Labels +os=debian$/m);
 });

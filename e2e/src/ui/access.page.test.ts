@@ -1,6 +1,6 @@
 /**
- * Tests the "Access control" page in Chromium against a fake replica: users, concurrent edits, API tokens, sessions and
- * what each role can see. The tests share one page and depend on their order.
+ * Tests the "Access control" page in Chromium: users, concurrent edits, API tokens, sessions and what each role can
+ * see. The tests share one page and depend on their order.
  */
 
 import { expect, type Locator, type Page } from '@playwright/test';
@@ -8,13 +8,12 @@ import { saveScreenshot } from '../harness/browser';
 import { expectStatus } from '../harness/operator';
 import { expectAccessible } from '../pages/expect-accessible';
 import { createSignInPage } from '../pages/sign-in-page';
-import { test } from './testing/page-fixtures';
+import { test } from './testing/simulated-fixtures';
 
 const MARKUP = '<script>alert(1)</script> Bø 雪';
 
 test.describe('the Access control page', { tag: '@extended' }, () => {
   test.describe.configure({ mode: 'serial' });
-  test.use({ replicaOptions: { voters: 1, hasSampleData: false } });
 
   const dialog = (page: Page): Locator => page.getByRole('dialog').or(page.getByRole('alertdialog')).last();
   const userRow = (page: Page, name: string): Locator =>

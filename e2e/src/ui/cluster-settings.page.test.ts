@@ -1,13 +1,15 @@
-/** Edits the cluster settings in Chromium against a fake replica, which validates them like a real one. */
+/** Edits the cluster settings in Chromium. The replica's configuration file overrides `node.heartbeat`. */
 import { expect } from '@playwright/test';
 import { goTo } from '../pages/all-pages';
 import { expectAccessibleAndResponsive } from '../pages/page-assertions';
-import { test } from './testing/page-fixtures';
+import { test } from './testing/simulated-fixtures';
+
+test.use({ replicaOptions: { settings: { node: { heartbeat: '2s' } } } });
 
 test('shows an override, and saves a lease after it has explained an invalid one', async ({ page }) => {
   await goTo(page, '/settings');
   const leases = page.getByRole('region', { name: 'Leases and heartbeats' });
-  await expect(leases).toContainText('Overridden on quorate-0 by /etc/quorate/quorate.yaml:7: 2s');
+  await expect(leases).toContainText('Overridden on host-0 by /etc/quorate/quorate.yaml:1: 2s');
   await leases.getByRole('button', { name: 'Edit' }).click();
   const dialog = page.getByRole('dialog');
   await dialog.getByLabel('node.lease').fill('1s');

@@ -12,7 +12,7 @@ import { violate } from '../timeline';
 
 export type Api = QuorateClient<AppRouter>['api'];
 
-const ADMIN_SOCKET = '/run/quorate/admin.sock';
+export const ADMIN_SOCKET = '/run/quorate/admin.sock';
 
 type Reply = { readonly status: number; readonly headers: Record<string, string>; readonly body: string };
 

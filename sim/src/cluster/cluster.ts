@@ -12,8 +12,11 @@ export type ClusterOptions = {
   readonly nodes?: number;
   /** Each function installs or configures something on every new host, before its first boot. */
   readonly install?: readonly ((server: Server) => void)[];
+  /** Sends all requests to the admin socket of the first host, instead of the public listeners. */
+  readonly usesSocket?: boolean;
 };
 
+export const ADMINISTRATOR = { name: 'admin', password: 'a simulated password' };
 const WATCH_EVERY_MS = 100;
 
 export class Cluster {
@@ -28,8 +31,9 @@ export class Cluster {
   rollbackCount = 0;
   /** True from `beginRollback` until the workload that called it has seen the outcome. */
   isRollingBack = false;
+  /** An API token with the admin role. */
+  token = '';
   readonly #options: ClusterOptions;
-  #token = '';
   #hostCount = 0;
 
   constructor(options: ClusterOptions) {
@@ -56,8 +60,8 @@ export class Cluster {
   }
 
   /** Creates a client that uses only the given replicas. By default, it is an administrator's. */
-  connect(replicas: readonly Server[] = this.replicas, token = this.#token): Api {
-    return createApi(replicas, token);
+  connect(replicas: readonly Server[] = this.replicas, token = this.token): Api {
+    return this.#options.usesSocket ? this.host(0).admin : createApi(replicas, token);
   }
 
   /** Starts the first replica, and creates the first administrator. */
@@ -68,11 +72,11 @@ export class Cluster {
     await until('the first replica is ready', async () => (await first.admin.cluster.status.query()).quorum.hasQuorum);
     const apiToken = { name: 'simulator', role: 'admin' } as const;
     const created = await first.admin.access.init.mutate({
-      userName: 'admin',
-      password: 'a simulated password',
+      userName: ADMINISTRATOR.name,
+      password: ADMINISTRATOR.password,
       apiToken,
     });
-    this.#token = created.apiToken?.plaintext ?? '';
+    this.token = created.apiToken?.plaintext ?? '';
     this.api = this.connect();
   }
 

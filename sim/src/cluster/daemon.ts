@@ -2,6 +2,7 @@
  * `quorated` on a simulated host. These two programs replace the commands `serve` and `agent`, which need a real
  * process for their signals and their log. The agent of a replica runs in the daemon's process instead of a thread.
  */
+import { existsSync } from 'node:fs';
 import { getAgentDir, lockAgentDir } from '@quorate/agent/agent-dir';
 import { locateHostService } from '@quorate/agent/host-service';
 import { createNodeMembership, joinAsNode, readNodeIdentity } from '@quorate/agent/node-membership';
@@ -27,6 +28,9 @@ import type { Process } from '../kernel/process';
 import { unmodeled } from '../node/unmodeled';
 import { createTimelineLogger, note } from '../timeline';
 
+/** Only the hosts of page tests have a dashboard. */
+export const DASHBOARD_DIR = '/usr/lib/quorate/dashboard';
+
 /** Returns a signal that aborts when the process gets SIGTERM. */
 export const listenForStop = (self: Process): AbortSignal => {
   const stop = new AbortController();
@@ -49,7 +53,7 @@ export const serveReplica = async (self: Process, failpoint: Failpoint): Promise
         configSources: sources,
         searchPath: self.env.PATH ?? '',
         proxySettings: DIRECT,
-        dashboardDir: null,
+        dashboardDir: existsSync(DASHBOARD_DIR) ? DASHBOARD_DIR : null,
         programDir: '/usr/lib/quorate',
         program: unchangedRelease,
         failpoint,

@@ -13,6 +13,7 @@ import { Service } from './service';
 export type Settings = Readonly<Record<string, object>>;
 
 export class Server extends Host {
+  readonly number: number;
   /** Calls the API through this replica's admin socket. */
   readonly admin: Api = createAdminApi(this);
   /** The unit `quorated`, or `quorate-agent` on a host that has joined as a node. */
@@ -26,6 +27,7 @@ export class Server extends Host {
 
   constructor(number: number) {
     super(`host-${number}`, `10.0.0.${number + 10}`);
+    this.number = number;
     this.configure({ etcd: { name: this.name } });
     installSetpriv(this);
     installEtcd(this);

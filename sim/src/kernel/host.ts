@@ -44,8 +44,8 @@ export class Host {
   }
 
   /** Adds a file to the system disk, as an installation would. It survives a power cut. */
-  installFile(path: string, text: string, mode = 0o644): Inode {
-    const data = Buffer.from(text);
+  installFile(path: string, content: string | Buffer, mode = 0o644): Inode {
+    const data = typeof content === 'string' ? Buffer.from(content) : content;
     return this.#addEntry(
       path,
       Object.assign(new Inode(this.disk, 'file', mode), { content: { data, size: data.length } }),

@@ -21,6 +21,8 @@ import { installTls } from './tls';
 const realWrite = writeSync;
 const { cpuUsage } = process;
 
+export const realClock = { now: Date.now, setTimeout };
+
 /** Returns the CPU time that the simulator has really used. */
 export const readCpuSeconds = (): number => {
   const { user, system } = cpuUsage();

@@ -1,0 +1,1 @@
+export function buildServedSimulator(): Promise<string>;
