@@ -18,6 +18,8 @@ export const scenario = (title: string, run: () => Promise<unknown>): void => {
 /**
  * Declares a scenario that shows a known fault of the product. It passes while one of its assertions fails, and fails
  * once the fault is fixed. sim/README.md lists these faults.
+ *
+ * @public
  */
 export const expectedFailure = (title: string, run: () => Promise<unknown>): void =>
   scenario(`expected failure: ${title}`, () => assert.rejects(run, assert.AssertionError));

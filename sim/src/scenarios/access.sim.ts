@@ -1,17 +1,38 @@
 import assert from 'node:assert/strict';
 import { startCluster } from '../cluster/cluster';
-import { freezeProcess } from '../faults';
+import { freezeProcess, isolate } from '../faults';
 import { sleep } from '../kernel/world';
-import { expectedFailure, SECOND, until } from '../scenario';
+import { SECOND, scenario, until } from '../scenario';
+import { approveRejoins, recover } from '../workloads/recovery';
 
-expectedFailure('a replica that returns accepts no write with a token that was revoked in its absence', async () => {
+scenario('a replica that returns accepts no write with a token that was revoked in its absence', async () => {
   const cluster = await startCluster();
   const { token, plaintext } = await cluster.api.access.tokens.create.mutate({ name: 'stolen', role: 'operator' });
   const follower = await until('there is a follower', () => cluster.hosts.find((host) => host !== cluster.leader));
   await sleep(SECOND);
   const repair = freezeProcess(await until('etcd runs', () => follower.etcdProcess));
   await cluster.leader?.admin.access.tokens.revoke.mutate({ id: token.id });
-  const write = cluster.connect([follower], plaintext).kv.put.mutate({ key: 'stolen', value: '' });
-  await sleep(SECOND).then(repair);
-  await assert.rejects(write);
+  const { kv, jobs } = cluster.connect([follower], plaintext);
+  const writes = [kv.put.mutate({ key: 'stolen', value: '' }), jobs.enqueue.mutate({ kind: 'http.request' })];
+  const rejections = writes.map((write) => assert.rejects(write, /the API token has expired or was revoked/));
+  await Promise.all([...rejections, sleep(SECOND).then(repair)]);
+});
+
+scenario('old replicas that have formed a quorum accept no revoked token once they know of the recovery', async () => {
+  const cluster = await startCluster();
+  const { token, plaintext } = await cluster.api.access.tokens.create.mutate({ name: 'stolen', role: 'operator' });
+  const survivor = await until('there is a leader', () => cluster.leader);
+  const lost = cluster.hosts.filter((host) => host !== survivor);
+  const read = () => cluster.connect(lost, plaintext).kv.list.query({ consistency: 'local' });
+  await Promise.all(lost.map(({ daemon }) => daemon.stop()));
+  await until('the cluster is recovered', () => recover(survivor));
+  await survivor.admin.access.tokens.revoke.mutate({ id: token.id });
+  const repair = isolate(survivor);
+  for (const { daemon } of lost) daemon.start();
+  await until('the old replicas have a quorum', () => cluster.connect(lost).kv.list.query({})).then(repair);
+  await until('both ask to rejoin', async () => (await survivor.admin.cluster.rejoins.query()).rejoins.length === 2);
+  await assert.rejects(read);
+  await until('both have rejoined', () => approveRejoins(cluster, survivor));
+  await cluster.untilHealthy();
+  await assert.rejects(read);
 });

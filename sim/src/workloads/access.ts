@@ -1,5 +1,4 @@
 /** Creates and revokes API tokens. A revoked token must never work again, not even after a restore or a recovery. */
-import { toClientError } from '@quorate/client/client-error';
 import { SECOND, until } from '../scenario';
 import { violate } from '../timeline';
 import { attempt, type Workload } from './workload';
@@ -16,18 +15,9 @@ export const access: Workload = {
     const valid: Awaited<ReturnType<typeof create>>[] = [];
     while (valid.length < INITIAL_TOKENS) valid.push(await create());
     const revoked: typeof valid = [];
-    // A replica accepts a revoked token until its watch has delivered the revocation (see `access.sim.ts`).
-    const rejections = new Set<string>();
-    let isHealed = false;
     const tryWrite = async ({ plaintext, token }: (typeof valid)[number], replica = random.pick(cluster.replicas)) => {
-      const pair = `${replica.name} ${token.name}`;
-      const mustReject = isHealed || rejections.has(pair);
-      try {
-        await cluster.connect([replica], plaintext).kv.put.mutate({ key: 'stolen', value: token.name });
-        if (mustReject) violate(`${replica.name} accepts the revoked ${token.name} again`);
-      } catch (error) {
-        if (toClientError(error).code === 'UNAUTHENTICATED') rejections.add(pair);
-      }
+      const write = () => cluster.connect([replica], plaintext).kv.put.mutate({ key: 'stolen', value: token.name });
+      if (await attempt(null, write)) violate(`${replica.name} accepts the revoked ${token.name}`);
     };
     const revoke = async (entry: (typeof valid)[number]): Promise<void> => {
       const { id, name } = entry.token;
@@ -44,7 +34,6 @@ export const access: Workload = {
       verify: async () => {
         const { plaintext } = await until('a token can be created', create);
         await until('a new token works', () => cluster.connect(undefined, plaintext).kv.list.query({ limit: 1 }));
-        isHealed = true;
         for (const entry of revoked) await tryWrite(entry);
       },
     };

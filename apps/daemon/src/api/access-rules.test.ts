@@ -66,6 +66,11 @@ describe('procedure declarations', () => {
     ]);
   });
 
+  it('let a mutation trust the cached access records only if it must work while etcd is unavailable', () => {
+    const trusting = procedures.filter(({ meta }) => meta.trustsCachedAccess).map(({ procedure }) => procedure);
+    expect(trusting.sort()).toEqual(['database.defragment', 'recovery.start', 'restore.abort', 'session.refresh']);
+  });
+
   it('expose every procedure over REST except those that are limited to the admin socket', () => {
     expect(
       procedures

@@ -163,6 +163,7 @@ export const fakeAccess = (record: <T>(name: string, args: unknown[], result: T)
         return issued === undefined ? null : () => (isEnded && issued.caller.kind === 'session' ? null : issued.caller);
       },
       markTicketUsed: async (text) => !usedTickets.has(text) && usedTickets.add(text).has(text),
+      confirm: async (caller) => caller,
       isKnown: () => true,
       getBlockReason: () => null,
       changes: (signal) => version.watch(signal),

@@ -168,6 +168,11 @@ export type ProcedureMeta = {
    */
   readonly acceptsCookie?: boolean;
   /**
+   * Set if the mutation must work while etcd serves no requests. Like a query, it is then authorized with this replica's
+   * copy of the access records, which can contain revoked credentials.
+   */
+  readonly trustsCachedAccess?: true;
+  /**
    * How a mutation is recorded:
    * - `idempotent` (default): it is audited, and a retry with the same idempotency key gets the stored response.
    * - `audit-only`: it is audited, but its response is never stored.

@@ -64,7 +64,7 @@ const MAX_NO_SPACE_ATTEMPTS = 3;
  * database rejects every change, including changes that delete or cancel something. New jobs are rejected before they
  * reach etcd, so they do not trigger this retry.
  */
-const retryWhenFull = async <T>({ ctx, signal }: MiddlewareOptions, run: () => Promise<T>): Promise<T> => {
+export const retryWhenFull = async <T>({ ctx, signal }: MiddlewareOptions, run: () => Promise<T>): Promise<T> => {
   for (let attempt = 1; ; attempt += 1) {
     try {
       return await run();

@@ -16,7 +16,13 @@ import type { Actor } from './actor';
 import { findChargedProject, isBulkCall, leaveAfterStream, measureEvents } from './call-budgets';
 import { createStreamGuard } from './guard-stream';
 import { type ApiContext, type ProcedureMeta, t } from './init';
-import { auditAccessDenied, type MiddlewareOptions, mutationMiddleware, requireServices } from './mutation-middleware';
+import {
+  auditAccessDenied,
+  type MiddlewareOptions,
+  mutationMiddleware,
+  requireServices,
+  retryWhenFull,
+} from './mutation-middleware';
 import { getRequiredProjectRole, listProjectsWithRole, type ProjectRequest, resolveProjects } from './project-access';
 import { getRequiredScope } from './route-scopes';
 import type { ApiServices } from './services';
@@ -98,6 +104,15 @@ const authorize = async (options: MiddlewareOptions, actor: Actor) => {
   return resolveProjects(request, meta, await options.getRawInput());
 };
 
+/**
+ * Returns the caller with the access that etcd grants now, so that no change starts after the revocation of its access
+ * was acknowledged. etcd 3.5 can reject even this read while its database is full.
+ */
+const confirmCaller = async (options: MiddlewareOptions, caller: Actor): Promise<Actor> => {
+  if (options.meta?.trustsCachedAccess) return caller;
+  return retryWhenFull(options, () => requireServices(options.ctx).authenticate.confirm(caller));
+};
+
 /** Counts a call for its user. This precedes the access checks, because those can read from etcd. */
 const admit = ({ ctx }: MiddlewareOptions, actor: Actor, slot: Slot): Admission | null => {
   if (actor.budgetOwner === undefined) return null;
@@ -116,13 +131,14 @@ const authenticatedProcedure = t.procedure
   .use(async (options) => {
     const { ctx, meta, path, type, getRawInput } = options;
     const services = requireAvailable(options);
-    const actor = ctx.actor ?? (meta?.acceptsCookie === true ? ctx.cookie.actor() : null);
-    if (actor === null) throw toTrpcError(unauthenticatedError(ctx, services));
-    const admission = admit(options, actor, type === 'subscription' ? 'watches' : 'calls');
+    const caller = ctx.actor ?? (meta?.acceptsCookie === true ? ctx.cookie.actor() : null);
+    if (caller === null) throw toTrpcError(unauthenticatedError(ctx, services));
+    const admission = admit(options, caller, type === 'subscription' ? 'watches' : 'calls');
     // An inner call is measured as a part of the call that makes it.
-    const cpu = ctx.isInnerCall === true ? null : services.cpu.find(actor);
+    const cpu = ctx.isInnerCall === true ? null : services.cpu.find(caller);
     let isStreaming = false;
     const run = async () => {
+      const actor = type === 'mutation' ? await confirmCaller(options, caller) : caller;
       const { input, projects } = await authorize(options, actor).catch(async (error: unknown) => {
         if (type === 'mutation' && error instanceof AppError && DENIAL_CODES.includes(error.code))
           await auditAccessDenied(ctx, { path, rawInput: getRawInput, error });
@@ -154,7 +170,7 @@ const authenticatedProcedure = t.procedure
     };
     try {
       const signal = options.signal ?? ctx.closing;
-      return await (cpu?.call({ isConcurrent: isBulkCall(actor, path, meta), signal }, run) ?? run());
+      return await (cpu?.call({ isConcurrent: isBulkCall(caller, path, meta), signal }, run) ?? run());
     } catch (error) {
       throw withStatus(error);
     } finally {

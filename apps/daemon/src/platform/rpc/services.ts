@@ -11,6 +11,7 @@ import type { BudgetsService } from '../budgets/service';
 import type { KeyBudget } from '../idempotency/budget';
 import type { IdempotencyService } from '../idempotency/service';
 import type { Fence } from '../store/lock';
+import type { Actor } from './actor';
 
 /**
  * Each feature adds its own entry in its router file:
@@ -38,6 +39,7 @@ interface MiddlewareHooks {
   readonly active: { readonly fence: () => Fence; readonly requireActive: () => Promise<void> };
   readonly authenticate: {
     readonly accessTokenMs: number;
+    readonly confirm: (actor: Actor) => Promise<Actor>;
     readonly changes: (signal: AbortSignal) => AsyncIterable<unknown>;
   };
   readonly cluster: { readonly status: () => ClusterStatus };

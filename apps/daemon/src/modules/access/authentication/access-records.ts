@@ -1,8 +1,11 @@
 // Reads, watches and decodes the etcd records from which the in-memory access view is built.
 
-import type { EtcdClient, KeyValue } from '@quorate/etcd/api';
+import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import type { EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
+import { MAX_TXN_OPS } from '@quorate/etcd/arguments';
 import { keys } from '../../../platform/store/keys';
 import type { Stored } from '../../../platform/store/records';
+import { commitUnwitnessed } from '../../../platform/store/txn';
 import { type ApiTokenRecord, apiTokenCodec } from '../definitions/api-token';
 import { type GroupRecord, groupCodec } from '../definitions/group';
 import { type SessionRecord, sessionCodec } from '../definitions/session';
@@ -43,7 +46,20 @@ export type AccessChanges = {
 const PAGE_SIZE = 4_000;
 
 /** Creates the reader for all records under the access key prefix. */
-export const createAccessRecords = (etcd: Pick<EtcdClient, 'range' | 'watch'>) => ({
+export const createAccessRecords = (etcd: Pick<EtcdClient, 'range' | 'watch' | 'txn' | 'status' | 'get'>) => ({
+  /**
+   * Reads the records that exist under the given keys, with a linearizable read. The read precedes a write, so it waits
+   * for a leader as long as `commit` does, and throws the same errors with the outcome `not-applied`.
+   */
+  read: async (recordKeys: readonly string[]): Promise<readonly AccessRecord[]> => {
+    const found: Change[] = [];
+    for (let start = 0; start < recordKeys.length; start += MAX_TXN_OPS) {
+      const then = recordKeys.slice(start, start + MAX_TXN_OPS).map((key): Op => ({ kind: 'get', key }));
+      const result = await commitUnwitnessed({ etcd }, { compares: [], then, reads: [] }).catch(rethrowAsNotApplied);
+      for (const kv of (result.ok && result.gets) || []) if (kv !== null) found.push({ kind: 'put', kv });
+    }
+    return decodeAll(found).records;
+  },
   /** Reads all records at one revision. The read is serializable, so it needs no quorum and works on a learner. */
   readAll: async (signal: AbortSignal): Promise<AccessChanges> => {
     const kvs: KeyValue[] = [];
@@ -74,6 +90,14 @@ export const createAccessRecords = (etcd: Pick<EtcdClient, 'range' | 'watch'>) =
 export type AccessRecords = ReturnType<typeof createAccessRecords>;
 
 type Change = { readonly kind: 'put' | 'delete'; readonly kv: KeyValue };
+
+/** The messages of an unconfirmed transaction would claim that a change may have been applied. */
+const rethrowAsNotApplied = (thrown: unknown): never => {
+  const cause = toAppError(thrown);
+  const reason = cause.code === 'TIMEOUT' ? 'etcd did not respond in time' : cause.message;
+  const data = { ...cause.data, outcome: 'not-applied' };
+  throw new AppError(cause.code, { message: `the change was not started: ${reason}`, cause, data });
+};
 
 const decodeAll = (changes: readonly Change[]): Pick<AccessChanges, 'records' | 'unreadable'> => {
   const records: AccessRecord[] = [];

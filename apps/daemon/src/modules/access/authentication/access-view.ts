@@ -114,7 +114,13 @@ export const createAccessView = (deps: ViewDeps) => {
     isKnown: (): boolean => isKnown,
     revision: (): bigint => revision.get(),
     version,
-    users: (): ReadonlyMap<string, Stored<UserRecord>> => tables.users.byId,
+    ...createLookups(() => tables),
+    /** Returns a separate view with only the given keys, as etcd has them now. Throws like `AccessRecords.read`. */
+    readCurrent: async (recordKeys: readonly string[]): Promise<AccessLookups> => {
+      const current = emptyTables();
+      for (const record of await deps.records.read(recordKeys)) apply(current, record);
+      return createLookups(() => current);
+    },
     userByName: (name: string): Stored<UserRecord> | null => {
       const found = tables.users.from(byUserName.getKey({ userName: name }));
       return found?.value.userName === name ? found : null;
@@ -125,10 +131,6 @@ export const createAccessView = (deps: ViewDeps) => {
       sessions: tables.sessions.inOrder,
       apiTokens: tables.apiTokens.inOrder,
     }),
-    credentialSummary: (userId: string): CredentialSummary | null => tables.marks.get(userId) ?? null,
-    sessions: (): ReadonlyMap<string, Stored<SessionRecord>> => tables.sessions.byId,
-    apiTokens: (): ReadonlyMap<string, Stored<ApiTokenRecord>> => tables.apiTokens.byId,
-    groups: (): ReadonlyMap<string, GroupRecord> => tables.groups,
     lockouts: (): ReadonlyMap<string, Stored<AccountLockoutRecord>> => tables.lockouts,
     /** Returns true once the first administrator exists. */
     hasAdmin: (): boolean => tables.hasAdmin,
@@ -172,6 +174,16 @@ export const createAccessView = (deps: ViewDeps) => {
   };
 };
 export type AccessView = ReturnType<typeof createAccessView>;
+
+const createLookups = (getTables: () => Tables) => ({
+  users: (): ReadonlyMap<string, Stored<UserRecord>> => getTables().users.byId,
+  credentialSummary: (userId: string): CredentialSummary | null => getTables().marks.get(userId) ?? null,
+  sessions: (): ReadonlyMap<string, Stored<SessionRecord>> => getTables().sessions.byId,
+  apiTokens: (): ReadonlyMap<string, Stored<ApiTokenRecord>> => getTables().apiTokens.byId,
+  groups: (): ReadonlyMap<string, GroupRecord> => getTables().groups,
+});
+/** The records that determine who a caller is, and which roles the caller has. */
+export type AccessLookups = ReturnType<typeof createLookups>;
 
 /** Builds a snapshot of the records with the given IDs, or of all records if `ids` is null. */
 const toSnapshot = (

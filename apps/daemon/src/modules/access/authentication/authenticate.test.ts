@@ -36,6 +36,7 @@ const prepareRequest = (
     view: {
       groups: () => new Map(),
       isKnown: () => true,
+      readCurrent: () => Promise.reject(new Error('etcd must not be read')),
       revision: () => revision,
       version: { get: () => 0, set: () => undefined, watch: () => (async function* () {})() },
       users: () => new Map([['uabc', user]]),

@@ -1,17 +1,21 @@
 /**
  * Identifies the caller of a request from an access token, an API token, a session cookie or a WebSocket ticket.
- * Lookups use only the in-memory view (see `access-view.ts`), and secrets are compared in constant time.
+ * Lookups use only the in-memory view (see `access-view.ts`), and secrets are compared in constant time. Only `confirm`,
+ * which precedes a mutation, reads from etcd.
  */
 
 import { hash, timingSafeEqual } from 'node:crypto';
+import { setImmediate } from 'node:timers/promises';
 import { parseStoredSecret } from '@quorate/core/access/secret';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
 import { type Actor, LOCAL_ADMINISTRATOR, type Origin } from '../../../platform/rpc/actor';
+import { keys } from '../../../platform/store/keys';
 import type { ApiTokenRecord } from '../definitions/api-token';
+import { getGroupId } from '../definitions/group';
 import type { SessionRecord, SessionsStore } from '../definitions/session';
-import type { AccessView } from './access-view';
+import type { AccessLookups, AccessView } from './access-view';
 import { findBudgetOwner, findCpuOwner, getTokenRoles, getUserRoles, isProjectMember } from './effective-roles';
 import type { LastUsedTracker } from './last-used';
 import { type AccessKeyGetter, verifySecret } from './signed-secrets';
@@ -26,10 +30,7 @@ export const ACCESS_TOKEN_MS = 10 * 60_000;
 const USED_TICKET_SECONDS = 10 * 60;
 
 export type AuthenticatorDeps = {
-  readonly view: Pick<
-    AccessView,
-    'isKnown' | 'revision' | 'version' | 'users' | 'credentialSummary' | 'sessions' | 'apiTokens' | 'groups'
-  >;
+  readonly view: AccessLookups & Pick<AccessView, 'isKnown' | 'revision' | 'version' | 'readCurrent'>;
   readonly key: AccessKeyGetter;
   readonly clock: Pick<Clock, 'now'>;
   readonly sessions: Pick<SessionsStore, 'markUsed'>;
@@ -73,38 +74,20 @@ export const createAuthenticator = (deps: AuthenticatorDeps) => {
     if (!session && view.revision() === 0n)
       throw new AppError('STARTING', { message: 'this replica is still starting' });
     const actor = session ? bySession(session, origin) : null;
-    if (actor === null) throw sessionExpiredError('the session has expired or was signed out', 'session-ended');
+    if (actor === null) throw sessionEndedError();
     return actor;
   };
 
   const byApiToken = (secret: string, origin: Origin): Actor | null => {
     const parsed = parseStoredSecret('api', secret);
     const record = parsed && view.apiTokens().get(parsed.id)?.value;
-    return parsed && record && isDigestOf(record.sha256, parsed.plaintext) ? toTokenActor(record, origin) : null;
-  };
-
-  const toTokenActor = (record: ApiTokenRecord, origin: Origin): Actor | null => {
-    if (getApiTokenState(view, record, clock.now()) !== 'active') return null;
-    lastUsed.touchToken(record.id, origin.from);
-    const ancestors = getAncestorTokens(view, record) ?? [];
-    return {
-      kind: 'api-token',
-      name: record.name,
-      from: origin.from,
-      ...getTokenRoles(view, record, ancestors),
-      budgetOwner: findBudgetOwner(view, record, ancestors),
-      cpuOwner: findCpuOwner(view, record, ancestors),
-      scopes: record.scopes,
-      id: record.id,
-      sessionId: null,
-      mustChangePassword: false,
-    };
+    return parsed && record && isDigestOf(record.sha256, parsed.plaintext) ? toTokenActor(deps, record, origin) : null;
   };
 
   const findTicketHolder = ({ kind, id, sessionId, expiresAtMs, revision }: Ticket, origin: Origin): Actor | null => {
     if (kind === 'admin-socket') return LOCAL_ADMINISTRATOR;
     const token = kind === 'api-token' ? view.apiTokens().get(id ?? '')?.value : undefined;
-    if (token) return toTokenActor(token, origin);
+    if (token) return toTokenActor(deps, token, origin);
     const session = view.sessions().get(sessionId ?? '')?.value;
     if (session) return isSessionActive(deps, session) ? toSessionActor(deps, session, origin) : null;
     // As with access tokens, the session may not have reached this replica's view yet.
@@ -144,6 +127,7 @@ export const createAuthenticator = (deps: AuthenticatorDeps) => {
      */
     markTicketUsed: (text: string, signal: AbortSignal): Promise<boolean> =>
       deps.sessions.markUsed({ id: ticketId(text), by: randomHex(16), ttlSeconds: USED_TICKET_SECONDS }, { signal }),
+    confirm: createConfirm(deps),
     isKnown: view.isKnown,
     getBlockReason: (): AppError | null => deps.getBlockReason?.() ?? null,
     accessTokenMs,
@@ -156,6 +140,49 @@ export const createAuthenticator = (deps: AuthenticatorDeps) => {
       return parsed && session && isDigestOf(session.sha256, parsed.plaintext) ? bySession(session, origin) : null;
     },
   };
+};
+
+/**
+ * Returns a function that authenticates a caller again with the records that etcd has now, because the view can lag by
+ * any amount. The function resolves to the caller with the current roles. It throws `UNAUTHENTICATED` or
+ * `SESSION_EXPIRED` if the credentials are no longer valid, and the errors of `AccessRecords.read`.
+ */
+const createConfirm = (deps: AuthenticatorDeps) => {
+  /** The reads that have not been sent yet, by session or token ID. A read that was sent may miss a revocation. */
+  const unsentReads = new Map<string, Promise<AccessLookups>>();
+  const readInNextTurn = async (id: string, actor: Actor): Promise<AccessLookups> => {
+    await setImmediate();
+    unsentReads.delete(id);
+    return deps.view.readCurrent(listAccessKeys(deps.view, actor));
+  };
+  return async (actor: Actor): Promise<Actor> => {
+    if (actor.kind === 'admin-socket') return actor;
+    const id = actor.sessionId ?? actor.id ?? '';
+    const read = unsentReads.get(id) ?? readInNextTurn(id, actor);
+    unsentReads.set(id, read);
+    const current = { view: await read, clock: deps.clock, lastUsed: deps.lastUsed };
+    const token = current.view.apiTokens().get(id)?.value;
+    const session = current.view.sessions().get(id)?.value;
+    const confirmed =
+      (token && toTokenActor(current, token, actor)) ??
+      (session && isSessionActive(current, session) ? toSessionActor(current, session, actor) : null);
+    if (confirmed !== null) return { ...actor, ...confirmed };
+    if (actor.kind === 'session') throw sessionEndedError();
+    throw new AppError('UNAUTHENTICATED', { message: 'the API token has expired or was revoked' });
+  };
+};
+
+/** Lists the keys of all records from which a caller's access is derived. */
+const listAccessKeys = (view: AccessLookups, { id, sessionId }: Actor): string[] => {
+  const listUserKeys = (userId: string | null): string[] => {
+    if (userId === null) return [];
+    const groups = view.users().get(userId)?.value.groups ?? [];
+    return [keys.user(userId), ...groups.map((name) => keys.group(getGroupId(name)))];
+  };
+  if (sessionId !== null) return [keys.session(sessionId), keys.credentials(id ?? ''), ...listUserKeys(id)];
+  const token = view.apiTokens().get(id ?? '')?.value;
+  const chain = token === undefined ? [] : [token, ...(getAncestorTokens(view, token) ?? [])];
+  return [...new Set(chain.flatMap((record) => [keys.apiToken(record.id), ...listUserKeys(record.ownerId)]))];
 };
 
 /** Returns true if the session has not expired, is not idle, and has the current epoch of its user's credentials. */
@@ -175,10 +202,34 @@ type SessionActivityDeps = {
   readonly lastUsed: Pick<LastUsedTracker, 'getSessionLastUse'>;
 };
 
+type ActorDeps = Pick<AuthenticatorDeps, 'clock' | 'lastUsed'> & { readonly view: AccessLookups };
+
+const toTokenActor = (
+  { view, clock, lastUsed }: ActorDeps,
+  record: ApiTokenRecord,
+  origin: Pick<Origin, 'from'>,
+): Actor | null => {
+  if (getApiTokenState(view, record, clock.now()) !== 'active') return null;
+  lastUsed.touchToken(record.id, origin.from);
+  const ancestors = getAncestorTokens(view, record) ?? [];
+  return {
+    kind: 'api-token',
+    name: record.name,
+    from: origin.from,
+    ...getTokenRoles(view, record, ancestors),
+    budgetOwner: findBudgetOwner(view, record, ancestors),
+    cpuOwner: findCpuOwner(view, record, ancestors),
+    scopes: record.scopes,
+    id: record.id,
+    sessionId: null,
+    mustChangePassword: false,
+  };
+};
+
 const toSessionActor = (
-  { view }: AuthenticatorDeps,
+  { view }: ActorDeps,
   session: { id: string; userId: string },
-  origin: Origin,
+  origin: Pick<Origin, 'from'>,
 ): Actor | null => {
   const user = view.users().get(session.userId)?.value;
   if (!user || user.isDisabled) return null;
@@ -262,3 +313,5 @@ export const isDigestOf = (hex: string, text: string): boolean => {
 
 const sessionExpiredError = (message: string, reason: string): AppError =>
   new AppError('SESSION_EXPIRED', { message, data: { reason } });
+const sessionEndedError = (): AppError =>
+  sessionExpiredError('the session has expired or was signed out', 'session-ended');

@@ -96,6 +96,7 @@ const refresh = selfProcedure
     },
     acceptsCookie: true,
     record: 'never',
+    trustsCachedAccess: true,
   })
   .output(SessionResponseSchema)
   .mutation(async ({ ctx, signal }) =>

@@ -135,6 +135,7 @@ const createTable = (): Table => {
       return { ok: true, revision };
     },
     records: {
+      read: async () => changesSince(0n),
       readAll: async () => ({ revision: latest.get(), records: changesSince(0n), unreadable: [] }),
       watch: async function* (fromRevision, signal) {
         let from = fromRevision;

@@ -69,6 +69,7 @@ const start = adminProcedure
       tag: 'cluster',
     },
     record: 'never',
+    trustsCachedAccess: true,
     writes: () => 0,
   })
   .input(ApplyRecoveryInputSchema.strict())

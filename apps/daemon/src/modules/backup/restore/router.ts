@@ -172,6 +172,7 @@ const abort = adminProcedure
       tag: 'backups',
     },
     record: 'never',
+    trustsCachedAccess: true,
     writes: () => 0,
   })
   .input(AbortRestoreInputSchema.strict())

@@ -41,6 +41,7 @@ const defragment = operatorProcedure
       tag: 'cluster',
     },
     record: 'never',
+    trustsCachedAccess: true,
     writes: () => 0,
   })
   .output(DefragmentStatusSchema)
