@@ -24,6 +24,18 @@ export const approveRejoins = async (cluster: Cluster, { admin }: Server): Promi
   return members.filter(({ role }) => role === 'voter').length === cluster.replicas.length;
 };
 
+/**
+ * Starts each old replica when the previous one has rejoined, and returns true once all have. Old replicas that run
+ * together and cannot reach the recovered host form a second cluster, which docs/troubleshooting/lost-quorum.md forbids.
+ */
+const rejoinInTurn = async (cluster: Cluster, survivor: Server): Promise<boolean> => {
+  const { members } = await survivor.admin.cluster.status.query();
+  const isVoter = ({ name }: Server) => members.some((member) => member.name === name && member.role === 'voter');
+  const next = cluster.replicas.find((replica) => !isVoter(replica));
+  if (next?.daemon.isEnabled === false) next.daemon.start();
+  return approveRejoins(cluster, survivor);
+};
+
 export const recovery: Workload = {
   name: 'quorum recovery',
   everyMs: 5 * SECOND,
@@ -32,11 +44,8 @@ export const recovery: Workload = {
     const lost = cluster.replicas.filter((replica) => replica !== survivor);
     let phase: 'healthy' | 'lost' | 'recovered' = 'healthy';
     const advance = async (): Promise<boolean> => {
-      if (phase === 'recovered') return approveRejoins(cluster, survivor);
-      if (phase === 'lost' && (await recover(survivor))) {
-        phase = 'recovered';
-        for (const { daemon } of lost) daemon.start();
-      }
+      if (phase === 'recovered') return rejoinInTurn(cluster, survivor);
+      if (phase === 'lost' && (await recover(survivor))) phase = 'recovered';
       // The leader has every acknowledged write, so this recovery must lose none.
       if (phase === 'healthy' && cluster.leader === survivor) {
         phase = 'lost';
