@@ -131,6 +131,30 @@ export const mutations = {
   },
   'ignores-local-only': { ...procedures, original: 'meta?.localOnly === true && !ctx.isLocal', replacement: 'false' },
   'ignores-token-scope': { ...procedures, original: 'scopeAllows(actor.scopes, scope)', replacement: 'true' },
+
+  // The following mutations revert past fixes. Each one names the scenario of the simulator that must catch it.
+
+  // Reverts 935264dbc, "vms: store a receipt with each request, so that a late retry repeats nothing".
+  'no-receipts': {
+    file: 'apps/daemon/src/platform/idempotency/service.ts',
+    original: '{ seed, isRetry, receipts }',
+    replacement: '{ seed, isRetry }',
+    scenario: 'a late retry of a deletion does not delete a new VM of the same name',
+  },
+  // Reverts 7ef8ba5f1, "jobs: return the first job to a retried mutation".
+  'retry-ignores-first-job': {
+    file: 'apps/daemon/src/modules/jobs/queue/job-factory.ts',
+    original: 'jobs.findEnqueued(toEnqueueOptions(label, mutation))',
+    replacement: 'null',
+    scenario: 'a retry of a cluster backup returns the first job, although the replica of that job has failed',
+  },
+  // Reverts d91ee67af, "vms: count only a VM's own crashes toward the HA restart limit".
+  'host-failures-count-as-crashes': {
+    file: `${VMS}/ha/failover.ts`,
+    original: 'await view.hasCrashed(record)',
+    replacement: 'true',
+    scenario: 'HA never gives up on a healthy guest after more than five host failures',
+  },
 };
 
 export function applyMutation(name, absolutePath, source) {
