@@ -30,6 +30,7 @@ const runtimeDependencies = [
   // The simulator bundles its scenarios, and service tests get the model of etcd through an alias.
   { users: /^sim\/simulation\.test/, inputs: /^sim\/src\/(main|.*\.sim)\.ts$/ },
   { users: /^packages\/etcd\/.*\/start-service-etcd\.ts$/, inputs: /^sim\/.*\/start-service-etcd\.ts$/ },
+  { users: /^sim\/src\/served\/start-simulator\.ts$/, inputs: /^sim\/src\/served\/main\.ts$/ },
   { users: /opentofu\.e2e/, inputs: /^integrations\// },
   { users: /drills\/release\.e2e/, inputs: /^(deploy\/|integrations\/|scripts\/(package|release)\.mjs)/ },
   { users: /workflows\.e2e/, inputs: /^\.github\/workflows\// },

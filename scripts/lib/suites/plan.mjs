@@ -62,7 +62,6 @@ const aloneDrill = { ...drill, workers: 1 };
 const variant = { suite: 'release', isVariant: true, needs: cluster };
 const qemu10 = { ...variant, needs: [...cluster, 'qemu10'], env: { PATH: `${qemu10BinDir}:${process.env.PATH}` } };
 const hasExtendedTests = /'extended'|@module-tag extended/;
-const servicePattern = { pattern: /\.int\.test\.ts$/, contains: /\bstartServiceEtcd\(/ };
 
 const int = { name: 'int', pattern: /\.int\.test\.ts$/, project: 'int', needs: cluster };
 const pages = {
@@ -80,7 +79,7 @@ export const testClasses = [
   // Real clusters mostly wait for elections and leases, so other classes use the CPUs meanwhile.
   { name: 'smoke', suite: 'test', pattern: /^e2e\/src\/story\//, project: 'story', needs: cluster, runsWith: 'unit' },
   { ...int, suite: 'all', omitsExtended: true },
-  { ...int, ...servicePattern, name: 'services', suite: 'test', mayRetry: true },
+  { ...int, name: 'services', suite: 'test', contains: /\b(startServiceEtcd|useSimulatedReplica)\(/, mayRetry: true },
   { name: 'sim', suite: 'test', pattern: /^sim\/simulation\.test\.mjs$/, project: 'sim', needs: [] },
   { ...int, name: 'contracts', suite: 'all', pattern: /^sim\/src\/contracts\/.*\.int\.test\.ts$/ },
   { ...pages, suite: 'all', omitsExtended: true },
@@ -145,7 +144,7 @@ export const testClasses = [
   { ...int, ...variant, name: 'int-extended', repeats: 'int', contains: hasExtendedTests },
   { ...pages, suite: 'release', isVariant: true, name: 'pages-extended' },
   { ...story, ...variant, name: 'stories-extended', contains: hasExtendedTests },
-  { ...int, ...variant, ...servicePattern, name: 'services-on-etcd', env: { TEST_REAL_ETCD: '1' } },
+  { ...int, ...variant, name: 'services-on-etcd', contains: /\bstartServiceEtcd\(/, env: { TEST_REAL_ETCD: '1' } },
   ...['3.5', '3.7'].map((minor) => ({
     ...variant,
     name: `etcd-${minor}`,
