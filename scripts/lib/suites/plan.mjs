@@ -86,15 +86,15 @@ export const testClasses = [
   ...toParts(drill, {
     'drills-api': /^(?!e2e\/src\/story\/).*\.(e2e|drill\.test)\.ts$/,
     'drills-members': drillsNamed([
-      ...['join-.*', 'removed-member', 'leadership-.*', 'standbys', 'corrupt-data', 'rejoin', 'replica-nodes', 'nodes'],
+      ...['join-.*', 'removed-member', 'leadership-.*', 'standbys', 'corrupt-data', 'rejoin', 'nodes'],
       ...['etcd-upgrade', 'snapshot-version', 'ca-rotation'],
     ]),
     'drills-recovery': drillsNamed([
-      ...['backup-copies', 'continuous-backup', 'restore-crash', 'recovery-kit', 'site-recovery', 'object-lock'],
+      ...['backup-copies', 'continuous-backup', 'restore-.*', 'recovery-kit', 'site-recovery', 'object-lock'],
       ...['cluster-lifecycle', 'host-replacement', 'files'],
     ]),
     'drills-vms': drillsNamed([
-      ...['vms', 'vm-firmware', 'images', 'ha-suspension', 'cluster-shutdown', 'manifests', 'ignition', '.*-guest'],
+      ...['vms', 'vm-firmware', 'images', 'ha-suspension', 'blocked-api', 'manifests', 'ignition', '.*-guest'],
     ]),
     'drills-storage': drillsNamed(['storage', 'replicated-storage', 'ceph', 'rbd', 'hung-pools', 'lost-pool']),
     'drills-vm-backups': drillsNamed(['vm-backup-.*', 'file-restore']),
