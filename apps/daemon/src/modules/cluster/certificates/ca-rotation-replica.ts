@@ -120,10 +120,9 @@ const prepareTrust = async ({ files, ca }: ReplicaCaRotationDeps, rotation: CaRo
   const pems = [rotation.from, rotation.to]
     .filter(({ fingerprint }) => trusts.includes(fingerprint))
     .map(({ certPem }) => certPem);
-  // Without a trust file, the replica trusts only its own CA. The file must therefore stay until its own CA is the one
-  // to trust.
-  if (pems.length > 1) return writeTrust(files.certFile, pems);
-  if (trusts.includes(ca().fingerprint)) await writeTrust(files.certFile, null);
+  // The file must include the replica's own CA. It stays until the rotation has ended, even if it lists no other CA,
+  // because an etcd that crashes restarts with the same command line.
+  if (trusts.includes(ca().fingerprint)) await writeTrust(files.certFile, pems);
 };
 
 /**
