@@ -1,7 +1,7 @@
 /**
  * Runs replicated storage on three Debian 13 hosts with systemd, while a guest on each host writes numbered blocks.
  * Quorate installs Ceph, and the test never changes Ceph itself. Every test needs the first one and no other, so
- * `-t "enables|freeze"` runs a part.
+ * `-t "enables|freeze"` runs a part. `npm run test:release` runs the faults and the changes as two parts.
  */
 import { execFileSync } from 'node:child_process';
 import { HostOperationOutputSchema } from '@quorate/core/api/host-operations';
@@ -305,17 +305,21 @@ describe('replicated storage', INSTALLATION, () => {
   afterAll(() => cluster?.close(), WAIT.timeoutMs);
 
   itRecovers('enables the storage, which new VMs use with HA', enableStorage);
-  itRecovers('runs Ceph while Quorate and etcd are stopped', stopQuorate);
-  itRecovers("closes Ceph's ports to a host outside the cluster", checkPortsAfterFlush);
-  itRecovers('survives the partition of each host', partitionEachHost);
-  itRecovers('survives the freeze and thaw of a host', () =>
-    failOver(cluster, cluster.members[1], cluster.members[1].host.setFrozen),
-  );
-  itRecovers('replaces a failed disk', replaceFailedDisk);
+  const part = process.env['TEST_STORAGE_PART'];
+  if (part !== 'changes') {
+    itRecovers('runs Ceph while Quorate and etcd are stopped', stopQuorate);
+    itRecovers("closes Ceph's ports to a host outside the cluster", checkPortsAfterFlush);
+    itRecovers('survives the partition of each host', partitionEachHost);
+    itRecovers('survives the freeze and thaw of a host', () =>
+      failOver(cluster, cluster.members[1], cluster.members[1].host.setFrozen),
+    );
+    itRecovers('replaces a failed disk', replaceFailedDisk);
+    itRecovers('recovers from a full pool', fillPool);
+  }
+  if (part === 'faults') return;
   itRecovers('updates and reboots all hosts', updateAllHosts);
   itRecovers('starts after a cluster shutdown', powerOffAndOn);
   itRecovers('survives a cluster restore', restoreEtcd);
-  itRecovers('recovers from a full pool', fillPool);
   itRecovers('replaces a dead host', replaceDeadHost);
   itRecovers('follows the new address of a host', changeAddress);
   itRecovers('starts in another subnet', changeSubnet);

@@ -71,6 +71,8 @@ const pages = {
   isBrowser: true,
   needs: ['build', 'chromium'],
 };
+const installation = { ...aloneDrill, needs: [...cluster, 'podman'] };
+const installedStorage = { ...installation, pattern: named('installation', ['replicated-storage']) };
 const story = { ...drill, name: 'stories', pattern: named('drills', stories) };
 
 /** @type {TestClass[]} The classes, in the order in which they run. Those of `test:release` are its parts. */
@@ -131,16 +133,14 @@ export const testClasses = [
       installer: named('release', ['installer']),
     },
   ),
-  ...toParts(
-    { ...aloneDrill, needs: [...cluster, 'podman'] },
-    {
-      installation: named('installation', ['.*']),
-      'installation-documents': named('installation', ['documents', 'compose']),
-      'installation-hosts': named('installation', ['host-.*', 'cluster-shutdown']),
-      'installation-upgrades': named('installation', ['.*upgrade', 'replicated-storage-forky']),
-      'installation-storage': named('installation', ['replicated-storage']),
-    },
-  ),
+  ...toParts(installation, {
+    installation: named('installation', ['.*']),
+    'installation-documents': named('installation', ['documents', 'compose']),
+    'installation-hosts': named('installation', ['host-.*', 'cluster-shutdown']),
+    'installation-upgrades': named('installation', ['.*upgrade', 'replicated-storage-forky']),
+  }),
+  { ...installedStorage, name: 'installation-storage-faults', env: { TEST_STORAGE_PART: 'faults' } },
+  { ...installedStorage, name: 'installation-storage-changes', isVariant: true, env: { TEST_STORAGE_PART: 'changes' } },
   { ...int, ...variant, name: 'int-extended', repeats: 'int', contains: hasExtendedTests },
   { ...pages, suite: 'release', isVariant: true, name: 'pages-extended' },
   { ...story, ...variant, name: 'stories-extended', contains: hasExtendedTests },
