@@ -136,8 +136,8 @@ export default defineConfig({
           teardownTimeout: minuteMs,
         },
       },
-      // Each simulation is a child process that occupies one CPU.
-      { test: { ...clusterTestOptions, name: 'sim', include: [SIMULATION], maxConcurrency: 2 } },
+      // Each simulation is a child process that gets only idle CPU time, so the timeout only ends an endless loop.
+      { test: { tags, name: 'sim', include: [SIMULATION], maxConcurrency: 2, testTimeout: 45 * minuteMs } },
       { test: { ...clusterTestOptions, name: 'story', include: STORY, exclude: alwaysExcluded } },
       // The tests that a different etcd version could break.
       {

@@ -138,11 +138,13 @@ async function runStages(stages, context) {
   const results = [];
   const collect = async (step) => results.push(...(await runStep(step)));
   if (hasChecks) await collect({ name: 'checks', run: () => runChecks(context) });
-  for (const group of groupStages(stages)) {
-    if (isInterrupted || (!isStrict && results.some(hasFailed)))
-      notes.push(`Not run: ${group.map(({ name }) => name).join(', ')}`);
-    else await Promise.all(group.map(toStep).map(collect));
-  }
+  const runInTurn = async (list) => {
+    for (const stage of list) {
+      if (isInterrupted || (!isStrict && results.some(hasFailed))) notes.push(`Not run: ${stage.name}`);
+      else await collect(toStep(stage));
+    }
+  };
+  for (const [first, ...others] of groupStages(stages)) await Promise.all([runInTurn([first]), runInTurn(others)]);
   return isInterrupted ? [...results, toFailure('run', 'a signal interrupted the run')] : results;
 }
 

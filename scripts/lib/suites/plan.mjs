@@ -21,7 +21,7 @@ import { qemu10BinDir } from '../qemu-10.mjs';
  *   clusters never set this, because a retry would hide a race that breaks a guarantee only now and then.
  * @property {number} [workers] The number of files that run concurrently, instead of the project's default.
  * @property {Record<string, string>} [env]
- * @property {string} [runsWith] Another class that runs at the same time.
+ * @property {string} [runsWith] Another class that runs at the same time. The classes that name the same one run in turn.
  * @property {boolean} [needsPriority] That other class gets the lowest CPU priority.
  *
  * @typedef {TestClass & { files: string[], isExtended: boolean, isBackground?: boolean }} Stage Paths are relative to the repository.
@@ -73,6 +73,8 @@ const pages = {
 };
 const installation = { ...aloneDrill, needs: [...cluster, 'podman'] };
 const installedStorage = { ...installation, pattern: named('installation', ['replicated-storage']) };
+/** Load cannot fail a simulation, so it takes the CPU time that real clusters leave while they wait. */
+const besideSim = { runsWith: 'sim', needsPriority: true };
 const story = { ...drill, name: 'stories', pattern: named('drills', stories) };
 
 /** @type {TestClass[]} The classes, in the order in which they run. Those of `test:release` are its parts. */
@@ -83,7 +85,7 @@ export const testClasses = [
   { ...int, suite: 'all', omitsExtended: true },
   { ...int, name: 'services', suite: 'test', contains: /\b(startServiceEtcd|useSimulatedReplica)\(/, mayRetry: true },
   { name: 'sim', suite: 'test', pattern: /^sim\/simulation\.test\.mjs$/, project: 'sim', needs: [] },
-  { ...int, name: 'contracts', suite: 'all', pattern: /^sim\/src\/contracts\/.*\.int\.test\.ts$/ },
+  { ...int, ...besideSim, name: 'contracts', suite: 'all', pattern: /^sim\/src\/contracts\/.*\.int\.test\.ts$/ },
   { ...pages, suite: 'all', omitsExtended: true },
   ...toParts(drill, {
     'drills-api': /^(?!e2e\/src\/story\/).*\.(e2e|drill\.test)\.ts$/,
@@ -106,17 +108,10 @@ export const testClasses = [
     ]),
     'failure-scenarios': named('failure-scenarios', ['.*']),
   }),
-  { ...story, suite: 'all', omitsExtended: true },
+  { ...story, ...besideSim, suite: 'all', omitsExtended: true },
   { ...uiDrill, name: 'ui-drills', pattern: named('ui', ['.*']), workers: 3 },
-  {
-    ...uiDrill,
-    name: 'ui-smoke',
-    suite: 'test',
-    pattern: named('ui', ['smoke']),
-    runsWith: 'sim',
-    needsPriority: true,
-  },
-  { ...uiDrill, name: 'ui-stories', suite: 'all', pattern: named('ui', uiStories) },
+  { ...uiDrill, ...besideSim, name: 'ui-smoke', suite: 'test', pattern: named('ui', ['smoke']) },
+  { ...uiDrill, ...besideSim, name: 'ui-stories', suite: 'all', pattern: named('ui', uiStories) },
   ...toParts(aloneDrill, {
     // These drills limit the CPU time of their replicas or use all of it.
     overload: named('drills', ['slow-hosts', 'noisy-project']),
@@ -249,7 +244,7 @@ export function planStages({ suite, only, filters = [] }) {
   return stages.filter(({ files }) => files.length > 0);
 }
 
-/** Returns the stages in the order in which they run. The stages of one group run concurrently. */
+/** Returns the stages in the order in which they run. The first stage of a group runs beside the others. */
 export function groupStages(stages) {
   const isPartner = (stage) => stages.some(({ name }) => name === stage.runsWith);
   return stages
