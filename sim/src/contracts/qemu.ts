@@ -82,16 +82,22 @@ export const qemuContract: Record<string, (subject: QemuSubject) => Promise<void
   'a guest pauses, resets, boots and shuts down, and its process stays until it quits': async ({ launch }) => {
     const { dir, process, qmp, getState } = await launch();
     assert.deepEqual([await getState(), await findQemu(dir)], ['prelaunch', process]);
+    const readConsole = () => readFile(join(dir, FILES.consoleLog), 'utf8');
+    const boot = async (): Promise<void> => {
+      const { length } = await readConsole();
+      await qmp.run('cont');
+      await waitFor(async () => (await readConsole()).includes(TINY_GREETING, length));
+      assert.equal(await getState(), 'running');
+    };
+    await boot();
     for (const [command = '', state] of [
-      ['cont', 'running'],
       ['stop', 'paused'],
       ['system_reset', 'prelaunch'],
     ]) {
       await qmp.run(command);
       await waitFor(async () => (await getState()) === state);
     }
-    await qmp.run('cont');
-    await waitFor(async () => (await readFile(join(dir, FILES.consoleLog), 'utf8')).includes(TINY_GREETING));
+    await boot();
     await qmp.run('system_powerdown');
     await waitFor(async () => (await getState()) === 'shutdown');
     await assert.rejects(qmp.run('cont'), /Resetting the Virtual Machine is required/);
