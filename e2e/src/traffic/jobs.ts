@@ -4,11 +4,15 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { EnqueuedSchema, type Job, ListJobsOutputSchema } from '@quorate/core/api/jobs';
+import { ProblemSchema } from '@quorate/core/errors/problem';
 import { parseJsonBody } from '../harness/http';
 import type { Replica } from '../harness/replica';
 
 export type JobTraffic = {
-  /** Stops enqueuing and returns the outcomes. `unknown` counts requests without a response, whose jobs may exist. */
+  /**
+   * Stops enqueuing and returns the outcomes. `unknown` counts the requests whose jobs may exist: those without a
+   * response, and those whose error says that the outcome is unknown.
+   */
   readonly stop: () => Promise<{
     readonly acknowledged: readonly string[];
     readonly rejected: number;
@@ -37,6 +41,7 @@ export const startJobTraffic = (
     try {
       const response = await via.call({ method: 'POST', path: '/v1/jobs', token: token(), body, timeoutMs: 8_000 });
       if (response.status === 202) acknowledged.push(EnqueuedSchema.parse(parseJsonBody(response)).job.id);
+      else if (ProblemSchema.parse(parseJsonBody(response)).data.outcome === 'unknown') unknown += 1;
       else rejected += 1;
     } catch {
       unknown += 1;
