@@ -131,7 +131,7 @@ export const testClasses = [
   ...toParts(installation, {
     installation: named('installation', ['.*']),
     'installation-documents': named('installation', ['documents', 'compose']),
-    'installation-hosts': named('installation', ['host-.*', 'cluster-shutdown']),
+    'installation-hosts': named('installation', ['host-.*', 'cluster-shutdown', 'operating-system']),
     'installation-upgrades': named('installation', ['.*upgrade', 'replicated-storage-forky']),
   }),
   { ...installedStorage, name: 'installation-storage-faults', env: { TEST_STORAGE_PART: 'faults' } },
