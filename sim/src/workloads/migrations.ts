@@ -22,8 +22,11 @@ export const migrations: Workload = {
         return state === 'running';
       const powerCuts = countPowerCuts();
       if (powerCuts === powerCutsAtStart) violate(`VM ${name} is ${state} without a power cut: ${detail}`);
-      if (await runVmJob(cluster, `starts ${name}`, () => cluster.api.vms.start.mutate({ name })))
-        powerCutsAtStart = powerCuts;
+      const start = await attempt(`starts ${name}`, async () => {
+        const { generation } = await cluster.api.vms.start.mutate({ name });
+        return cluster.api.vms.wait.query({ name, generation });
+      });
+      if (start?.state === 'applied') powerCutsAtStart = powerCuts;
       return false;
     };
     return {
