@@ -21,8 +21,8 @@ it('every file that a workspace imports is part of the cache key of its tasks', 
       for (const [, target] of readFileSync(file, 'utf8').matchAll(IMPORT)) {
         const imported = target.startsWith('.') ? relative(root, join(dirname(file), target)) : target;
         if (declared.includes(ownerOf(imported) ?? imported) || isGlobal(imported)) continue;
-        // Only test runners load the fixtures that start the simulator, and no task caches a test.
-        if (imported.startsWith('sim/') && name.includes('testing/')) continue;
+        // Only test runners load the drills and fixtures that use the simulator's code, and no task caches a test.
+        if (imported.startsWith('sim/') && /testing\/|\.e2e\.ts$/.test(name)) continue;
         undeclared.push(`${relative(root, file)} imports ${imported}`);
       }
     }
