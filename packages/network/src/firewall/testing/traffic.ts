@@ -5,7 +5,7 @@ import type { TestNamespace } from '../../testing/namespaces';
 /** The TCP and UDP ports on which every endpoint echoes what it receives. */
 export const ECHO_PORTS = [80, 81, 8_080] as const;
 
-/** `isExpected` determines only how long to wait for the response. */
+/** `isExpected` determines only how long to keep trying. */
 export type Probe = {
   readonly protocol: 'tcp' | 'udp' | 'icmp';
   readonly address: string;
@@ -53,9 +53,18 @@ def exchange(client, size=2000):
     # The first byte makes the data an ICMP echo request. By default, a datagram is large enough to be fragmented.
     client.send(bytes([128 if client.family == AF_INET6 else 8]) + bytes(size))
     return client.recv(9000) != b""
+def retransmit(client):
+    client.settimeout(1)
+    for _ in range(TIMEOUT):
+        with contextlib.suppress(TimeoutError): return exchange(client)
+    return False
 def probe(probes):
     results = [False] * len(probes)
-    def run(index): results[index] = exchange(connect(**probes[index]))
+    def run(index):
+        # A busy host may drop a datagram, and only TCP retransmits by itself.
+        entry = probes[index]
+        send = retransmit if entry["isExpected"] and entry["protocol"] != "tcp" else exchange
+        results[index] = send(connect(**entry))
     threads = [spawn(run, index) for index in range(len(probes))]
     for thread, entry in zip(threads, probes):
         if entry["isExpected"]: thread.join()
