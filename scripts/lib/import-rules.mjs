@@ -14,7 +14,8 @@ const MAY_START_PROCESSES = /^packages\/(?:etcd\/src\/process|kit\/src\/exec)[-.
 const HANDLES_POOL_PATHS = [
   /^apps\/agent\/src\/(?:backups|firmware|pools|repositories)\//,
   /^apps\/agent\/src\/vms\/(?:devices\/(?!tpm\.ts)|disk-|revert|saved-memory|snapshot-)/,
-  /^apps\/daemon\/src\/modules\/(?:compute|backup\/(?:browse|snapshots))\//,
+  /^apps\/daemon\/src\/modules\/cluster-backups\/(?:browse|snapshots)\//,
+  /^apps\/daemon\/src\/modules\/(?:hosts|monitoring|networks|nodes|projects|resources|site-recovery|storage|vm-backups|vms)\//,
   /^packages\/qemu\/src\/(?:backup\/|block-drivers\/file|disk|firmware\/small-volume|import\/|seed)/,
   /^packages\/restic\/src\/directory-/,
 ];

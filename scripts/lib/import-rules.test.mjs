@@ -6,7 +6,7 @@ const DAEMON = 'apps/daemon/src';
 /** The files that the test cases import. */
 const FIXTURES = {
   'packages/core/src/version.ts': 'export const version = 1;',
-  'packages/core/src/compute/pool-types.ts': 'export const POOL_TYPES = {\n  dir: {\n  },\n  lvm: {\n  },\n};',
+  'packages/core/src/storage/pool-types.ts': 'export const POOL_TYPES = {\n  dir: {\n  },\n  lvm: {\n  },\n};',
   'apps/agent/src/pools/lvm/tools.ts': 'export const tools = 1;',
   'packages/kit/src/clock.ts': 'export const clock = 1;',
   'packages/pki/src/leaf.ts': 'export const leaf = 1;',
@@ -23,7 +23,7 @@ const check = (files) => checkImports(new Map(Object.entries({ ...FIXTURES, ...f
 
 describe('the import check', () => {
   it.each([
-    [`${DAEMON}/modules/compute/vms/x.ts`, "import { saga } from '../../cluster/join/saga';"],
+    [`${DAEMON}/modules/vms/state/x.ts`, "import { saga } from '../../cluster/join/saga';"],
     [`${DAEMON}/modules/cluster/health/x.ts`, "import { saga } from '../join/saga';"],
     [`${DAEMON}/modules/cluster/health/x.ts`, "import { leaf } from '@quorate/pki/leaf';"],
     [`${DAEMON}/modules/jobs/x.test.ts`, "import { run } from '../../main/run';"],
@@ -66,7 +66,7 @@ describe('the import check', () => {
     ['compares a pool type', 'apps/web/src/lib/x.ts', "pools.filter(({ type }) => type !== 'dir');"],
     ['compares a pool type', 'apps/cli/src/x.ts', "switch (pool.type) { case 'dir': break; }"],
     ['compares a pool type', 'apps/cli/src/x.ts', "const isKnown = ['lvm'].includes(type);"],
-    ['may split a full name', 'packages/core/src/compute/x.ts', "import { parseFullName } from '../version';"],
+    ['may split a full name', 'packages/core/src/vms/x.ts', "import { parseFullName } from '../version';"],
     ['may import this storage driver', 'apps/agent/src/vms/x.ts', "import { tools } from '../pools/lvm/tools';"],
   ])('reports "%s"', (message, path, text) => {
     const problems = check({ [path]: text });
@@ -85,7 +85,7 @@ describe('the import check', () => {
   });
 
   it('finds folders that import each other, also through a subfolder, but ignores tests', () => {
-    const dir = `${DAEMON}/modules/compute`;
+    const dir = `${DAEMON}/modules/storage`;
     const files = {
       [`${dir}/pools/deps.ts`]: 'export const deps = 1;',
       [`${dir}/vms/record.ts`]: 'export const record = 1;',

@@ -3,7 +3,7 @@
 import { join } from 'node:path';
 import { root } from './paths.mjs';
 
-const VMS = 'apps/daemon/src/modules/compute/vms';
+const VMS = 'apps/daemon/src/modules/vms';
 const DISKS = 'packages/host/src/service/disks';
 const FAILOVER_TEST = `${VMS}/ha/failover.int.test.ts`;
 const ceph = {
@@ -17,10 +17,10 @@ const procedures = {
 
 export const mutations = {
   'deadline-after-lease': {
-    file: 'packages/core/src/compute/claims.ts',
+    file: 'packages/core/src/vms/claims.ts',
     original: 'ttlSeconds * 1_000 - Math.max(2_000, sixthMs)',
     replacement: 'ttlSeconds * 1_000 + 2_000',
-    test: 'packages/core/src/compute/claims.test.ts',
+    test: 'packages/core/src/vms/claims.test.ts',
   },
   'deadline-from-reply': {
     file: 'apps/agent/src/claims.ts',
@@ -94,16 +94,16 @@ export const mutations = {
     replacement: "if (false && !(await askManager(runtime, { prefix: 'osd safe-to-destroy'",
   },
   'restored-retention': {
-    file: 'packages/core/src/backup/guard-retention.ts',
+    file: 'packages/core/src/cluster-backups/snapshots/guard-retention.ts',
     original: 'previous.generation === requested.generation',
     replacement: 'true',
-    test: 'packages/core/src/backup/guard-retention.test.ts',
+    test: 'packages/core/src/cluster-backups/snapshots/guard-retention.test.ts',
   },
   'ignores-minimum-days': {
-    file: 'apps/daemon/src/modules/compute/backups/retention.ts',
+    file: 'apps/daemon/src/modules/vm-backups/retention.ts',
     original: 'Math.max(minUntilMs, takenAtMs',
     replacement: 'Math.max(takenAtMs',
-    test: 'apps/daemon/src/modules/compute/backups/retention.test.ts',
+    test: 'apps/daemon/src/modules/vm-backups/retention.test.ts',
   },
   'erases-changed-disk': {
     file: `${DISKS}/erase.ts`,

@@ -1,17 +1,17 @@
 // Keeps the knowledge of a storage pool's type inside its driver and its form. import-rules.mjs applies these rules.
 
-const TYPES_FILE = 'packages/core/src/compute/pool-types.ts';
+const TYPES_FILE = 'packages/core/src/storage/pool-types.ts';
 const FORM_FILE = 'apps/web/src/features/nodes/pool-dialogs.tsx';
 /** The files of the drivers on a node, on the replicas and in QEMU's package. A new driver must add its controller. */
 const DRIVER_FILES = [
   /^apps\/agent\/src\/pools\/(?:[^/]+\/|directory[.-])/,
-  /^apps\/daemon\/src\/modules\/compute\/pools\/(?:directory|rbd)\.ts$/,
+  /^apps\/daemon\/src\/modules\/storage\/pools\/(?:directory|rbd)\.ts$/,
   /^packages\/qemu\/src\/block-drivers\/(?!block-driver\.ts$|volumes\.ts$)/,
 ];
 /** The tables in which the drivers are looked up. */
 const TABLE_FILES = [
   'apps/agent/src/pools/drivers.ts',
-  'apps/daemon/src/modules/compute/pools/controllers.ts',
+  'apps/daemon/src/modules/storage/pools/controllers.ts',
   'packages/qemu/src/block-drivers/volumes.ts',
 ];
 

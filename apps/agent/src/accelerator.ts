@@ -7,8 +7,8 @@
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { MAX_KVM_FAILURE_LENGTH } from '@quorate/core/compute/node';
 import type { Config } from '@quorate/core/config/schema';
+import { MAX_KVM_FAILURE_LENGTH } from '@quorate/core/nodes/node';
 import { writeFileAtomic } from '@quorate/kit/atomic-file';
 import { runLoop } from '@quorate/kit/loop';
 import { findKvmBootProblem, findKvmDeviceProblem, type Qemu } from '@quorate/qemu/probe';

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
-import { claimRequests, claimTimes } from '@quorate/core/compute/claims';
-import type { VmSpec } from '@quorate/core/compute/vm';
+import { claimRequests, claimTimes } from '@quorate/core/vms/claims';
+import type { VmSpec } from '@quorate/core/vms/vm';
 import { createFakeClock } from '@quorate/kit/testing/fake-clock';
 import type { Launcher } from '@quorate/qemu/launcher';
 import { expect, it, onTestFinished, vi } from 'vitest';

@@ -13,9 +13,9 @@
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { claimRequests, claimTimes, MAX_CLAIMS_PER_RENEWAL } from '@quorate/core/compute/claims';
-import type { VmSpec } from '@quorate/core/compute/vm';
 import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error';
+import { claimRequests, claimTimes, MAX_CLAIMS_PER_RENEWAL } from '@quorate/core/vms/claims';
+import type { VmSpec } from '@quorate/core/vms/vm';
 import { isTimeout, raceAbort, withTimeout } from '@quorate/kit/abort';
 import { createAlarm } from '@quorate/kit/alarm';
 import { randomHex } from '@quorate/kit/ids';

@@ -4,8 +4,8 @@
  */
 import type { Server } from 'node:net';
 import type { Duplex } from 'node:stream';
-import type { TransferAddress } from '@quorate/core/compute/channel-calls';
-import type { AgentRequest, NodeCall, NodeStream, Progress } from '@quorate/core/compute/link';
+import type { TransferAddress } from '@quorate/core/nodes/channel-calls';
+import type { AgentRequest, NodeCall, NodeStream, Progress } from '@quorate/core/nodes/link';
 import type { Clock } from '@quorate/kit/clock';
 import type { Closer } from '@quorate/kit/closer';
 import type { Logger } from '@quorate/kit/logger';

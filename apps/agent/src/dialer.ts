@@ -5,9 +5,9 @@
 import { Socket } from 'node:net';
 import { addAbortSignal } from 'node:stream';
 import type { PeerCertificate } from 'node:tls';
-import { type ClusterInfo, NODE_LINK_PATH, NODE_LINK_PROTOCOL, nodeCalls } from '@quorate/core/compute/node-wire';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { ErrorCode } from '@quorate/core/errors/codes';
+import { type ClusterInfo, NODE_LINK_PATH, NODE_LINK_PROTOCOL, nodeCalls } from '@quorate/core/nodes/node-wire';
 import { openUpgradedConnection } from '@quorate/host/replica-client';
 import { raceAbort, untilAborted } from '@quorate/kit/abort';
 import { createAlarm } from '@quorate/kit/alarm';

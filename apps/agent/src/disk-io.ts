@@ -1,7 +1,7 @@
 /** Finds out whether this node's VMs can use io_uring and an I/O thread, and keeps the result up to date. */
 import { join } from 'node:path';
-import { MAX_DISK_IO_FAILURE_LENGTH } from '@quorate/core/compute/pool-file-system';
 import { toAppError } from '@quorate/core/errors/app-error';
+import { MAX_DISK_IO_FAILURE_LENGTH } from '@quorate/core/nodes/pool-file-system';
 import { createLatch, withTimeout } from '@quorate/kit/abort';
 import { runLoop } from '@quorate/kit/loop';
 import { BOOT_TEST_DIR } from '@quorate/qemu/boot-test';

@@ -2,8 +2,9 @@
  * Dispatches each call from a replica to the service that registered a handler for it. A named operation keeps running
  * when its caller disconnects, so that another replica can attach to it.
  */
-import type { Progress } from '@quorate/core/compute/link';
+
 import { AppError, errorChain, isAppError, toAppError } from '@quorate/core/errors/app-error';
+import type { Progress } from '@quorate/core/nodes/link';
 import { raceAbort } from '@quorate/kit/abort';
 import { type HandlerContext, parseMessage, type WireRequest } from '@quorate/kit/wire';
 import type { AgentContext, CallContext } from './context';

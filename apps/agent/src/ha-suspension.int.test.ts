@@ -3,10 +3,10 @@
 import { spawn } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { claimRequests } from '@quorate/core/compute/claims';
-import { type FencingReport, fencingSyncRequest, fencingWakeCall } from '@quorate/core/compute/ha-suspension';
-import type { VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
+import { claimRequests } from '@quorate/core/vms/claims';
+import { type FencingReport, fencingSyncRequest, fencingWakeCall } from '@quorate/core/vms/ha-suspension';
+import type { VmSpec } from '@quorate/core/vms/vm';
 import { processStartTime } from '@quorate/kit/process-info';
 import { detachedLauncher } from '@quorate/qemu/launcher';
 import { describe, expect, it, onTestFinished } from 'vitest';

@@ -1,22 +1,22 @@
 /**
  * Disarms and re-arms this node's self-fencing when HA is suspended or resumed. One loop reports the node's HA processes
  * to a replica and applies the response, one request at a time. The protocol is described in
- * apps/daemon/src/modules/compute/ha-suspension/DESIGN.md.
+ * apps/daemon/src/modules/vms/ha-suspension/DESIGN.md.
  */
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { MAX_CLAIMS_PER_RENEWAL } from '@quorate/core/compute/claims';
+import { AppError } from '@quorate/core/errors/app-error';
+import { tryParseJson } from '@quorate/core/text/json';
+import { MAX_CLAIMS_PER_RENEWAL } from '@quorate/core/vms/claims';
 import {
   type FencingOrder,
   type FencingReport,
   fencingSyncRequest,
   fencingWakeCall,
   RosterSchema,
-} from '@quorate/core/compute/ha-suspension';
-import type { VmSpec } from '@quorate/core/compute/vm';
-import { AppError } from '@quorate/core/errors/app-error';
-import { tryParseJson } from '@quorate/core/text/json';
+} from '@quorate/core/vms/ha-suspension';
+import type { VmSpec } from '@quorate/core/vms/vm';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { runLoop } from '@quorate/kit/loop';

@@ -1,8 +1,9 @@
 /** The state of one HA process's claim, and how a suspension of HA changes its deadline. `claims.ts` renews it. */
-import type { ProcessRef } from '@quorate/core/compute/claims';
-import type { FencingReport } from '@quorate/core/compute/ha-suspension';
-import type { VmSpec } from '@quorate/core/compute/vm';
+
 import { isAppError } from '@quorate/core/errors/app-error';
+import type { ProcessRef } from '@quorate/core/vms/claims';
+import type { FencingReport } from '@quorate/core/vms/ha-suspension';
+import type { VmSpec } from '@quorate/core/vms/vm';
 import type { Alarm } from '@quorate/kit/alarm';
 import type { Logger } from '@quorate/kit/logger';
 import { readProcessStartTime } from '@quorate/kit/process-info';

@@ -3,8 +3,8 @@
 import { spawn } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { claimRequests } from '@quorate/core/compute/claims';
-import type { VmSpec } from '@quorate/core/compute/vm';
+import { claimRequests } from '@quorate/core/vms/claims';
+import type { VmSpec } from '@quorate/core/vms/vm';
 import { processStartTime } from '@quorate/kit/process-info';
 import { detachedLauncher } from '@quorate/qemu/launcher';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';

@@ -7,8 +7,8 @@
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { MAX_WATCHDOG_FAILURE_LENGTH } from '@quorate/core/compute/node';
 import { errorChain } from '@quorate/core/errors/app-error';
+import { MAX_WATCHDOG_FAILURE_LENGTH } from '@quorate/core/nodes/node';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { readProcessStartTime } from '@quorate/kit/process-info';
 import type { Launcher } from '@quorate/qemu/launcher';

@@ -4,6 +4,10 @@
  */
 import { join } from 'node:path';
 import { BACKDATE_MS, renewsAtMs } from '@quorate/core/cluster/certificate-lifetime';
+import { MAX_FORMER_URLS } from '@quorate/core/cluster-backups/recovery/generation';
+import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
+import { getErrorDefinition } from '@quorate/core/errors/codes';
+import type { Invitation } from '@quorate/core/join/invitation';
 import {
   type ClusterInfo,
   MAX_REVOKED_SERIALS,
@@ -11,11 +15,7 @@ import {
   NODE_JOIN_PATH,
   NodeJoinResponseSchema,
   nodeRequests,
-} from '@quorate/core/compute/node-wire';
-import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
-import { getErrorDefinition } from '@quorate/core/errors/codes';
-import type { Invitation } from '@quorate/core/join/invitation';
-import { MAX_FORMER_URLS } from '@quorate/core/recovery/generation';
+} from '@quorate/core/nodes/node-wire';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { requireSupportedVersion } from '@quorate/core/versions/oldest-supported';
 import { createReplicaClient } from '@quorate/host/replica-client';

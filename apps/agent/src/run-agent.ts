@@ -3,12 +3,12 @@
 import { availableParallelism, freemem, totalmem } from 'node:os';
 import type { LogQuery, ReadLogOutput } from '@quorate/core/api/diagnostics';
 import { nodeLogCall } from '@quorate/core/api/diagnostics';
-import { MAX_NODE_ADDRESSES, type NodeFacts } from '@quorate/core/compute/node';
-import { nodeCalls, nodeRequests } from '@quorate/core/compute/node-wire';
+import { hostRelayCall } from '@quorate/core/api/host-service';
 import type { Config } from '@quorate/core/config/schema';
 import { toAppError } from '@quorate/core/errors/app-error';
 import { nodeAddressCall } from '@quorate/core/hosts/network/report';
-import { hostRelayCall } from '@quorate/core/hosts/protocol';
+import { MAX_NODE_ADDRESSES, type NodeFacts } from '@quorate/core/nodes/node';
+import { nodeCalls, nodeRequests } from '@quorate/core/nodes/node-wire';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { freeBytes } from '@quorate/host/disk';
 import { localIpv4Networks } from '@quorate/host/local-addresses';

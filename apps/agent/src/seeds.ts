@@ -1,10 +1,10 @@
 /** Creates the cloud-init seeds of this node's VMs, and keeps each seed in line with its VM's identity and NICs. */
 import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { getPoolCapabilities } from '@quorate/core/compute/pool-types';
-import { type SeedChange, type SeedVm, seedCalls } from '@quorate/core/compute/seed-calls';
-import type { Volume } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
+import { getPoolCapabilities } from '@quorate/core/storage/pool-types';
+import { type SeedChange, type SeedVm, seedCalls } from '@quorate/core/vms/seed-calls';
+import type { Volume } from '@quorate/core/vms/vm';
 import { getBlockDriver, locateVolume } from '@quorate/qemu/block-drivers/volumes';
 import { findIgnitionConfig } from '@quorate/qemu/ignition';
 import { readSeed, writeSeed } from '@quorate/qemu/seed';

@@ -4,9 +4,9 @@
  * nodes load this code.
  */
 
-import type { NodeFacts } from '@quorate/core/compute/node';
 import type { Config } from '@quorate/core/config/schema';
 import { historyCalls } from '@quorate/core/history/wire';
+import type { NodeFacts } from '@quorate/core/nodes/node';
 import { startMetricsRecorder } from '@quorate/host/metrics-recorder';
 import type { ProxySettings } from '@quorate/kit/proxy-settings';
 import { listUefiFirmware } from '@quorate/qemu/firmware/descriptors';

@@ -1,5 +1,5 @@
-import type { NodeFacts } from '@quorate/core/compute/node';
-import { cephCalls } from '@quorate/core/hosts/ceph';
+import type { NodeFacts } from '@quorate/core/nodes/node';
+import { cephCalls } from '@quorate/core/storage/ceph';
 import { callHostService } from '@quorate/host/service/socket';
 import { withTimeout } from '@quorate/kit/abort';
 import { runLoop } from '@quorate/kit/loop';

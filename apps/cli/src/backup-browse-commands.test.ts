@@ -8,7 +8,7 @@ import type { RecordHead, SnapshotRecord } from '@quorate/core/api/browse';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
 import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
-import type { BrowseService } from '@quorate/daemon/modules/backup/browse/browse';
+import type { BrowseService } from '@quorate/daemon/modules/cluster-backups/browse/browse';
 import { silentLogger } from '@quorate/kit/logger';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { runCommand } from './testing/run-command';

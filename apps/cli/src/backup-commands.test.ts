@@ -5,7 +5,7 @@ import { mkdtemp, readdir, readFile, rm, stat, utimes, writeFile } from 'node:fs
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { Readable } from 'node:stream';
-import type { BackupStatus, Snapshot } from '@quorate/core/backup/reports';
+import type { BackupStatus, Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
 import { fakeJobs } from '@quorate/daemon/api/testing/fake-jobs';

@@ -4,7 +4,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { BackupPolicy, BackupPolicyPreview } from '@quorate/core/api/backup-policy';
-import { toRulesText } from '@quorate/core/backup/rules-text';
+import { toRulesText } from '@quorate/core/cluster-backups/snapshots/rules-text';
 import { BackupRulesSchema } from '@quorate/core/config/backup-schema';
 import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
 import { fakeServices } from '@quorate/daemon/api/testing/fake-services';

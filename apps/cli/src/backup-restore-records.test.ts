@@ -7,7 +7,7 @@ import type { PlannedRecord, RecordRestore, RecordRestorePlan } from '@quorate/c
 import { AppError } from '@quorate/core/errors/app-error';
 import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
 import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
-import type { RecordRestoreService } from '@quorate/daemon/modules/backup/record-restore/record-restore';
+import type { RecordRestoreService } from '@quorate/daemon/modules/cluster-backups/record-restore/record-restore';
 import { silentLogger } from '@quorate/kit/logger';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { runCommand } from './testing/run-command';

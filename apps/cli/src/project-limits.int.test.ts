@@ -10,7 +10,7 @@ import { killQemusUnder } from '@quorate/agent/testing/test-node';
 import { CreateApiTokenOutputSchema } from '@quorate/core/api/access';
 import { createApiHelpers } from '@quorate/daemon/main/testing/api-helpers';
 import { createLocalReplica, type LocalReplica } from '@quorate/daemon/main/testing/local-replica';
-import { buildOva } from '@quorate/daemon/modules/compute/vms/testing/build-ova';
+import { buildOva } from '@quorate/daemon/modules/vms/testing/build-ova';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { installedRestic } from '@quorate/restic/testing/installed';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';

@@ -1,7 +1,8 @@
 // Tests `quorate storage` against the daemon's admin socket with fake services.
 
-import { EnableStorageInputSchema, StoragePlanSchema, StorageStatusSchema } from '@quorate/core/api/storage';
+import { EnableStorageInputSchema, StoragePlanSchema } from '@quorate/core/api/storage';
 import { AppError } from '@quorate/core/errors/app-error';
+import { StorageStatusSchema } from '@quorate/core/storage/schemas';
 import { fakeJobs, job } from '@quorate/daemon/api/testing/fake-jobs';
 import { fakeReplicatedStorage } from '@quorate/daemon/api/testing/fake-replicated-storage';
 import { fakeServices } from '@quorate/daemon/api/testing/fake-services';

@@ -7,10 +7,10 @@ import { join } from 'node:path';
 import { findQemusUnder, killQemusUnder } from '@quorate/agent/testing/test-node';
 import { CreateApiTokenOutputSchema } from '@quorate/core/api/access';
 import type { Vm, VmTask } from '@quorate/core/api/vms';
-import { ipv4ToNumber } from '@quorate/core/compute/network';
-import { type AddressRange, compileFilter } from '@quorate/core/compute/network-rules';
-import type { StateEntry } from '@quorate/core/compute/network-state';
 import type { QuorateEvent } from '@quorate/core/events/event';
+import { ipv4ToNumber } from '@quorate/core/networks/network';
+import { type AddressRange, compileFilter } from '@quorate/core/networks/network-rules';
+import type { StateEntry } from '@quorate/core/networks/network-state';
 import {
   createHost,
   createQuoratedHarness,

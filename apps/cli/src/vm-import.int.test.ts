@@ -27,7 +27,7 @@ import { buildVma, type VmaFixture } from '@quorate/core/vm-import/testing/build
 import { buildDomain } from '@quorate/core/vm-import/testing/libvirt-fixtures';
 import { createApiHelpers, POLL_OPTIONS } from '@quorate/daemon/main/testing/api-helpers';
 import { createLocalReplica, type LocalReplica } from '@quorate/daemon/main/testing/local-replica';
-import { buildOva } from '@quorate/daemon/modules/compute/vms/testing/build-ova';
+import { buildOva } from '@quorate/daemon/modules/vms/testing/build-ova';
 import { findUefiFirmware, listUefiFirmware, requireUefiFirmware } from '@quorate/qemu/firmware/descriptors';
 import { hasOvmf, hasSwtpm, readTpmBootCount, runTpm } from '@quorate/qemu/testing/firmware';
 import { installedQemu } from '@quorate/qemu/testing/installed';

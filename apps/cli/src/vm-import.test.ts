@@ -2,9 +2,9 @@
 import { Readable } from 'node:stream';
 import { gzipSync } from 'node:zlib';
 import type { Vm } from '@quorate/core/api/vms';
-import type { UploadPosition } from '@quorate/core/compute/vm-import-calls';
 import { AppError } from '@quorate/core/errors/app-error';
 import { buildVma } from '@quorate/core/vm-import/testing/build-vma';
+import type { UploadPosition } from '@quorate/core/vms/vm-import-calls';
 import { OPERATOR_TOKEN } from '@quorate/daemon/api/testing/fake-access';
 import { fakeJobs, job } from '@quorate/daemon/api/testing/fake-jobs';
 import { fakeServices } from '@quorate/daemon/api/testing/fake-services';

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { securityGroupKind } from '@quorate/core/api/security-groups';
-import { getEnforcementWarning } from '@quorate/core/compute/enforcement';
+import { getEnforcementWarning } from '@quorate/core/networks/enforcement';
 import { limitWithCgroup, limitWithSignals } from '../harness/cpu-limit';
 import { treeCpuMs } from '../harness/cpu-time';
 import { toNewVm } from '../harness/vm-requests';

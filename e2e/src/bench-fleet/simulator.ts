@@ -4,7 +4,7 @@
  */
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
-import type { VmSpec } from '@quorate/core/compute/vm';
+import type { VmSpec } from '@quorate/core/vms/vm';
 import { repoRoot } from '../harness/paths';
 
 export type SimulatedNode = {

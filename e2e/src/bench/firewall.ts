@@ -4,8 +4,8 @@
  */
 import { randomUUID } from 'node:crypto';
 import path from 'node:path';
-import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
-import { parseSecurityRule } from '@quorate/core/compute/security-rules';
+import { DEFAULT_NETWORK } from '@quorate/core/networks/network';
+import { parseSecurityRule } from '@quorate/core/networks/security-rules';
 import { startTraffic } from '@quorate/network/firewall/testing/traffic';
 import { findSkipReason } from '@quorate/network/testing/namespaces';
 import { setTestGroups, startTestNetwork, type TestNetwork } from '@quorate/network/testing/test-network';

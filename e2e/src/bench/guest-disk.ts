@@ -6,7 +6,7 @@ import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, rmSync, statSync } from 'node:fs';
 import path from 'node:path';
-import type { Volume } from '@quorate/core/compute/vm';
+import type { Volume } from '@quorate/core/vms/vm';
 import { diskNode } from '@quorate/qemu/arguments';
 import { connectNbd, type NbdClient, openNbdClient } from '@quorate/qemu/backup/nbd-client';
 import { getBlockDriver } from '@quorate/qemu/block-drivers/volumes';

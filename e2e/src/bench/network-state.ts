@@ -5,9 +5,9 @@
  */
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
-import { type Member, StateUpdateSchema } from '@quorate/core/compute/network-state';
-import { parseSecurityRule } from '@quorate/core/compute/security-rules';
+import { DEFAULT_NETWORK } from '@quorate/core/networks/network';
+import { type Member, StateUpdateSchema } from '@quorate/core/networks/network-state';
+import { parseSecurityRule } from '@quorate/core/networks/security-rules';
 import { findSkipReason } from '@quorate/network/testing/namespaces';
 import { setTestGroups, startTestNetwork, type TestNetwork } from '@quorate/network/testing/test-network';
 import { repoRoot } from '../harness/paths';

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { closeSync, openSync, readFileSync, writeSync } from 'node:fs';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
-import { withoutPadding } from '@quorate/core/compute/guest-memory';
+import { withoutPadding } from '@quorate/core/vms/guest-memory';
 import { FILES } from '@quorate/qemu/arguments';
 import { connectSocket } from '@quorate/qemu/sockets';
 import { z } from 'zod';

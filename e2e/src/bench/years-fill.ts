@@ -5,9 +5,13 @@
 import { linkSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { JOB_BULK_MAX } from '@quorate/core/api/jobs';
-import { ManifestSchema } from '@quorate/core/backup/manifest';
-import { formatSnapshotName, manifestFileName, verificationFileName } from '@quorate/core/backup/snapshot-name';
-import { VerificationSchema } from '@quorate/core/backup/verification';
+import { ManifestSchema } from '@quorate/core/cluster-backups/snapshots/manifest';
+import {
+  formatSnapshotName,
+  manifestFileName,
+  verificationFileName,
+} from '@quorate/core/cluster-backups/snapshots/snapshot-name';
+import { VerificationSchema } from '@quorate/core/cluster-backups/snapshots/verification';
 import { childEnv, repoRoot } from '../harness/paths';
 import type { Replica } from '../harness/replica';
 import { expectSuccess, runCommand } from '../harness/run-command';

@@ -7,7 +7,7 @@ import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { SnapshotOutputSchema } from '@quorate/core/api/backups';
-import type { Snapshot } from '@quorate/core/backup/reports';
+import type { Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type ObjectStore, startObjectStore } from '../harness/object-store';
 import { expectStatus } from '../harness/operator';

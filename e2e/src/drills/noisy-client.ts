@@ -1,7 +1,7 @@
 /** The API client of the drill `noisy-project`. It never waits for a budget, and records those that it exceeds. */
 import { randomUUID } from 'node:crypto';
 import { CreateApiTokenOutputSchema } from '@quorate/core/api/access';
-import { BUDGET_NAMES, type BudgetName, getBudget } from '@quorate/core/compute/budgets';
+import { BUDGET_NAMES, type BudgetName, getBudget } from '@quorate/core/projects/budgets';
 import { PROJECT_HEADER } from '@quorate/core/resources/names';
 import { expect } from 'vitest';
 import type { Cluster } from '../harness/cluster';

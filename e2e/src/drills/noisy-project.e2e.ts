@@ -7,7 +7,7 @@ import { mkdirSync } from 'node:fs';
 import path from 'node:path';
 import { projectKind } from '@quorate/core/api/projects';
 import { VmTaskSchema } from '@quorate/core/api/vms';
-import { BUDGET_NAMES } from '@quorate/core/compute/budgets';
+import { BUDGET_NAMES } from '@quorate/core/projects/budgets';
 import { afterAll, describe, expect, it } from 'vitest';
 import { runInGuest } from '../harness/guest-shell';
 import { addLinuxImage, hasLinuxImage, LINUX_GUEST } from '../harness/linux-guests';

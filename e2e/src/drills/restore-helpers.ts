@@ -8,7 +8,7 @@ import {
   type RestoreStatusOutput,
   RestoreStatusOutputSchema,
 } from '@quorate/core/api/restore';
-import { formatSnapshotName } from '@quorate/core/backup/snapshot-name';
+import { formatSnapshotName } from '@quorate/core/cluster-backups/snapshots/snapshot-name';
 import type { Cluster } from '../harness/cluster';
 import { etcdctlFlags } from '../harness/etcdctl';
 import { childEnv, testDir } from '../harness/paths';

@@ -1,6 +1,6 @@
 import { mkdirSync, rmSync } from 'node:fs';
 import path from 'node:path';
-import { formatSnapshotName } from '@quorate/core/backup/snapshot-name';
+import { formatSnapshotName } from '@quorate/core/cluster-backups/snapshots/snapshot-name';
 import { afterAll, describe, expect, it } from 'vitest';
 import { findEtcdVersion } from '../harness/other-etcd';
 import { childEnv } from '../harness/paths';

@@ -1,5 +1,6 @@
 /** Helpers that both drills of replicated storage use. */
-import { StoragePlanSchema, type StorageStatus } from '@quorate/core/api/storage';
+import { StoragePlanSchema } from '@quorate/core/api/storage';
+import type { StorageStatus } from '@quorate/core/storage/schemas';
 
 /**
  * Returns the options with which `storage enable`, `add-disk` and `replace-disk` erase disks without a prompt.

@@ -1,5 +1,5 @@
 /** Sets up replicated storage with Ceph 20 from Debian 14 (forky), on a separate storage network, and fails one host. */
-import { CEPH_MONITOR_PORT } from '@quorate/core/hosts/ceph';
+import { CEPH_MONITOR_PORT } from '@quorate/core/storage/ceph';
 import { expect, it, onTestFinished } from 'vitest';
 import { createStorageCluster, POLL, type StorageCluster, WAIT } from './storage-cluster';
 import { failOver, setUpStorage } from './storage-steps';

@@ -6,7 +6,7 @@
 import { execFileSync } from 'node:child_process';
 import { HostOperationOutputSchema } from '@quorate/core/api/host-operations';
 import { StartHostReplacementOutputSchema } from '@quorate/core/api/host-replacements';
-import { CEPH_MONITOR_PORT } from '@quorate/core/hosts/ceph';
+import { CEPH_MONITOR_PORT } from '@quorate/core/storage/ceph';
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
 import type { SystemdHost } from '../harness/systemd-hosts';
 import { waitFor } from '../harness/wait-for';

@@ -1,9 +1,9 @@
 /** The hosts of the drill `replicated-storage`, which its tests share, and the checks that follow each fault. */
 import path from 'node:path';
 import { ClusterStatusSchema } from '@quorate/core/api/cluster';
-import { StorageStatusSchema } from '@quorate/core/api/storage';
 import { vmKind } from '@quorate/core/api/vms';
-import { CEPH_POOL } from '@quorate/core/hosts/ceph';
+import { CEPH_POOL } from '@quorate/core/storage/ceph';
+import { StorageStatusSchema } from '@quorate/core/storage/schemas';
 import { expect } from 'vitest';
 import { parseJsonBody, sendHttpRequest } from '../harness/http';
 import { repoRoot } from '../harness/paths';

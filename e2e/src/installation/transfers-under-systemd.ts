@@ -1,7 +1,7 @@
 /** Checks live migration and VM backups between two hosts whose agents and QEMU processes systemd confines. */
 import { ListVmBackupsOutputSchema } from '@quorate/core/api/vm-backups';
 import { vmKind } from '@quorate/core/api/vms';
-import { describeMigration } from '@quorate/core/compute/migration-report';
+import { describeMigration } from '@quorate/core/vms/migration-report';
 import type { SystemdHost } from '../harness/systemd-hosts';
 import { step } from './test-hosts';
 

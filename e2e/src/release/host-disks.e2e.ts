@@ -5,7 +5,7 @@
 import { ListHostDisksOutputSchema } from '@quorate/core/api/host-disks';
 import { HostSchema } from '@quorate/core/api/hosts';
 import { poolKind } from '@quorate/core/api/pools';
-import { NFS_EXPORT_OPTIONS, NFS_OWNER_ID } from '@quorate/core/compute/pool-file-system';
+import { NFS_EXPORT_OPTIONS, NFS_OWNER_ID } from '@quorate/core/nodes/pool-file-system';
 import { describe, expect, it } from 'vitest';
 import { createVmHelpers } from '../harness/node-host';
 import { STEP_TIMEOUT_MS } from '../harness/real-hosts/host-shell';

@@ -5,7 +5,7 @@
 import { execFileSync } from 'node:child_process';
 import path from 'node:path';
 import { ListVmBackupsOutputSchema } from '@quorate/core/api/vm-backups';
-import { NFS_EXPORT_OPTIONS, NFS_MOUNT_OPTIONS, NFS_OWNER_ID } from '@quorate/core/compute/pool-file-system';
+import { NFS_EXPORT_OPTIONS, NFS_MOUNT_OPTIONS, NFS_OWNER_ID } from '@quorate/core/nodes/pool-file-system';
 import { describe, expect, it } from 'vitest';
 import { addLinuxImage, LINUX_GUEST } from '../harness/linux-guests';
 import { createVmHelpers } from '../harness/node-host';

@@ -2,7 +2,7 @@
 
 import { expect } from '@playwright/test';
 import type { DeletedSnapshot } from '@quorate/core/api/backups';
-import type { ObjectLockStatus } from '@quorate/core/backup/object-lock-status';
+import type { ObjectLockStatus } from '@quorate/core/cluster-backups/snapshots/object-lock-status';
 import { resetAndGoTo } from '../pages/all-pages';
 import { test } from './testing/page-fixtures';
 

@@ -2,8 +2,8 @@
 
 import { expect, type Page } from '@playwright/test';
 import type { Job } from '@quorate/core/api/jobs';
-import type { StorageCheck } from '@quorate/core/api/storage';
 import { AppError } from '@quorate/core/errors/app-error';
+import type { StorageCheck } from '@quorate/core/storage/schemas';
 import { selectAction } from '../pages/action-menu';
 import { resetAndGoTo } from '../pages/all-pages';
 import { expectAccessibleAndResponsive } from '../pages/page-assertions';

@@ -1,15 +1,16 @@
 /** Opens a libvirt domain for an import. The CLI and the dashboard each find the files of its parts. */
+
+import { AppError } from '@quorate/core/errors/app-error';
+import { type LibvirtDomain, MAX_DOMAIN_XML_LENGTH, parseLibvirtDomain } from '@quorate/core/vm-import/libvirt';
+import type { LibvirtLocation, LibvirtPart } from '@quorate/core/vm-import/libvirt-devices';
+import { toBoundedList } from '@quorate/core/vm-import/source-text';
 import {
   findHeaderProblem,
   IMAGE_HEADER_BYTES,
   type Qcow2Header,
   readQcow2Header,
-} from '@quorate/core/compute/image-header';
-import { ImportPartSchema } from '@quorate/core/compute/vm-import-calls';
-import { AppError } from '@quorate/core/errors/app-error';
-import { type LibvirtDomain, MAX_DOMAIN_XML_LENGTH, parseLibvirtDomain } from '@quorate/core/vm-import/libvirt';
-import type { LibvirtLocation, LibvirtPart } from '@quorate/core/vm-import/libvirt-devices';
-import { toBoundedList } from '@quorate/core/vm-import/source-text';
+} from '@quorate/core/vms/image-header';
+import { ImportPartSchema } from '@quorate/core/vms/vm-import-calls';
 import type { ImportSource, SourceFile } from './import-sources';
 
 /** Returns the end of a hint that says how the user selects a file for a part. A `name` of null selects no file. */

@@ -1,10 +1,10 @@
 /** Opens an OVA file for an import. An OVF descriptor and its files are presented as one tar archive, without a copy. */
 import { type ExportedHardware, SOURCE_LIST_LIMITS } from '@quorate/core/api/vm-import';
-import type { ImportPart } from '@quorate/core/compute/vm-import-calls';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type Ova, readOva } from '@quorate/core/ova/ova';
 import type { OvfSelection } from '@quorate/core/ova/ovf';
 import type { ByteRange, RandomAccessFile } from '@quorate/core/ova/tar';
+import type { ImportPart } from '@quorate/core/vms/vm-import-calls';
 import type { ImportSource, SourceFile } from './import-sources';
 
 type Piece = Uint8Array | SourceFile;

@@ -3,11 +3,11 @@
  * readers are in `import-ova.ts` and `import-libvirt.ts`.
  */
 import type { ExportedHardware } from '@quorate/core/api/vm-import';
-import { COMPRESSED_START_BYTES, type ImportPart } from '@quorate/core/compute/vm-import-calls';
 import type { ByteRange, RandomAccessFile } from '@quorate/core/ova/tar';
 import { describeVma } from '@quorate/core/vm-import/proxmox';
 import { openVma } from '@quorate/core/vm-import/vma';
 import { isVma, rejectLeadingText, rejectOtherProxmoxBackups } from '@quorate/core/vm-import/vma-header';
+import { COMPRESSED_START_BYTES, type ImportPart } from '@quorate/core/vms/vm-import-calls';
 import type { ReadPart, SourceExtent } from './upload-import';
 
 /** A file on the user's computer. */

@@ -3,10 +3,10 @@
  * next, so an upload continues through any replica, and a later run of the client can resume it.
  */
 import type { VmImportStatus } from '@quorate/core/api/vm-import';
-import { IMPORT_IDLE_TIMEOUT_MS, type UploadPosition, type UploadRange } from '@quorate/core/compute/vm-import-calls';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { getErrorDefinition } from '@quorate/core/errors/codes';
 import { type Extent, encodeExtents, getExtentEnd, omitZeros, trimExtent } from '@quorate/core/vm-import/extents';
+import { IMPORT_IDLE_TIMEOUT_MS, type UploadPosition, type UploadRange } from '@quorate/core/vms/vm-import-calls';
 import { isRetryableCode } from './retry';
 
 /**

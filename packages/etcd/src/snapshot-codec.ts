@@ -12,7 +12,7 @@ import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { promisify } from 'node:util';
 import { createGunzip, gzip } from 'node:zlib';
-import type { EncodingOptions } from '@quorate/core/backup/encoding';
+import type { EncodingOptions } from '@quorate/core/cluster-backups/snapshots/encoding';
 import { SNAPSHOT_COMPRESSIONS } from '@quorate/core/config/backup-schema';
 import { AppError } from '@quorate/core/errors/app-error';
 import { decryptStream, encryptStream } from '@quorate/kit/age';

@@ -6,7 +6,7 @@
 
 import { createHash, type Hash } from 'node:crypto';
 import { dirname } from 'node:path';
-import type { SnapshotEncoding } from '@quorate/core/backup/encoding';
+import type { SnapshotEncoding } from '@quorate/core/cluster-backups/snapshots/encoding';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
 import { createReadStream, type FileHandle, open, rm, stat } from '@quorate/kit/isolated-fs';

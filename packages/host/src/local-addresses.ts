@@ -1,7 +1,7 @@
 /** Lists all IPv4 addresses at which this host accepts connections. */
 import { readFile } from 'node:fs/promises';
 import { networkInterfaces } from 'node:os';
-import { isBroadBlock } from '@quorate/core/compute/node-trust';
+import { isBroadBlock } from '@quorate/core/nodes/node-trust';
 
 /**
  * Lists the host's IPv4 addresses, except loopback, sorted and each with a prefix length ("10.0.0.5/32").

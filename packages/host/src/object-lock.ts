@@ -7,7 +7,7 @@ import {
   type ObjectRetention,
   planRetention,
   UNKNOWN_BUCKET_LOCK,
-} from '@quorate/core/backup/object-lock';
+} from '@quorate/core/cluster-backups/snapshots/object-lock';
 import { systemClock } from '@quorate/kit/clock';
 import { getHttpStatus, isLockMissing, isNotImplemented, isObjectNotFound } from './object-store-failure';
 import type { BucketContext, LockParameters } from './object-upload';

@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type OutgoingHttpHeaders } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import type { LockSettings } from '@quorate/core/backup/object-lock';
+import type { LockSettings } from '@quorate/core/cluster-backups/snapshots/object-lock';
 import { DIRECT } from '@quorate/kit/proxy-settings';
 import { createTestPass } from '@quorate/kit/testing/test-pass';
 import { describe, expect, it, onTestFinished } from 'vitest';

@@ -1,6 +1,10 @@
 /** Lists and restores the versions of objects in a versioned bucket, for `object-store.ts`. Throws the SDK's errors. */
 import type { DeleteMarkerEntry, ListObjectVersionsOutput } from '@aws-sdk/client-s3';
-import type { DeleteMarker, ObjectHistory, ObjectVersion } from '@quorate/core/backup/bucket-rollback';
+import type {
+  DeleteMarker,
+  ObjectHistory,
+  ObjectVersion,
+} from '@quorate/core/cluster-backups/snapshots/bucket-rollback';
 import { isObjectNotFound } from './object-store-failure';
 import { type BucketContext, getPartBytes } from './object-upload';
 

@@ -16,9 +16,9 @@ import { readlinkSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { networkInterfaces } from 'node:os';
 import { basename } from 'node:path';
-import { cidrContains, LINK_LOCAL_CIDR } from '@quorate/core/compute/ip-ranges';
-import { ipv4ToNumber, numberToIpv4 } from '@quorate/core/compute/network';
 import { AppError } from '@quorate/core/errors/app-error';
+import { ipv4ToNumber, numberToIpv4 } from '@quorate/core/networks/network';
+import { cidrContains, LINK_LOCAL_CIDR } from '@quorate/core/text/ip-ranges';
 import { exec } from '@quorate/kit/exec';
 
 const MARKER_LIFETIME_SECONDS = 1;

@@ -5,7 +5,7 @@
 import { createSocket } from 'node:dgram';
 import { BlockList, isIPv6 } from 'node:net';
 import { networkInterfaces } from 'node:os';
-import { CLOUD_METADATA_ADDRESSES } from '@quorate/core/compute/cloud-metadata';
+import { CLOUD_METADATA_ADDRESSES } from '@quorate/core/networks/cloud-metadata';
 import { canonicalAddress } from '@quorate/core/text/address';
 
 /** `::/96` contains the unspecified address, loopback and deprecated IPv4-compatible addresses (RFC 4291, 2.5.5.1). */

@@ -6,9 +6,9 @@
  */
 
 import { Duplex } from 'node:stream';
-import type { Progress } from '@quorate/core/compute/link';
 import { AppError, errorChain, toAppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
+import type { Progress } from '@quorate/core/nodes/link';
 import { formatBytes } from '@quorate/core/text/format';
 import { describeIssue } from '@quorate/core/text/validation';
 import { z } from 'zod';

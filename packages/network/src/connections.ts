@@ -3,8 +3,8 @@
  * drop the replies on idle connections. Connections to the outside are not copied, because their source address changes.
  */
 import { isIP } from 'node:net';
-import { cidrContains, getEui64Address } from '@quorate/core/compute/ip-ranges';
-import { PROXY_CIDR } from '@quorate/core/compute/overlay-addresses';
+import { PROXY_CIDR } from '@quorate/core/networks/overlay-addresses';
+import { cidrContains, getEui64Address } from '@quorate/core/text/ip-ranges';
 import { MARK } from './firewall/tracking';
 import type { Host } from './host';
 import type { NetworkModel } from './model';

@@ -1,9 +1,10 @@
 /** Renders the configuration of a network's dnsmasq. All functions are pure. See "DHCP, IPv6 and DNS" in DESIGN.md. */
-import { cidrContains, getEui64Address } from '@quorate/core/compute/ip-ranges';
-import { getNatAddresses, numberToIpv4, parseCidr } from '@quorate/core/compute/network';
-import type { Member, Overlay } from '@quorate/core/compute/network-state';
-import { getProxyCidr } from '@quorate/core/compute/overlay-addresses';
+
+import { getNatAddresses, numberToIpv4, parseCidr } from '@quorate/core/networks/network';
+import type { Member, Overlay } from '@quorate/core/networks/network-state';
+import { getProxyCidr } from '@quorate/core/networks/overlay-addresses';
 import { getLocalName } from '@quorate/core/resources/names';
+import { cidrContains, getEui64Address } from '@quorate/core/text/ip-ranges';
 import type { HostResolver } from './host-resolver';
 import { DEVICES, GATEWAY_MAC, HOST_ADDRESS, RESOLVER_PORT } from './layout';
 

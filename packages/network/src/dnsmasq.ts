@@ -4,9 +4,9 @@
  */
 import { chmod, mkdir, readdir, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { getEui64Address } from '@quorate/core/compute/ip-ranges';
-import type { LocalPort, Member, Overlay } from '@quorate/core/compute/network-state';
+import type { LocalPort, Member, Overlay } from '@quorate/core/networks/network-state';
 import { getLocalName } from '@quorate/core/resources/names';
+import { getEui64Address } from '@quorate/core/text/ip-ranges';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { formatDhcpHost, listHostRecords, listOrderOptions, renderNetwork } from './dnsmasq-network';
 import type { Host } from './host';

@@ -2,7 +2,7 @@
 import { stat } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { isDeepStrictEqual } from 'node:util';
-import { SearchDomainSchema } from '@quorate/core/compute/vm';
+import { SearchDomainSchema } from '@quorate/core/vms/vm';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 
 type HostsEntry = { readonly address: string; readonly names: readonly string[] };

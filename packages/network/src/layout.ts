@@ -2,7 +2,7 @@
  * The names and addresses of a node's namespaces and devices. DESIGN.md has a diagram. The links between namespaces use
  * link-local addresses, which cannot collide with a guest's subnet and which guests are not allowed to reach.
  */
-import { ipv4ToNumber, numberToIpv4 } from '@quorate/core/compute/network';
+import { ipv4ToNumber, numberToIpv4 } from '@quorate/core/networks/network';
 
 /** A network namespace. `host` is the namespace of the service itself. The numbers are VNIs. */
 export type Namespace = 'host' | 'transit' | `network-${number}` | `proxy-${number}`;

@@ -10,7 +10,7 @@ import {
   type ResolvedGroup,
   type StateEntry,
   toShortVmId,
-} from '@quorate/core/compute/network-state';
+} from '@quorate/core/networks/network-state';
 import type { StateCopy } from './state/copy';
 
 /** The changed members by key. `before` is undefined for a new member, and `after` for a removed one. */

@@ -1,6 +1,6 @@
 /** Runs the passes over one network. The lanes of different networks run concurrently, and fail independently. */
 import { createHash } from 'node:crypto';
-import { isBridgeId, type Overlay } from '@quorate/core/compute/network-state';
+import { isBridgeId, type Overlay } from '@quorate/core/networks/network-state';
 import { memoizeLast } from '@quorate/kit/memoize';
 import { createFilters } from './firewall/filters';
 import { FILTER_TABLE, type PortsInput, renderHostBridgeTables } from './firewall/tables';

@@ -1,8 +1,8 @@
 /** What the networks of a node have in common. Each network is applied on its own, and reads the rest from here. */
 
-import type { Endpoints } from '@quorate/core/compute/network-rules';
-import type { LocalPort } from '@quorate/core/compute/network-state';
 import { AppError } from '@quorate/core/errors/app-error';
+import type { Endpoints } from '@quorate/core/networks/network-rules';
+import type { LocalPort } from '@quorate/core/networks/network-state';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import type { Rulesets } from './firewall/rulesets';
 import type { Tracking } from './firewall/tracking';

@@ -1,5 +1,5 @@
 // Tests which ports stay connected when the state gives their addresses to the successor of a replaced VM.
-import { getEntryKey, type LocalPort, type StateEntry } from '@quorate/core/compute/network-state';
+import { getEntryKey, type LocalPort, type StateEntry } from '@quorate/core/networks/network-state';
 import { expect, it } from 'vitest';
 import { createNetworkModel } from './model';
 import { withoutDisplaced } from './overlay-network';

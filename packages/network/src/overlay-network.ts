@@ -1,7 +1,7 @@
 /** Applies one overlay network: its namespaces, filters, devices, dnsmasq and HAProxy. */
-import { compileFilter, type Endpoints } from '@quorate/core/compute/network-rules';
-import { type LocalPort, type Overlay, type ResolvedBalancer, toShortVmId } from '@quorate/core/compute/network-state';
-import { getProxyAddresses } from '@quorate/core/compute/overlay-addresses';
+import { compileFilter, type Endpoints } from '@quorate/core/networks/network-rules';
+import { type LocalPort, type Overlay, type ResolvedBalancer, toShortVmId } from '@quorate/core/networks/network-state';
+import { getProxyAddresses } from '@quorate/core/networks/overlay-addresses';
 import { memoizeLast } from '@quorate/kit/memoize';
 import { createNameServer, removeDnsmasq } from './dnsmasq';
 import { createFilters } from './firewall/filters';

@@ -1,9 +1,9 @@
 /** Configures the devices of one overlay network on this node. */
 import { existsSync } from 'node:fs';
-import { getEui64Address } from '@quorate/core/compute/ip-ranges';
-import { getNatAddresses, numberToIpv4, parseCidr } from '@quorate/core/compute/network';
-import type { Overlay } from '@quorate/core/compute/network-state';
-import { getProxyAddress, getProxyAddresses } from '@quorate/core/compute/overlay-addresses';
+import { getNatAddresses, numberToIpv4, parseCidr } from '@quorate/core/networks/network';
+import type { Overlay } from '@quorate/core/networks/network-state';
+import { getProxyAddress, getProxyAddresses } from '@quorate/core/networks/overlay-addresses';
+import { getEui64Address } from '@quorate/core/text/ip-ranges';
 import type { Host } from './host';
 import {
   DEVICES,

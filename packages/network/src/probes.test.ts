@@ -1,4 +1,4 @@
-import type { Overlay, Peer } from '@quorate/core/compute/network-state';
+import type { Overlay, Peer } from '@quorate/core/networks/network-state';
 import { expect, it } from 'vitest';
 import { createProber } from './probes';
 import type { Mesh } from './wireguard';

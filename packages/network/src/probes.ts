@@ -1,5 +1,5 @@
 /** Sends full-size packets through the tunnel, because a blocked UDP port or a small path MTU is otherwise silent. */
-import type { Peer } from '@quorate/core/compute/network-state';
+import type { Peer } from '@quorate/core/networks/network-state';
 import type { Host } from './host';
 import { getTunnelAddress, VXLAN_OVERHEAD_BYTES } from './layout';
 import type { ServiceStatus } from './protocol';

@@ -1,7 +1,7 @@
 /** Keeps a guest, whose outbound traffic has the address of its node, from passing a rule that allows that address. */
 import { isIPv4 } from 'node:net';
-import type { Endpoints } from '@quorate/core/compute/network-rules';
-import type { Peer, ResolvedBalancer } from '@quorate/core/compute/network-state';
+import type { Endpoints } from '@quorate/core/networks/network-rules';
+import type { Peer, ResolvedBalancer } from '@quorate/core/networks/network-state';
 
 /** Returns the IPv4 addresses and blocks of all nodes. */
 export const listNodeAddresses = (endpoints: readonly Endpoints[], peers: readonly Peer[]): string[] =>

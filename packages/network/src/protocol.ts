@@ -1,15 +1,15 @@
 /** The requests that the agent sends to the node's network service over its Unix socket. */
 import { Duplex } from 'node:stream';
-import { BalancerReportSchema } from '@quorate/core/compute/load-balancer';
-import { NetworkReportSchema } from '@quorate/core/compute/network-report';
-import { ProtectionSchema } from '@quorate/core/compute/network-rules';
+import { BalancerReportSchema } from '@quorate/core/networks/load-balancer';
+import { NetworkReportSchema } from '@quorate/core/networks/network-report';
+import { ProtectionSchema } from '@quorate/core/networks/network-rules';
 import {
   LocalPortSchema,
   NetworkIdSchema,
   NodeIndexSchema,
   StateUpdateSchema,
   VniSchema,
-} from '@quorate/core/compute/network-state';
+} from '@quorate/core/networks/network-state';
 import { z } from 'zod';
 
 /**

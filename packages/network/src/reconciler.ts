@@ -1,8 +1,8 @@
 /** Connects the lanes of a node: one for each network, and one for the parts that all networks share. */
 import { isDeepStrictEqual } from 'node:util';
-import type { Endpoints } from '@quorate/core/compute/network-rules';
-import { type LocalPort, PEERS_ID } from '@quorate/core/compute/network-state';
 import { toAppError } from '@quorate/core/errors/app-error';
+import type { Endpoints } from '@quorate/core/networks/network-rules';
+import { type LocalPort, PEERS_ID } from '@quorate/core/networks/network-state';
 import { lazy } from '@quorate/kit/lazy';
 import { createRulesets } from './firewall/rulesets';
 import { FILTER_TABLE } from './firewall/tables';

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { text } from 'node:stream/consumers';
-import { getProxyAddress } from '@quorate/core/compute/overlay-addresses';
+import { getProxyAddress } from '@quorate/core/networks/overlay-addresses';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { startTraffic } from './firewall/testing/traffic';
 import { findSkipReason, type TestNamespace, waitForPing } from './testing/namespaces';

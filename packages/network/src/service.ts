@@ -2,8 +2,8 @@
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { PEERS_ID } from '@quorate/core/compute/network-state';
 import { AppError } from '@quorate/core/errors/app-error';
+import { PEERS_ID } from '@quorate/core/networks/network-state';
 import { acquireLock } from '@quorate/kit/file-lock';
 import type { Logger } from '@quorate/kit/logger';
 import { runLoop } from '@quorate/kit/loop';

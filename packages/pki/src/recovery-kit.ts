@@ -5,8 +5,12 @@
  */
 import { createCipheriv, createDecipheriv, randomBytes, scrypt, X509Certificate } from 'node:crypto';
 import { normalizePassword } from '@quorate/core/access/password';
+import {
+  KIT_LIMIT_BYTES,
+  type RecoveryKitContent,
+  RecoveryKitContentSchema,
+} from '@quorate/core/cluster-backups/recovery/kit';
 import { AppError } from '@quorate/core/errors/app-error';
-import { KIT_LIMIT_BYTES, type RecoveryKitContent, RecoveryKitContentSchema } from '@quorate/core/recovery/kit';
 import { tryParseJson } from '@quorate/core/text/json';
 import type { Stanza } from 'age-encryption';
 import { parseClusterCa } from './ca';

@@ -1,7 +1,7 @@
 /** The names that a VM's QEMU command line uses for its files and disks. `hardware/` builds the command line. */
-import { haveDevicesChanged } from '@quorate/core/compute/devices';
-import type { VmSpec } from '@quorate/core/compute/vm';
-import { haveBootSettingsChanged } from '@quorate/core/compute/vm-settings';
+import { haveDevicesChanged } from '@quorate/core/placement/devices';
+import type { VmSpec } from '@quorate/core/vms/vm';
+import { haveBootSettingsChanged } from '@quorate/core/vms/vm-settings';
 
 /** The names of the files in a VM's directory. */
 export const FILES = {

@@ -2,8 +2,9 @@
  * Decides the result of a boot test from what the test VM has done so far. Pure. A VM that merely keeps running has not
  * booted: firmware also runs an empty boot sector, and waits in its menu indefinitely.
  */
-import type { VerificationOutcome } from '@quorate/core/compute/backup-calls';
+
 import { formatBytes } from '@quorate/core/text/format';
+import type { VerificationOutcome } from '@quorate/core/vm-backups/backup-calls';
 import { TINY_GREETING } from './tiny-guest';
 
 /** What a test VM has done since it started. */

@@ -1,7 +1,7 @@
 import { chmodSync, mkdtempSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { findHaProblem, findMountProblem, rejectsFencedWrites } from '@quorate/core/compute/pool-file-system';
+import { findHaProblem, findMountProblem, rejectsFencedWrites } from '@quorate/core/nodes/pool-file-system';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { allowGuestWrites, findMount, findNfsServers, readMount } from './disk-access';
 import { buildDiskArguments } from './hardware/devices';

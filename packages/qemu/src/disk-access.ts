@@ -7,14 +7,14 @@
  */
 import { constants } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import {
   findHaProblem,
   type PoolDiskIo,
   type PoolFileSystem,
   unsafeForHaError,
-} from '@quorate/core/compute/pool-file-system';
-import type { Volume } from '@quorate/core/compute/vm';
-import { AppError, isAppError } from '@quorate/core/errors/app-error';
+} from '@quorate/core/nodes/pool-file-system';
+import type { Volume } from '@quorate/core/vms/vm';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { chmod, lstat, nullUnlessHung, open, readdir, readFile, stat } from '@quorate/kit/isolated-fs';
 

@@ -2,8 +2,9 @@
  * Validates the backing files of a VM's disks before the VM starts. A disk may refer only to the pool's copy of its own
  * image. The agent passes the validated backing file to QEMU explicitly, so QEMU does not rely on the disk header.
  */
-import type { VmDisk, Volume } from '@quorate/core/compute/vm';
+
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import type { VmDisk, Volume } from '@quorate/core/vms/vm';
 import { getBlockDriver } from './block-drivers/volumes';
 
 /**

@@ -5,13 +5,8 @@
 
 import { constants } from 'node:fs';
 import { dirname, join } from 'node:path';
-import {
-  findHeaderProblem,
-  IMAGE_HEADER_BYTES,
-  parseBaseImage,
-  readQcow2Header,
-} from '@quorate/core/compute/image-header';
 import { AppError } from '@quorate/core/errors/app-error';
+import { findHeaderProblem, IMAGE_HEADER_BYTES, parseBaseImage, readQcow2Header } from '@quorate/core/vms/image-header';
 import { open } from '@quorate/kit/isolated-fs';
 
 type Base = ReturnType<typeof parseBaseImage>;

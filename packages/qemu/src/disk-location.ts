@@ -1,5 +1,5 @@
 /** Converts between the notations in which QEMU and its tools take the location of a volume. */
-import type { Volume } from '@quorate/core/compute/vm';
+import type { Volume } from '@quorate/core/vms/vm';
 
 /**
  * `path` is a file name as QEMU's tools accept it: an absolute path, or a `json:` name for a volume that is not a file.

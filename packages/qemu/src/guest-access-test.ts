@@ -2,10 +2,10 @@
 
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { VmSpec } from '@quorate/core/compute/vm';
-import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
+import type { VmSpec } from '@quorate/core/vms/vm';
+import { getVmSettings } from '@quorate/core/vms/vm-settings';
 import { FILES } from './arguments';
 import { bootTestRunName } from './boot-test';
 import type { FileAccess } from './disk-access';

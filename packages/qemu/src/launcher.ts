@@ -4,7 +4,7 @@
  */
 import { chmodSync } from 'node:fs';
 import { join } from 'node:path';
-import type { VmSpec } from '@quorate/core/compute/vm';
+import type { VmSpec } from '@quorate/core/vms/vm';
 import { execDetached } from '@quorate/kit/exec-detached';
 import { FILES } from './arguments';
 import { formatExitRecord, toExit } from './exit-report';

@@ -3,9 +3,9 @@
  * was interrupted at any point.
  */
 
-import type { DiskLimits, VmSpec, Volume } from '@quorate/core/compute/vm';
-import type { SlottedDisk } from '@quorate/core/compute/vm-disks';
-import type { SomeVmSettings } from '@quorate/core/compute/vm-settings';
+import type { DiskLimits, VmSpec, Volume } from '@quorate/core/vms/vm';
+import type { SlottedDisk } from '@quorate/core/vms/vm-disks';
+import type { SomeVmSettings } from '@quorate/core/vms/vm-settings';
 import { z } from 'zod';
 import { diskNode, withoutBackupPrefix } from './arguments';
 import type { LiveProcess, NodeRequest } from './block-drivers/block-driver';

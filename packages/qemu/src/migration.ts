@@ -3,9 +3,9 @@
  * sockets that the agent has passed to it. In a relayed migration, QEMU uses Unix sockets in its own directory.
  */
 
-import { mustPauseToMigrate } from '@quorate/core/compute/guest-memory';
-import type { TransferState } from '@quorate/core/compute/transfer-progress';
 import { AppError } from '@quorate/core/errors/app-error';
+import type { TransferState } from '@quorate/core/nodes/transfer-progress';
+import { mustPauseToMigrate } from '@quorate/core/vms/guest-memory';
 import { z } from 'zod';
 import { diskNode } from './arguments';
 import { queryBlockNodes } from './backup/bitmaps';

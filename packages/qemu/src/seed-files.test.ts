@@ -1,6 +1,6 @@
 /** `seed-guest.drill.test.ts` and the drill `real-guests` test what real cloud-init does with these files. */
-import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
-import type { VmNic } from '@quorate/core/compute/vm';
+import { DEFAULT_NETWORK } from '@quorate/core/networks/network';
+import type { VmNic } from '@quorate/core/vms/vm';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { renderSeedFiles } from './seed-files';

@@ -1,5 +1,5 @@
 /** Renders the files of a cloud-init seed (the NoCloud data source). Pure. */
-import { isSystemGroup } from '@quorate/core/compute/guest-accounts';
+import { isSystemGroup } from '@quorate/core/vms/guest-accounts';
 import { toYaml } from './seed-network';
 import { buildBootHook } from './seed-scripts';
 import { keepsIdentity, type SeedState } from './seed-state';

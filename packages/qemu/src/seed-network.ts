@@ -1,10 +1,10 @@
 /** The file `network-config` of a cloud-init seed. Pure. */
 
-import { findDefaultRouteNic } from '@quorate/core/compute/default-route';
-import { getEui64Address } from '@quorate/core/compute/ip-ranges';
-import { parseCidr } from '@quorate/core/compute/network';
-import { getIpv6Cidr, getNetworkDomain, getOverlayMtu } from '@quorate/core/compute/overlay';
-import { getSlot, type VmNic } from '@quorate/core/compute/vm';
+import { findDefaultRouteNic } from '@quorate/core/networks/default-route';
+import { parseCidr } from '@quorate/core/networks/network';
+import { getIpv6Cidr, getNetworkDomain, getOverlayMtu } from '@quorate/core/networks/overlay';
+import { getEui64Address } from '@quorate/core/text/ip-ranges';
+import { getSlot, type VmNic } from '@quorate/core/vms/vm';
 
 /** `dhcp` has the settings for a NIC that uses DHCP. `isPrimary` means that the NIC has the default route. */
 type Link = { readonly name: string; readonly dhcp: object; readonly isPrimary: boolean };

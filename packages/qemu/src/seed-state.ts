@@ -9,10 +9,10 @@
  * steps that have already run. See "Cloud-init seeds" in apps/agent/src/vms/DESIGN.md.
  */
 import { createHash } from 'node:crypto';
-import { parseAuthorizedKey } from '@quorate/core/compute/authorized-keys';
-import { type SeedChange, type SeedSettings, SeedSettingsSchema, type SeedVm } from '@quorate/core/compute/seed-calls';
-import { VmIdSchema } from '@quorate/core/compute/vm';
 import { getLocalName } from '@quorate/core/resources/names';
+import { parseAuthorizedKey } from '@quorate/core/vms/authorized-keys';
+import { type SeedChange, type SeedSettings, SeedSettingsSchema, type SeedVm } from '@quorate/core/vms/seed-calls';
+import { VmIdSchema } from '@quorate/core/vms/vm';
 import { z } from 'zod';
 import { buildNetworkConfig, getMacsBySlot, replaceMacs } from './seed-network';
 

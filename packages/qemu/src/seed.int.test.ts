@@ -3,9 +3,9 @@ import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { MAX_USER_DATA_BYTES } from '@quorate/core/api/cloud-init';
-import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
-import { SEED_BYTES } from '@quorate/core/compute/seed-calls';
-import type { Volume } from '@quorate/core/compute/vm';
+import { DEFAULT_NETWORK } from '@quorate/core/networks/network';
+import { SEED_BYTES } from '@quorate/core/vms/seed-calls';
+import type { Volume } from '@quorate/core/vms/vm';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { readSeed, writeSeed } from './seed';
 import { newSeedState } from './seed-state';

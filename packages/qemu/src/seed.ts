@@ -3,9 +3,9 @@
 import { mkdtemp } from 'node:fs/promises';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
-import { SEED_BYTES } from '@quorate/core/compute/seed-calls';
-import type { Volume } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
+import { SEED_BYTES } from '@quorate/core/vms/seed-calls';
+import type { Volume } from '@quorate/core/vms/vm';
 import { exec } from '@quorate/kit/exec';
 import { createReadStream, rm, writeFile } from '@quorate/kit/isolated-fs';
 import { renderSeedFiles, STATE_FILE } from './seed-files';

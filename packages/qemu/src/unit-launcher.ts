@@ -7,11 +7,11 @@
 import { randomBytes } from 'node:crypto';
 import { chmodSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { listOpenedVolumes } from '@quorate/core/compute/devices';
-import { hasPassthrough } from '@quorate/core/compute/passthrough';
-import type { VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
+import { listOpenedVolumes } from '@quorate/core/placement/devices';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
+import { hasPassthrough } from '@quorate/core/vms/passthrough';
+import type { VmSpec } from '@quorate/core/vms/vm';
 import { withTimeout } from '@quorate/kit/abort';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { exec } from '@quorate/kit/exec';

@@ -5,8 +5,8 @@
 import { accessSync, constants } from 'node:fs';
 import { delimiter, isAbsolute, join } from 'node:path';
 import { addAbortSignal } from 'node:stream';
-import type { ResticSnapshot } from '@quorate/core/compute/repository-calls';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import type { ResticSnapshot } from '@quorate/core/vm-backups/repository-calls';
 import { execStream } from '@quorate/kit/exec-stream';
 import { type Backend, listIds } from './backend';
 import { removeFalseDuplicates } from './false-duplicates';

@@ -5,7 +5,7 @@
  * more than 64 GiB is therefore split into parts, each in a directory of its own: `NAME.parts/GROUP/PART/data`. These
  * directories have constant timestamps, so snapshots share the trees of unchanged parts, and all holes share one tree.
  */
-import { ResticIdSchema } from '@quorate/core/compute/repository-calls';
+import { ResticIdSchema } from '@quorate/core/vm-backups/repository-calls';
 import { z } from 'zod';
 import { parseJson } from './repository';
 

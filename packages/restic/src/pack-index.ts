@@ -1,6 +1,7 @@
 /** Reads a repository's index, and compares it with the packs that the destination really has. */
-import { REPOSITORY_PAGE_SIZE, ResticIdSchema } from '@quorate/core/compute/repository-calls';
+
 import { AppError } from '@quorate/core/errors/app-error';
+import { REPOSITORY_PAGE_SIZE, ResticIdSchema } from '@quorate/core/vm-backups/repository-calls';
 import { z } from 'zod';
 import { listIds } from './backend';
 import { computeId } from './crypto';

@@ -1,6 +1,7 @@
 /** Reads and removes snapshot files. These operations need neither the index nor a restic process. */
-import { ResticIdSchema, type ResticSnapshot } from '@quorate/core/compute/repository-calls';
+
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { ResticIdSchema, type ResticSnapshot } from '@quorate/core/vm-backups/repository-calls';
 import { z } from 'zod';
 import { withLock } from './lock';
 import { loadJson, type Repository } from './repository';

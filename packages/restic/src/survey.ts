@@ -1,12 +1,12 @@
 /** Finds corrupt packs, and the snapshots that can no longer be restored. Nothing is changed, and backups continue. */
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
+import { isAppError } from '@quorate/core/errors/app-error';
 import {
   PACK_GROUP_COUNT,
   REPOSITORY_PAGE_SIZE,
   type SnapshotLoss,
   type SurveyedSnapshot,
-} from '@quorate/core/compute/repository-calls';
-import { isAppError } from '@quorate/core/errors/app-error';
+} from '@quorate/core/vm-backups/repository-calls';
 import { listIds } from './backend';
 import { type BlobIndex, listIndexFiles, loadIndex } from './blob-index';
 import { decodeBlob } from './blob-store';

@@ -6,9 +6,9 @@ import assert from 'node:assert/strict';
 import { isDeepStrictEqual } from 'node:util';
 import { readDaemons, readSpace } from '@quorate/agent/pools/rbd/ceph-status';
 import { createCephTools } from '@quorate/agent/pools/rbd/ceph-tools';
+import { HOST_CALLS, type HostCallInput, type HostCallName, type HostCallOutput } from '@quorate/core/api/host-service';
 import { isAppError } from '@quorate/core/errors/app-error';
-import { type CephChange, type CephState, RELEASED_RATIOS } from '@quorate/core/hosts/ceph';
-import { HOST_CALLS, type HostCallInput, type HostCallName, type HostCallOutput } from '@quorate/core/hosts/protocol';
+import { type CephChange, type CephState, RELEASED_RATIOS } from '@quorate/core/storage/ceph';
 import { callHostService } from '@quorate/host/service/socket';
 
 export type CephHost = {

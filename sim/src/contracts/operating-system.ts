@@ -3,7 +3,7 @@
  * share one host, so they must run in their order. `e2e/src/installation/operating-system.e2e.ts` runs them on Debian.
  */
 import assert from 'node:assert/strict';
-import { HOST_CALLS, type HostCallInput, type HostCallName, type HostCallOutput } from '@quorate/core/hosts/protocol';
+import { HOST_CALLS, type HostCallInput, type HostCallName, type HostCallOutput } from '@quorate/core/api/host-service';
 import type { UpdateRequest } from '@quorate/core/hosts/updates';
 import { callHostService } from '@quorate/host/service/socket';
 

@@ -1,5 +1,5 @@
 /** Enables replicated storage, adds, replaces and removes its disks, and updates its hosts. */
-import type { StorageStatus } from '@quorate/core/api/storage';
+import type { StorageStatus } from '@quorate/core/storage/schemas';
 import type { Cluster } from '../cluster/cluster';
 import { installVms } from '../cluster/vms';
 import { cephClusters } from '../models/ceph/cluster';

@@ -1,10 +1,10 @@
 /** Runs the boot test on the volumes of a VM that has no process, such as an imported VM. The volumes are only read. */
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
-import type { backupCalls } from '@quorate/core/compute/backup-calls';
-import { listFirmwareKinds } from '@quorate/core/compute/firmware';
-import type { VmDisk, Volume } from '@quorate/core/compute/vm';
-import { getDiskBootOrder } from '@quorate/core/compute/vm-settings';
+import type { backupCalls } from '@quorate/core/vm-backups/backup-calls';
+import { listFirmwareKinds } from '@quorate/core/vms/firmware';
+import type { VmDisk, Volume } from '@quorate/core/vms/vm';
+import { getDiskBootOrder } from '@quorate/core/vms/vm-settings';
 import { withDiskServer } from '@quorate/qemu/backup/disk-server';
 import { type NbdExport, startNbdServer } from '@quorate/qemu/backup/nbd-server';
 import { getBlockDriver } from '@quorate/qemu/block-drivers/volumes';

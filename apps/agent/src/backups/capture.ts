@@ -1,9 +1,9 @@
 /** Provides the content of a VM's disks as of one instant, with the ranges that a backup has to read. */
 
-import type { PoolLocation, VmDisk } from '@quorate/core/compute/vm';
-import { getAttachedDisks, type SlottedDisk } from '@quorate/core/compute/vm-disks';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
+import type { PoolLocation, VmDisk } from '@quorate/core/vms/vm';
+import { getAttachedDisks, type SlottedDisk } from '@quorate/core/vms/vm-disks';
 import { diskNode } from '@quorate/qemu/arguments';
 import {
   type BlockNode,

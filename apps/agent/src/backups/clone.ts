@@ -1,9 +1,9 @@
 /** Copies the disks of a VM that may be running to the volumes of its clone, from a backup's point in time. */
 import { isDeepStrictEqual } from 'node:util';
-import type { backupCalls } from '@quorate/core/compute/backup-calls';
-import { getOwnedVolumes, getSlot, type VmDisk, type Volume } from '@quorate/core/compute/vm';
-import { getAttachedDisks, type SlottedDisk } from '@quorate/core/compute/vm-disks';
 import { AppError } from '@quorate/core/errors/app-error';
+import type { backupCalls } from '@quorate/core/vm-backups/backup-calls';
+import { getOwnedVolumes, getSlot, type VmDisk, type Volume } from '@quorate/core/vms/vm';
+import { getAttachedDisks, type SlottedDisk } from '@quorate/core/vms/vm-disks';
 import { withDiskServer } from '@quorate/qemu/backup/disk-server';
 import type { NbdClient } from '@quorate/qemu/backup/nbd-client';
 import { resolveBacking } from '@quorate/qemu/disk-chain';

@@ -2,11 +2,11 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { backupCalls } from '@quorate/core/compute/backup-calls';
-import { repositoryCalls } from '@quorate/core/compute/repository-calls';
-import type { VmSpec } from '@quorate/core/compute/vm';
-import { vmCalls } from '@quorate/core/compute/vm-calls';
-import { getAllDisks, withDisks } from '@quorate/core/compute/vm-disks';
+import { backupCalls } from '@quorate/core/vm-backups/backup-calls';
+import { repositoryCalls } from '@quorate/core/vm-backups/repository-calls';
+import type { VmSpec } from '@quorate/core/vms/vm';
+import { vmCalls } from '@quorate/core/vms/vm-calls';
+import { getAllDisks, withDisks } from '@quorate/core/vms/vm-disks';
 import { MAX_TRACKED_DESTINATIONS, queryBlockNodes, startTracking } from '@quorate/qemu/backup/bitmaps';
 import {
   openPointInTime,

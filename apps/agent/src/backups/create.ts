@@ -1,12 +1,12 @@
 /** Writes the backup of a running or stopped VM to a restic repository. */
 import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
-import { BACKUP_FILES, type BackupFile, type backupCalls, backupDiskFile } from '@quorate/core/compute/backup-calls';
-import { listFirmwareKinds } from '@quorate/core/compute/firmware';
-import type { RepositoryDestination } from '@quorate/core/compute/repository-calls';
-import { getAttachedDisks, getAttachedSlots } from '@quorate/core/compute/vm-disks';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
+import { BACKUP_FILES, type BackupFile, type backupCalls, backupDiskFile } from '@quorate/core/vm-backups/backup-calls';
+import type { RepositoryDestination } from '@quorate/core/vm-backups/repository-calls';
+import { listFirmwareKinds } from '@quorate/core/vms/firmware';
+import { getAttachedDisks, getAttachedSlots } from '@quorate/core/vms/vm-disks';
 import type { SnapshotWriter } from '@quorate/restic/snapshot-writer';
 import type { z } from 'zod';
 import type { CallContext } from '../context';

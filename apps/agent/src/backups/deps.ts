@@ -1,4 +1,4 @@
-import { LOCAL_POOL } from '@quorate/core/compute/pool-types';
+import { LOCAL_POOL } from '@quorate/core/storage/pool-types';
 import type { Logger } from '@quorate/kit/logger';
 import type { Launcher } from '@quorate/qemu/launcher';
 import type { Qemu } from '@quorate/qemu/probe';

@@ -1,6 +1,7 @@
 /** Creates the disks of an instant restore, and gives their copy access to the backup. See DESIGN.md. */
-import { backupCalls, backupDiskFile } from '@quorate/core/compute/backup-calls';
+
 import { isAppError } from '@quorate/core/errors/app-error';
+import { backupCalls, backupDiskFile } from '@quorate/core/vm-backups/backup-calls';
 import { RESTORE_BACKING } from '@quorate/qemu/disk-header';
 import { createDiskTool } from '@quorate/qemu/disk-tool';
 import type { z } from 'zod';

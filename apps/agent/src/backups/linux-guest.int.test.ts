@@ -3,7 +3,7 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { vmCalls } from '@quorate/core/compute/vm-calls';
+import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { installedRestic } from '@quorate/restic/testing/installed';
 import { expect, it } from 'vitest';

@@ -1,6 +1,6 @@
 /** Copies the files of a backup into disks, without a temporary copy. */
-import type { BackupFile, backupCalls } from '@quorate/core/compute/backup-calls';
-import type { PoolLocation } from '@quorate/core/compute/vm';
+import type { BackupFile, backupCalls } from '@quorate/core/vm-backups/backup-calls';
+import type { PoolLocation } from '@quorate/core/vms/vm';
 import { withDiskServer } from '@quorate/qemu/backup/disk-server';
 import type { DiskLocation } from '@quorate/qemu/disk-location';
 import type { SnapshotReader } from '@quorate/restic/snapshot-reader';

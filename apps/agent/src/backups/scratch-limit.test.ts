@@ -1,4 +1,4 @@
-import type { PoolLocation } from '@quorate/core/compute/vm';
+import type { PoolLocation } from '@quorate/core/vms/vm';
 import { untilAborted } from '@quorate/kit/abort';
 import { expect, it } from 'vitest';
 import { planScratchBytes, type Scratch, withScratchLimit } from './scratch-limit';

@@ -1,8 +1,9 @@
 /** Keeps the scratch files of a backup out of the last space of a pool, on replicas and on other nodes. */
-import type { PoolSpace } from '@quorate/core/compute/pool-calls';
-import type { PoolLocation } from '@quorate/core/compute/vm';
+
 import { AppError } from '@quorate/core/errors/app-error';
+import type { PoolSpace } from '@quorate/core/storage/pool-calls';
 import { formatBytes } from '@quorate/core/text/format';
+import type { PoolLocation } from '@quorate/core/vms/vm';
 import { getGuestMarginBytes } from '../etcd-reserve';
 import { withSpaceWatch } from '../pools/etcd-space';
 

@@ -1,8 +1,8 @@
 /** Creates, restores and verifies VM backups on this node. The replicas decide where backups are stored. See DESIGN.md. */
 
 import { join } from 'node:path';
-import { backupCalls, MAX_BOOT_TEST_OUTPUT_CHARS } from '@quorate/core/compute/backup-calls';
-import type { Progress } from '@quorate/core/compute/link';
+import type { Progress } from '@quorate/core/nodes/link';
+import { backupCalls, MAX_BOOT_TEST_OUTPUT_CHARS } from '@quorate/core/vm-backups/backup-calls';
 import { mkdir, rm } from '@quorate/kit/isolated-fs';
 import { createMutex } from '@quorate/kit/mutex';
 import { BOOT_TEST_DIR } from '@quorate/qemu/boot-test';

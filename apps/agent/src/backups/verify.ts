@@ -3,18 +3,18 @@
 import { randomUUID } from 'node:crypto';
 import { freemem } from 'node:os';
 import { join } from 'node:path';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
+import { formatBytes } from '@quorate/core/text/format';
 import {
   BACKUP_FILES,
   type backupCalls,
   backupDiskFile,
   MAX_BOOT_TEST_OUTPUT_CHARS,
-} from '@quorate/core/compute/backup-calls';
-import { isDataLoss, PackIdsSchema } from '@quorate/core/compute/repository-calls';
-import type { VmDisk, VmSpec, Volume } from '@quorate/core/compute/vm';
-import { getDiskBootOrder, getVmSettings } from '@quorate/core/compute/vm-settings';
-import { AppError, isAppError } from '@quorate/core/errors/app-error';
-import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
-import { formatBytes } from '@quorate/core/text/format';
+} from '@quorate/core/vm-backups/backup-calls';
+import { isDataLoss, PackIdsSchema } from '@quorate/core/vm-backups/repository-calls';
+import type { VmDisk, VmSpec, Volume } from '@quorate/core/vms/vm';
+import { getDiskBootOrder, getVmSettings } from '@quorate/core/vms/vm-settings';
 import { mkdir, readdir, stat } from '@quorate/kit/isolated-fs';
 import { type BootTestResult, bootTestRunName, runBootTest } from '@quorate/qemu/boot-test';
 import { writeSmallVolume } from '@quorate/qemu/firmware/small-volume';

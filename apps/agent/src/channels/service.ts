@@ -5,8 +5,8 @@
 import { connect as connectTcp, type Server } from 'node:net';
 import { Duplex, duplexPair } from 'node:stream';
 import { connect as connectTls, createServer } from 'node:tls';
-import { channelCalls, channelStreams, type TransferAddress } from '@quorate/core/compute/channel-calls';
 import { AppError } from '@quorate/core/errors/app-error';
+import { channelCalls, channelStreams, type TransferAddress } from '@quorate/core/nodes/channel-calls';
 import { type HandlerContext, openWire, type Wire, type WireRequest } from '@quorate/kit/wire';
 import type { AgentContext } from '../context';
 import { CONNECT_TIMEOUT_MS, listenOnTransferPort, type TransferPorts, waitForPeer } from './transfer-ports';

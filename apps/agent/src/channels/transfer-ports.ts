@@ -1,8 +1,8 @@
 /** Opens the TCP ports and connections that carry transfers between nodes. */
 import { once } from 'node:events';
 import { isIPv6, type Server, type Socket } from 'node:net';
-import type { TransferAddress } from '@quorate/core/compute/channel-calls';
 import { AppError } from '@quorate/core/errors/app-error';
+import type { TransferAddress } from '@quorate/core/nodes/channel-calls';
 import { withTimeout } from '@quorate/kit/abort';
 
 /** The time after which a transfer gives up on the direct connection. A firewall usually drops packets silently. */

@@ -4,10 +4,10 @@
  */
 import { Duplex } from 'node:stream';
 import { countValues } from '@quorate/core/api/depth';
-import { claimRequests } from '@quorate/core/compute/claims';
-import { fencingSyncRequest } from '@quorate/core/compute/ha-suspension';
-import type { AgentRequest, NodeCall, NodeStream, Progress } from '@quorate/core/compute/link';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import type { AgentRequest, NodeCall, NodeStream, Progress } from '@quorate/core/nodes/link';
+import { claimRequests } from '@quorate/core/vms/claims';
+import { fencingSyncRequest } from '@quorate/core/vms/ha-suspension';
 import { openWire, parseMessage, type Wire } from '@quorate/kit/wire';
 import { z } from 'zod';
 

@@ -1,9 +1,9 @@
 /** The replica's side of a channel between two nodes. See ../channels/DESIGN.md. */
 
-import { channelCalls, channelStreams } from '@quorate/core/compute/channel-calls';
-import type { NodeStream } from '@quorate/core/compute/link';
-import { describeRelay } from '@quorate/core/compute/migration-report';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { channelCalls, channelStreams } from '@quorate/core/nodes/channel-calls';
+import type { NodeStream } from '@quorate/core/nodes/link';
+import { describeRelay } from '@quorate/core/vms/migration-report';
 import { untilAborted } from '@quorate/kit/abort';
 import { systemClock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';

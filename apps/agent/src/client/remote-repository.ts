@@ -1,7 +1,7 @@
 import type { Duplex } from 'node:stream';
 import { finished as untilClosed } from 'node:stream/promises';
-import { type RepositoryDestination, repositoryStreams } from '@quorate/core/compute/repository-calls';
 import { AppError } from '@quorate/core/errors/app-error';
+import { type RepositoryDestination, repositoryStreams } from '@quorate/core/vm-backups/repository-calls';
 import { raceAbort, untilAborted } from '@quorate/kit/abort';
 import { systemClock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';

@@ -1,6 +1,6 @@
 /** Lists the firmware capabilities that this node reports to the scheduler. */
-import type { Capability } from '@quorate/core/compute/capabilities';
-import { GUEST_ARCHITECTURES } from '@quorate/core/compute/vm-settings';
+import type { Capability } from '@quorate/core/placement/capabilities';
+import { GUEST_ARCHITECTURES } from '@quorate/core/vms/vm-settings';
 import { findUefiFirmware, type UefiFirmware } from '@quorate/qemu/firmware/descriptors';
 import { findSwtpm } from '@quorate/qemu/firmware/swtpm';
 

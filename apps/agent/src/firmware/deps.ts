@@ -1,5 +1,5 @@
 /** Declares what the firmware service needs from the agent. */
-import type { PoolLocation, VmSpec, Volume } from '@quorate/core/compute/vm';
+import type { PoolLocation, VmSpec, Volume } from '@quorate/core/vms/vm';
 import type { SmallVolumeTools } from '@quorate/qemu/firmware/small-volume';
 import type { Launcher } from '@quorate/qemu/launcher';
 import type { VmPoolDriver } from '../pools/driver';

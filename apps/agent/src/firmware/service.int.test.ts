@@ -8,9 +8,9 @@ import {
   firmwareCalls,
   listMissingFirmwareKinds,
   nameFirmwareVolumes,
-} from '@quorate/core/compute/firmware';
-import type { VmSpec } from '@quorate/core/compute/vm';
-import { vmCalls } from '@quorate/core/compute/vm-calls';
+} from '@quorate/core/vms/firmware';
+import type { VmSpec } from '@quorate/core/vms/vm';
+import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { diskNode } from '@quorate/qemu/arguments';
 import { withOfflineNode } from '@quorate/qemu/backup/restore-stream';
 import { findUefiFirmware, listUefiFirmware } from '@quorate/qemu/firmware/descriptors';

@@ -2,15 +2,15 @@
 
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
+import { AppError } from '@quorate/core/errors/app-error';
 import {
   FIRMWARE_VARS_SLOT,
   type FirmwareVolumeKind,
   FirmwareVolumeKindSchema,
   type FirmwareVolumes,
-} from '@quorate/core/compute/firmware';
-import type { VmSpec, Volume } from '@quorate/core/compute/vm';
-import { type GuestArchitecture, getVmSettings } from '@quorate/core/compute/vm-settings';
-import { AppError } from '@quorate/core/errors/app-error';
+} from '@quorate/core/vms/firmware';
+import type { VmSpec, Volume } from '@quorate/core/vms/vm';
+import { type GuestArchitecture, getVmSettings } from '@quorate/core/vms/vm-settings';
 import { mkdir, readFile, rm } from '@quorate/kit/isolated-fs';
 import { flushDisk } from '@quorate/qemu/backup/restore-stream';
 import { getBlockDriver } from '@quorate/qemu/block-drivers/volumes';

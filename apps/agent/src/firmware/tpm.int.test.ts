@@ -1,7 +1,7 @@
 // Tests two nodes that write the same TPM volume in a directory pool.
 import { mkdirSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import type { VmSpec, Volume } from '@quorate/core/compute/vm';
+import type { VmSpec, Volume } from '@quorate/core/vms/vm';
 import { newTpmArchive, readTpmArchive, writeTpmArchive } from '@quorate/qemu/firmware/tpm-archive';
 import { detachedLauncher } from '@quorate/qemu/launcher';
 import { installedQemu } from '@quorate/qemu/testing/installed';

@@ -1,5 +1,5 @@
-import type { FirmwareVolumeKind } from '@quorate/core/compute/firmware';
-import type { ReceiveRequest } from '@quorate/core/compute/vm-import-calls';
+import type { FirmwareVolumeKind } from '@quorate/core/vms/firmware';
+import type { ReceiveRequest } from '@quorate/core/vms/vm-import-calls';
 import type { FirmwareService } from '../firmware/service';
 import type { PoolDriver, Workspace } from '../pools/driver';
 import type { Charge } from '../pools/import-files';

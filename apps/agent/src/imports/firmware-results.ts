@@ -3,8 +3,8 @@
  * exist, and a new volume does not show why it has replaced the state of the source.
  */
 import { join } from 'node:path';
-import { type FirmwareVolumeKind, FirmwareVolumeKindSchema } from '@quorate/core/compute/firmware';
 import { tryParseJson } from '@quorate/core/text/json';
+import { type FirmwareVolumeKind, FirmwareVolumeKindSchema } from '@quorate/core/vms/firmware';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { mkdir, readdir, rm, stat } from '@quorate/kit/isolated-fs';
 import { z } from 'zod';

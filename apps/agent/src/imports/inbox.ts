@@ -1,14 +1,14 @@
 /** Joins the uploads of one import, which arrive through any replica, into one stream for each part. */
 import { addAbortSignal, type Duplex, type Readable } from 'node:stream';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { formatDuration } from '@quorate/core/text/duration';
+import { decodeExtents, type Extent, getExtentEnd, trimExtent } from '@quorate/core/vm-import/extents';
 import {
   type ImportPart,
   MAX_PART_BYTES,
   type UploadPosition,
   type UploadRange,
-} from '@quorate/core/compute/vm-import-calls';
-import { AppError, isAppError } from '@quorate/core/errors/app-error';
-import { formatDuration } from '@quorate/core/text/duration';
-import { decodeExtents, type Extent, getExtentEnd, trimExtent } from '@quorate/core/vm-import/extents';
+} from '@quorate/core/vms/vm-import-calls';
 import { readBlocks } from '@quorate/kit/blocks';
 import { createDuplex } from '../pools/streams';
 

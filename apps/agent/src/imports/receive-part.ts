@@ -2,12 +2,12 @@
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
-import type { ImportTarget, PlannedPart } from '@quorate/core/compute/vm-import-calls';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
 import { type Extent, getExtentEnd } from '@quorate/core/vm-import/extents';
 import { openVma } from '@quorate/core/vm-import/vma';
 import type { Md5, VmaHeader } from '@quorate/core/vm-import/vma-header';
+import type { ImportTarget, PlannedPart } from '@quorate/core/vms/vm-import-calls';
 import { chmod, open, readFile, writeFile } from '@quorate/kit/isolated-fs';
 import { findPartitionedBytes, HEAD_BYTES } from '@quorate/qemu/import/boot-layout';
 import { detectCompression, requireLength } from '@quorate/qemu/import/formats';

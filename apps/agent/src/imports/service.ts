@@ -1,6 +1,7 @@
 /** Receives the disks and the firmware state of imported VMs. See DESIGN.md. */
 import { join } from 'node:path';
-import type { Progress } from '@quorate/core/compute/link';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import type { Progress } from '@quorate/core/nodes/link';
 import {
   MAX_DECOMPRESSED_START_BYTES,
   type PlannedPart,
@@ -8,8 +9,7 @@ import {
   type UploadPosition,
   vmImportCalls,
   vmImportUploadStream,
-} from '@quorate/core/compute/vm-import-calls';
-import { AppError, isAppError } from '@quorate/core/errors/app-error';
+} from '@quorate/core/vms/vm-import-calls';
 import { raceAbort } from '@quorate/kit/abort';
 import { chmod, mkdir, rm, utimes, writeFile } from '@quorate/kit/isolated-fs';
 import { detectCompression } from '@quorate/qemu/import/formats';

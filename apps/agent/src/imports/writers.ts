@@ -1,6 +1,7 @@
 /** Writes the extents of an import to temporary files and to new disks, with a fixed amount of memory. */
-import type { ImportTarget } from '@quorate/core/compute/vm-import-calls';
+
 import { type Extent, getExtentEnd } from '@quorate/core/vm-import/extents';
+import type { ImportTarget } from '@quorate/core/vms/vm-import-calls';
 import { open } from '@quorate/kit/isolated-fs';
 import { withDiskServer } from '@quorate/qemu/backup/disk-server';
 import type { NbdClient } from '@quorate/qemu/backup/nbd-client';

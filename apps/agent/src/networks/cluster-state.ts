@@ -4,8 +4,8 @@
  * start while no replica responds.
  */
 import { join } from 'node:path';
-import { networkCalls, networkRequests, type StateResponse } from '@quorate/core/compute/network-calls';
-import { getEntryKey, type LocalPort, type Member, type Overlay } from '@quorate/core/compute/network-state';
+import { networkCalls, networkRequests, type StateResponse } from '@quorate/core/networks/network-calls';
+import { getEntryKey, type LocalPort, type Member, type Overlay } from '@quorate/core/networks/network-state';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { shareNextRun } from '@quorate/kit/mutex';
 import { openStateCopies } from '@quorate/network/state/copies';

@@ -1,9 +1,9 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { ipv4ToNumber } from '@quorate/core/compute/network';
-import type { FilterUpdate } from '@quorate/core/compute/network-calls';
-import { compileFilter } from '@quorate/core/compute/network-rules';
+import { ipv4ToNumber } from '@quorate/core/networks/network';
+import type { FilterUpdate } from '@quorate/core/networks/network-calls';
+import { compileFilter } from '@quorate/core/networks/network-rules';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { describe, expect, it, onTestFinished } from 'vitest';

@@ -6,10 +6,10 @@
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type FilterUpdate, FilterUpdateSchema } from '@quorate/core/compute/network-calls';
-import { type Endpoints, ProtectionSchema, toNfsEndpoints } from '@quorate/core/compute/network-rules';
-import { MAX_NFS_SERVERS } from '@quorate/core/compute/node';
-import { isBroadBlock } from '@quorate/core/compute/node-trust';
+import { type FilterUpdate, FilterUpdateSchema } from '@quorate/core/networks/network-calls';
+import { type Endpoints, ProtectionSchema, toNfsEndpoints } from '@quorate/core/networks/network-rules';
+import { MAX_NFS_SERVERS } from '@quorate/core/nodes/node';
+import { isBroadBlock } from '@quorate/core/nodes/node-trust';
 import { createAddressHistory, isHostName } from '@quorate/host/address-history';
 import { localIpv4Networks } from '@quorate/host/local-addresses';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';

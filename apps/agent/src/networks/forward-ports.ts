@@ -3,10 +3,10 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { networkInterfaces } from 'node:os';
-import type { Forward } from '@quorate/core/compute/forward';
-import { MAX_FORWARD_PORTS_LENGTH } from '@quorate/core/compute/node';
 import type { Config } from '@quorate/core/config/schema';
 import { AppError } from '@quorate/core/errors/app-error';
+import { MAX_FORWARD_PORTS_LENGTH } from '@quorate/core/nodes/node';
+import type { Forward } from '@quorate/core/vms/forward';
 import { locateNetworkService } from './service-location';
 
 /** An address that is reserved for documentation (RFC 5737), so that only the default route leads to it. */

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { getEntryKey, PEERS_ID, type StateEntry } from '@quorate/core/compute/network-state';
+import { getEntryKey, PEERS_ID, type StateEntry } from '@quorate/core/networks/network-state';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { openStateCopies } from '@quorate/network/state/copies';

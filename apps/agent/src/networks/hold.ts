@@ -4,8 +4,8 @@
  */
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { RESTORE_PENDING } from '@quorate/core/compute/enforcement';
-import type { EnforcementProblem } from '@quorate/core/compute/network-report';
+import { RESTORE_PENDING } from '@quorate/core/networks/enforcement';
+import type { EnforcementProblem } from '@quorate/core/networks/network-report';
 import {
   getEntryKey,
   PEERS_ID,
@@ -13,7 +13,7 @@ import {
   StateEntrySchema,
   type StateUpdate,
   type StateVersion,
-} from '@quorate/core/compute/network-state';
+} from '@quorate/core/networks/network-state';
 import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';

@@ -4,11 +4,11 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import type { Forward } from '@quorate/core/compute/forward';
-import type { GuestAgentReport } from '@quorate/core/compute/guest-addresses';
-import type { NetworkBackend } from '@quorate/core/compute/network-backend';
-import type { VmSpec } from '@quorate/core/compute/vm';
 import { isAppError } from '@quorate/core/errors/app-error';
+import type { Forward } from '@quorate/core/vms/forward';
+import type { GuestAgentReport } from '@quorate/core/vms/guest-addresses';
+import type { NetworkBackend } from '@quorate/core/vms/network-backend';
+import type { VmSpec } from '@quorate/core/vms/vm';
 import type { Logger } from '@quorate/kit/logger';
 import type { Launcher, NetworkAccess } from '@quorate/qemu/launcher';
 import type { Qmp } from '@quorate/qemu/qmp';

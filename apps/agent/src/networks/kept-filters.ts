@@ -2,8 +2,8 @@
  * Combines the filters that a node had before a restore with the restored state of one network. The node's version
  * wins, and a user's change since then can only restrict it. See "Filters after a restore" in DESIGN.md.
  */
-import { isDenyingAll, type NetworkRules } from '@quorate/core/compute/network-rules';
-import type { Member, ResolvedGroup, StateEntry } from '@quorate/core/compute/network-state';
+import { isDenyingAll, type NetworkRules } from '@quorate/core/networks/network-rules';
+import type { Member, ResolvedGroup, StateEntry } from '@quorate/core/networks/network-state';
 
 type Entry<Type extends StateEntry['type']> = Extract<StateEntry, { type: Type }>;
 type States = {

@@ -4,13 +4,13 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import { resolveAllowedAddresses } from '@quorate/core/compute/allowed-addresses';
-import type { Forward } from '@quorate/core/compute/forward';
-import type { NetworkBackend } from '@quorate/core/compute/network-backend';
-import { getNetworkId, isBridgeId, type LocalPort } from '@quorate/core/compute/network-state';
-import type { VhostProblem } from '@quorate/core/compute/nic-queues';
-import type { VmNic, VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
+import { getNetworkId, isBridgeId, type LocalPort } from '@quorate/core/networks/network-state';
+import { resolveAllowedAddresses } from '@quorate/core/vms/allowed-addresses';
+import type { Forward } from '@quorate/core/vms/forward';
+import type { NetworkBackend } from '@quorate/core/vms/network-backend';
+import type { VhostProblem } from '@quorate/core/vms/nic-queues';
+import type { VmNic, VmSpec } from '@quorate/core/vms/vm';
 import type { Clock } from '@quorate/kit/clock';
 import { createMutex } from '@quorate/kit/mutex';
 import { type Forwarding, requireFreePort } from './forward-ports';

@@ -3,8 +3,8 @@
 import { renameSync, writeFileSync } from 'node:fs';
 import { mkdir, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type LocalPort, LocalPortSchema } from '@quorate/core/compute/network-state';
-import { VhostProblemSchema } from '@quorate/core/compute/nic-queues';
+import { type LocalPort, LocalPortSchema } from '@quorate/core/networks/network-state';
+import { VhostProblemSchema } from '@quorate/core/vms/nic-queues';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { z } from 'zod';
 import { TapSchema } from './taps';

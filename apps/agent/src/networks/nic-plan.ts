@@ -1,13 +1,13 @@
 /** Plans what one NIC needs on its node: QEMU's network backend, and usually a TAP device. Pure. */
 
-import type { Forward } from '@quorate/core/compute/forward';
-import { getNatAddresses } from '@quorate/core/compute/network';
-import type { NetworkBackend } from '@quorate/core/compute/network-backend';
-import { getNicModel, getVlan } from '@quorate/core/compute/nic-options';
-import { getQueueCount } from '@quorate/core/compute/nic-queues';
-import { getSlot, type VmNic, type VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
+import { getNatAddresses } from '@quorate/core/networks/network';
+import { getNicModel, getVlan } from '@quorate/core/networks/nic-options';
 import { getLocalName } from '@quorate/core/resources/names';
+import type { Forward } from '@quorate/core/vms/forward';
+import type { NetworkBackend } from '@quorate/core/vms/network-backend';
+import { getQueueCount } from '@quorate/core/vms/nic-queues';
+import { getSlot, type VmNic, type VmSpec } from '@quorate/core/vms/vm';
 import type { Tap } from './taps';
 
 /** A NIC with its slot resolved. */

@@ -1,8 +1,8 @@
 import { join } from 'node:path';
-import { networkCalls } from '@quorate/core/compute/network-calls';
-import { PEERS_ID, StateUpdateSchema } from '@quorate/core/compute/network-state';
 import { ConfigSchema } from '@quorate/core/config/schema';
 import { AppError } from '@quorate/core/errors/app-error';
+import { networkCalls } from '@quorate/core/networks/network-calls';
+import { PEERS_ID, StateUpdateSchema } from '@quorate/core/networks/network-state';
 import { openWire, type WireRequest } from '@quorate/kit/wire';
 import { createStateCopy } from '@quorate/network/state/copy';
 import { listenSocket } from '@quorate/qemu/sockets';

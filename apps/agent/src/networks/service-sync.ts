@@ -1,10 +1,10 @@
 /** Keeps the node's network service supplied with its settings and networks, and tracks whether that service works. */
 import { isDeepStrictEqual } from 'node:util';
-import { networkCalls } from '@quorate/core/compute/network-calls';
-import type { NetworkReport } from '@quorate/core/compute/network-report';
-import { type LocalPort, PEERS_ID } from '@quorate/core/compute/network-state';
 import type { Config } from '@quorate/core/config/schema';
 import { AppError, errorChain } from '@quorate/core/errors/app-error';
+import { networkCalls } from '@quorate/core/networks/network-calls';
+import type { NetworkReport } from '@quorate/core/networks/network-report';
+import { type LocalPort, PEERS_ID } from '@quorate/core/networks/network-state';
 import { isTimeout, raceAbort, withTimeout } from '@quorate/kit/abort';
 import { runLoop } from '@quorate/kit/loop';
 import { shareNextRun } from '@quorate/kit/mutex';

@@ -1,11 +1,11 @@
 import { join } from 'node:path';
-import type { Capability } from '@quorate/core/compute/capabilities';
-import { hasOverlayNic, type NetworkBackend, type TrackedConnections } from '@quorate/core/compute/network-backend';
-import { networkCalls } from '@quorate/core/compute/network-calls';
-import { getNicModel } from '@quorate/core/compute/nic-options';
-import type { VmSpec, VmStatus } from '@quorate/core/compute/vm';
-import { vmStreams } from '@quorate/core/compute/vm-calls';
 import type { Config } from '@quorate/core/config/schema';
+import { networkCalls } from '@quorate/core/networks/network-calls';
+import { getNicModel } from '@quorate/core/networks/nic-options';
+import type { Capability } from '@quorate/core/placement/capabilities';
+import { hasOverlayNic, type NetworkBackend, type TrackedConnections } from '@quorate/core/vms/network-backend';
+import type { VmSpec, VmStatus } from '@quorate/core/vms/vm';
+import { vmStreams } from '@quorate/core/vms/vm-calls';
 import { withTimeout } from '@quorate/kit/abort';
 import type { Counters } from '@quorate/network/protocol';
 import { buildNicDevice } from '@quorate/qemu/hardware/devices';

@@ -6,9 +6,9 @@
 import { createHash } from 'node:crypto';
 import { statSync } from 'node:fs';
 import { open } from 'node:fs/promises';
-import { ETHERNET_MTU } from '@quorate/core/compute/nic-options';
-import type { VhostProblem } from '@quorate/core/compute/nic-queues';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { ETHERNET_MTU } from '@quorate/core/networks/nic-options';
+import type { VhostProblem } from '@quorate/core/vms/nic-queues';
 import { exec } from '@quorate/kit/exec';
 import { z } from 'zod';
 

@@ -2,7 +2,7 @@
  * Keeps the NICs of VMs that are newer than a restored backup connected. A NIC that the state lacks is blocked, and the
  * first state can arrive before the cluster has adopted the VM.
  */
-import type { StateEntry } from '@quorate/core/compute/network-state';
+import type { StateEntry } from '@quorate/core/networks/network-state';
 import { isOfOtherProject } from './kept-filters';
 
 /** Returns the entries to add to a network's new state. */

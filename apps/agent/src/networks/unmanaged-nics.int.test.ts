@@ -5,9 +5,9 @@
 // @module-tag extended
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
-import { networkCalls, networkRequests } from '@quorate/core/compute/network-calls';
-import { isBridgeId, PEERS_ID, type StateEntry, toShortVmId } from '@quorate/core/compute/network-state';
 import { NodeNetworkConfigSchema } from '@quorate/core/config/node-network-schema';
+import { networkCalls, networkRequests } from '@quorate/core/networks/network-calls';
+import { isBridgeId, PEERS_ID, type StateEntry, toShortVmId } from '@quorate/core/networks/network-state';
 import { testPath } from '@quorate/etcd/testing/etcd-binary';
 import { systemClock } from '@quorate/kit/clock';
 import { startTraffic } from '@quorate/network/firewall/testing/traffic';

@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type LocalPort, PEERS_ID, type StateEntry } from '@quorate/core/compute/network-state';
+import { type LocalPort, PEERS_ID, type StateEntry } from '@quorate/core/networks/network-state';
 import { silentLogger } from '@quorate/kit/logger';
 import { listLocalGroups } from '@quorate/network/firewall/filters';
 import { createNetworkModel } from '@quorate/network/model';

@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import type { EnforcementProblem } from '@quorate/core/compute/network-report';
+import type { EnforcementProblem } from '@quorate/core/networks/network-report';
 import {
   isBridgeId,
   type LocalPort,
@@ -14,7 +14,7 @@ import {
   type StateUpdate,
   type StateVersion,
   toShortVmId,
-} from '@quorate/core/compute/network-state';
+} from '@quorate/core/networks/network-state';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import type { Logger } from '@quorate/kit/logger';
 import { shareNextRun } from '@quorate/kit/mutex';

@@ -2,8 +2,9 @@
  * Changes the port forwards of QEMU's user networking. QMP has no commands for them, so these functions use the human
  * monitor, which reports errors as text.
  */
-import type { Forward } from '@quorate/core/compute/forward';
+
 import { AppError } from '@quorate/core/errors/app-error';
+import type { Forward } from '@quorate/core/vms/forward';
 import type { Qmp } from '@quorate/qemu/qmp';
 import { formatForwardRule, formatHostSide, type SlottedNic } from './nic-plan';
 

@@ -1,6 +1,6 @@
 /** Keeps the volumes of a directory pool away from backups, which a user could otherwise attach, change or delete. */
 import { basename, dirname, join } from 'node:path';
-import { parseSnapshotTime } from '@quorate/core/backup/snapshot-name';
+import { parseSnapshotTime } from '@quorate/core/cluster-backups/snapshots/snapshot-name';
 import { DELETED_DIR } from '@quorate/core/config/backup-schema';
 import { AppError } from '@quorate/core/errors/app-error';
 import { realpath, stat } from '@quorate/kit/isolated-fs';

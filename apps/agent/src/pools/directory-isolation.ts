@@ -1,8 +1,8 @@
 /** Connects directory pools to `@quorate/kit/isolated-fs`, so that a hung file system cannot block the agent. */
 import { join } from 'node:path';
-import { findHaProblem, rejectsFencedWrites } from '@quorate/core/compute/pool-file-system';
-import type { PoolLocation } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { findHaProblem, rejectsFencedWrites } from '@quorate/core/nodes/pool-file-system';
+import type { PoolLocation } from '@quorate/core/vms/vm';
 import { findFileHelper, isolateDirectory } from '@quorate/kit/isolated-directories';
 import { readMount } from '@quorate/qemu/disk-access';
 import type { PingResult } from './driver';

@@ -1,5 +1,5 @@
 import { dirname } from 'node:path';
-import { POOL_TYPES } from '@quorate/core/compute/pool-types';
+import { POOL_TYPES } from '@quorate/core/storage/pool-types';
 import { statfs } from '@quorate/kit/isolated-fs';
 import { openOfflineDisk } from '@quorate/qemu/disks';
 import type { VmPoolDriver } from './driver';

@@ -9,11 +9,11 @@
 import { createHash } from 'node:crypto';
 import { constants } from 'node:fs';
 import { join } from 'node:path';
-import { readQcow2Header } from '@quorate/core/compute/image-header';
-import type { FoundVolume } from '@quorate/core/compute/pool-calls';
-import type { PoolLocation } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import type { FoundVolume } from '@quorate/core/storage/pool-calls';
 import { formatBytes } from '@quorate/core/text/format';
+import { readQcow2Header } from '@quorate/core/vms/image-header';
+import type { PoolLocation } from '@quorate/core/vms/vm';
 import { readFileIfExists, removeFile, syncDirectory, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { randomHex } from '@quorate/kit/ids';
 import {

@@ -3,10 +3,11 @@
  * tools the result of `locate`, and use `withFile` and `create` to read or write a volume with Node.js. QEMU's options
  * for a volume come from the type's `BlockDriver` in `@quorate/qemu`.
  */
-import type { FoundVolume, PoolSpace } from '@quorate/core/compute/pool-calls';
-import type { PoolCapabilities } from '@quorate/core/compute/pool-types';
-import type { PoolLocation, VmSpec, Volume } from '@quorate/core/compute/vm';
+
 import { AppError } from '@quorate/core/errors/app-error';
+import type { FoundVolume, PoolSpace } from '@quorate/core/storage/pool-calls';
+import type { PoolCapabilities } from '@quorate/core/storage/pool-types';
+import type { PoolLocation, VmSpec, Volume } from '@quorate/core/vms/vm';
 import type { DiskLocation } from '@quorate/qemu/disk-location';
 import type { DiskTool } from '@quorate/qemu/disk-tool';
 import type { OfflineDisk, OfflineTools } from '@quorate/qemu/disks';

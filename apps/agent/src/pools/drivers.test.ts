@@ -1,4 +1,4 @@
-import type { VmSpec, Volume } from '@quorate/core/compute/vm';
+import type { VmSpec, Volume } from '@quorate/core/vms/vm';
 import { describe, expect, it } from 'vitest';
 import type { PoolActivation, PoolFencing } from './driver';
 import { combineActivation, combineFencing } from './drivers';

@@ -1,6 +1,6 @@
 /** The table of this node's storage drivers, and the operations that cover the volumes of a VM in pools of any type. */
-import { LOCAL_POOL, type PoolType } from '@quorate/core/compute/pool-types';
-import type { PoolLocation, VmSpec, Volume } from '@quorate/core/compute/vm';
+import { LOCAL_POOL, type PoolType } from '@quorate/core/storage/pool-types';
+import type { PoolLocation, VmSpec, Volume } from '@quorate/core/vms/vm';
 import { createDirectoryDriver } from './directory';
 import type { PoolDriver, PoolFencing, PoolTypeDriver } from './driver';
 import { createRbdTypeDriver, type RbdTypeContext } from './rbd/service';

@@ -1,15 +1,15 @@
 /** Tests whether VMs can use a directory pool safely, and explains how to correct an NFS export or mount. */
 import { randomUUID } from 'node:crypto';
 import { basename, dirname, join, relative } from 'node:path';
-import { poolCalls } from '@quorate/core/compute/pool-calls';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import {
   findMountProblem,
   NFS_EXPORT_OPTIONS,
   NFS_MOUNT_OPTIONS,
   NFS_OWNER_ID,
-} from '@quorate/core/compute/pool-file-system';
-import type { PoolLocation } from '@quorate/core/compute/vm';
-import { AppError, isAppError } from '@quorate/core/errors/app-error';
+} from '@quorate/core/nodes/pool-file-system';
+import { poolCalls } from '@quorate/core/storage/pool-calls';
+import type { PoolLocation } from '@quorate/core/vms/vm';
 import { mkdir } from '@quorate/kit/isolated-fs';
 import { BOOT_TEST_DIR } from '@quorate/qemu/boot-test';
 import { type Mount, prepareWritableFile, readMount } from '@quorate/qemu/disk-access';

@@ -1,6 +1,6 @@
-import { POOL_TYPES } from '@quorate/core/compute/pool-types';
-import type { PoolLocation } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
+import { POOL_TYPES } from '@quorate/core/storage/pool-types';
+import type { PoolLocation } from '@quorate/core/vms/vm';
 import { isTimeout, raceAbort, withTimeout } from '@quorate/kit/abort';
 import type { PoolDriver } from './driver';
 

@@ -1,9 +1,9 @@
 /** Copies base images between this node and the object store, so that the images survive the loss of all nodes. */
 
 import { constants } from 'node:fs';
-import { imageBackupCalls } from '@quorate/core/compute/image-backup-calls';
-import type { PoolLocation } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
+import { imageBackupCalls } from '@quorate/core/vm-backups/image-backup-calls';
+import type { PoolLocation } from '@quorate/core/vms/vm';
 import { getEncrypted, putEncrypted } from '@quorate/host/encrypted-object';
 import type { ExternalPass } from '@quorate/kit/external-gate';
 import { hashStream } from '@quorate/kit/hash-file';

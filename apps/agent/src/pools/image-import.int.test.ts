@@ -11,7 +11,7 @@ import {
   ImportMessageSchema,
   type ImportRequest,
   imageImportStream,
-} from '@quorate/core/compute/image-calls';
+} from '@quorate/core/storage/image-calls';
 import { findProgram } from '@quorate/qemu/import/sandbox';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { afterAll, describe, expect, it } from 'vitest';

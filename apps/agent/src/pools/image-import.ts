@@ -8,18 +8,18 @@ import { createHash } from 'node:crypto';
 import { dirname, join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { addAbortSignal } from 'node:stream';
-import type { ImageFormat } from '@quorate/core/compute/image';
+import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import {
   baseImageName,
   type ImportedImage,
   type ImportMessage,
   type ImportRequest,
   imageImportStream,
-} from '@quorate/core/compute/image-calls';
-import { readQcow2Header } from '@quorate/core/compute/image-header';
-import type { PoolLocation, Volume } from '@quorate/core/compute/vm';
-import { AppError, toAppError } from '@quorate/core/errors/app-error';
+} from '@quorate/core/storage/image-calls';
 import { formatBytes } from '@quorate/core/text/format';
+import type { ImageFormat } from '@quorate/core/vms/image';
+import { readQcow2Header } from '@quorate/core/vms/image-header';
+import type { PoolLocation, Volume } from '@quorate/core/vms/vm';
 import { readBlocks } from '@quorate/kit/blocks';
 import { createExternalGate } from '@quorate/kit/external-gate';
 import { hashFile } from '@quorate/kit/hash-file';

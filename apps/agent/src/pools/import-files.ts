@@ -1,7 +1,7 @@
 /** Writes and reads the temporary files of an image import, with memory that does not depend on their size. */
 
-import type { ImportRequest } from '@quorate/core/compute/image-calls';
 import { AppError } from '@quorate/core/errors/app-error';
+import type { ImportRequest } from '@quorate/core/storage/image-calls';
 import { open } from '@quorate/kit/isolated-fs';
 import type { ImageFile } from '@quorate/qemu/import/allocation';
 import type { Workspace } from './driver';

@@ -4,10 +4,10 @@
  */
 import { type Duplex, pipeline, Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
-import { imageBackupStreams } from '@quorate/core/compute/image-backup-calls';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
 import { tryParseJson } from '@quorate/core/text/json';
+import { imageBackupStreams } from '@quorate/core/vm-backups/image-backup-calls';
 import { type ObjectStore, openObjectStore } from '@quorate/host/object-store';
 import type { UploadStream } from '@quorate/host/object-upload';
 import { untilAborted } from '@quorate/kit/abort';

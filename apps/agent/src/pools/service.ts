@@ -6,15 +6,15 @@
  * a process has locked, and never lets QEMU guess a format.
  */
 
+import { AppError } from '@quorate/core/errors/app-error';
 import {
   poolCalls,
   poolStreams,
   StoredMoveMarkSchema,
   VOLUMES_PER_PAGE,
   volumeCalls,
-} from '@quorate/core/compute/pool-calls';
-import type { PoolLocation, Volume } from '@quorate/core/compute/vm';
-import { AppError } from '@quorate/core/errors/app-error';
+} from '@quorate/core/storage/pool-calls';
+import type { PoolLocation, Volume } from '@quorate/core/vms/vm';
 import { raceAbort, untilAborted } from '@quorate/kit/abort';
 import { open } from '@quorate/kit/isolated-fs';
 import { DIRECT, type ProxySettings } from '@quorate/kit/proxy-settings';

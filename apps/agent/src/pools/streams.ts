@@ -6,11 +6,11 @@
 import { createHash } from 'node:crypto';
 import { constants } from 'node:fs';
 import { addAbortSignal, Duplex, PassThrough, pipeline } from 'node:stream';
-import { volumeCalls, volumeStreams } from '@quorate/core/compute/pool-calls';
-import { toTransferProgress } from '@quorate/core/compute/transfer-progress';
-import type { PoolLocation, Volume } from '@quorate/core/compute/vm';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { toTransferProgress } from '@quorate/core/nodes/transfer-progress';
+import { volumeCalls, volumeStreams } from '@quorate/core/storage/pool-calls';
 import { formatBytes } from '@quorate/core/text/format';
+import type { PoolLocation, Volume } from '@quorate/core/vms/vm';
 import { chmod, type FileHandle, open } from '@quorate/kit/isolated-fs';
 import { findStandaloneQcow2Problem, validateDiskHeader } from '@quorate/qemu/disk-header';
 import type { DiskTool } from '@quorate/qemu/disk-tool';

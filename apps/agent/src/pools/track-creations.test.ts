@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers/promises';
-import type { Volume } from '@quorate/core/compute/vm';
+import type { Volume } from '@quorate/core/vms/vm';
 import { createLatch } from '@quorate/kit/abort';
 import { expect, it } from 'vitest';
 import type { PoolDriver, Workspace } from './driver';

@@ -2,7 +2,7 @@
  * Lets the removal of a volume wait for its creation. A canceled call returns to its job before the node has stopped
  * working on it, so the volume could otherwise appear after the job's undo has looked for it.
  */
-import type { PoolLocation, Volume } from '@quorate/core/compute/vm';
+import type { PoolLocation, Volume } from '@quorate/core/vms/vm';
 import { raceAbort } from '@quorate/kit/abort';
 import type { PoolDriver } from './driver';
 

@@ -2,8 +2,8 @@
  * Pings the storage of this node's pools, each in its own loop. A pool whose storage does not respond is "lost". See
  * DESIGN.md.
  */
-import { MAX_LOST_POOLS } from '@quorate/core/compute/node';
-import type { PoolLocation } from '@quorate/core/compute/vm';
+import { MAX_LOST_POOLS } from '@quorate/core/nodes/node';
+import type { PoolLocation } from '@quorate/core/vms/vm';
 import { runLoop } from '@quorate/kit/loop';
 import { abandonDuringOutage } from '@quorate/kit/outage';
 import type { AgentContext } from '../context';

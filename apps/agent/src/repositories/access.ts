@@ -1,7 +1,7 @@
 /** Serves repositories to other hosts, and handles the calls that change who can open a repository. */
 import { PassThrough } from 'node:stream';
-import { type RepositoryAccess, repositoryCalls, repositoryStreams } from '@quorate/core/compute/repository-calls';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { type RepositoryAccess, repositoryCalls, repositoryStreams } from '@quorate/core/vm-backups/repository-calls';
 import { untilAborted } from '@quorate/kit/abort';
 import { createGrant, type Grant } from '@quorate/restic/grant';
 import { removeStaleLocks } from '@quorate/restic/lock';

@@ -1,9 +1,9 @@
 /** Opens the backend for each kind of backup destination. */
 
 import { dirname, join } from 'node:path';
-import type { RepositoryDestination } from '@quorate/core/compute/repository-calls';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { assertNever } from '@quorate/core/errors/assert-never';
+import type { RepositoryDestination } from '@quorate/core/vm-backups/repository-calls';
 import { openObjectStore } from '@quorate/host/object-store';
 import { raceAbort } from '@quorate/kit/abort';
 import type { ExternalPass } from '@quorate/kit/external-gate';

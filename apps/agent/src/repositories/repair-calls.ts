@@ -1,5 +1,5 @@
 /** Handles the calls that find and repair corruption in a repository. All of them continue through an outage. */
-import { type RepositoryAccess, repositoryCalls } from '@quorate/core/compute/repository-calls';
+import { type RepositoryAccess, repositoryCalls } from '@quorate/core/vm-backups/repository-calls';
 import { type OutageListener, withOutageRetries } from '@quorate/restic/outage-retry';
 import { repairIndex } from '@quorate/restic/repair-index';
 import type { Repository } from '@quorate/restic/repository';

@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import type { NodeCall } from '@quorate/core/compute/link';
-import { type RepositoryDestination, repositoryCalls } from '@quorate/core/compute/repository-calls';
+import type { NodeCall } from '@quorate/core/nodes/link';
+import { type RepositoryDestination, repositoryCalls } from '@quorate/core/vm-backups/repository-calls';
 import { startTestStore } from '@quorate/host/testing/test-store';
 import { CONFIG_FILE } from '@quorate/restic/backend';
 import { computeId } from '@quorate/restic/crypto';

@@ -9,7 +9,7 @@ import {
   type RepositoryDestination,
   repositoryCalls,
   SideFileSchema,
-} from '@quorate/core/compute/repository-calls';
+} from '@quorate/core/vm-backups/repository-calls';
 import { randomHex } from '@quorate/kit/ids';
 import { DIRECT } from '@quorate/kit/proxy-settings';
 import { listIds } from '@quorate/restic/backend';

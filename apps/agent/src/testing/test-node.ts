@@ -13,10 +13,10 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import type { NodeCall } from '@quorate/core/compute/link';
-import type { VmSpec, VmStatus, Volume } from '@quorate/core/compute/vm';
-import { type StartTurns, vmCalls, vmRequests, vmStreams } from '@quorate/core/compute/vm-calls';
 import { NodeNetworkConfigSchema } from '@quorate/core/config/node-network-schema';
+import type { NodeCall } from '@quorate/core/nodes/link';
+import type { VmSpec, VmStatus, Volume } from '@quorate/core/vms/vm';
+import { type StartTurns, vmCalls, vmRequests, vmStreams } from '@quorate/core/vms/vm-calls';
 import { detachedLauncher } from '@quorate/qemu/launcher';
 import { installedDiskIo } from '@quorate/qemu/testing/disk-io';
 import { installedQemu } from '@quorate/qemu/testing/installed';

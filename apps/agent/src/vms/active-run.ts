@@ -3,12 +3,12 @@
  * how QEMU's states map to VM states.
  */
 
-import { getDefaultRouteMac } from '@quorate/core/compute/default-route';
-import { hasOverlayNic } from '@quorate/core/compute/network-backend';
-import type { ProcessState, VmSpec } from '@quorate/core/compute/vm';
-import { findDifferingSlots, findDisk } from '@quorate/core/compute/vm-disks';
-import type { VmSample } from '@quorate/core/compute/vm-sample';
-import { pickVmSettings } from '@quorate/core/compute/vm-settings';
+import { getDefaultRouteMac } from '@quorate/core/networks/default-route';
+import { hasOverlayNic } from '@quorate/core/vms/network-backend';
+import type { ProcessState, VmSpec } from '@quorate/core/vms/vm';
+import { findDifferingSlots, findDisk } from '@quorate/core/vms/vm-disks';
+import type { VmSample } from '@quorate/core/vms/vm-sample';
+import { pickVmSettings } from '@quorate/core/vms/vm-settings';
 import { isSameVmConfig } from '@quorate/qemu/arguments';
 import { findFailedDisk } from '@quorate/qemu/disks';
 import { addQemuOutput, logSize } from '@quorate/qemu/exit-report';

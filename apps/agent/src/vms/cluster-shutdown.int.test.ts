@@ -1,6 +1,7 @@
 // Tests a host shutdown without quorum, with real QEMU processes, claims and watchdogs. The test plays systemd.
-import { claimRequests } from '@quorate/core/compute/claims';
+
 import { AppError } from '@quorate/core/errors/app-error';
+import { claimRequests } from '@quorate/core/vms/claims';
 import { detachedLauncher } from '@quorate/qemu/launcher';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { expect, it, onTestFinished } from 'vitest';

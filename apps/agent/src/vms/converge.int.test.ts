@@ -1,8 +1,9 @@
 // Tests how a node converges on a desired state, with real QEMU processes. On the tiny test guest's serial console, O
 // powers off, and I ignores the power button.
-import type { DesiredPower, VmSpec } from '@quorate/core/compute/vm';
-import { vmCalls } from '@quorate/core/compute/vm-calls';
+
 import { AppError } from '@quorate/core/errors/app-error';
+import type { DesiredPower, VmSpec } from '@quorate/core/vms/vm';
+import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { TINY_GREETING } from '@quorate/qemu/tiny-guest';
 import { describe, expect, it } from 'vitest';

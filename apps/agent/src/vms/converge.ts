@@ -3,10 +3,10 @@
  * "Converging on the desired state" in DESIGN.md.
  */
 
-import { toChangeError } from '@quorate/core/compute/change-result';
-import type { ChangeResult } from '@quorate/core/compute/vm';
-import type { DesiredVm } from '@quorate/core/compute/vm-calls';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { toChangeError } from '@quorate/core/vms/change-result';
+import type { ChangeResult } from '@quorate/core/vms/vm';
+import type { DesiredVm } from '@quorate/core/vms/vm-calls';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { withQemuOutput } from './active-run';
 import type { VmContext } from './deps';

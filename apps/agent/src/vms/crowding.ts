@@ -5,9 +5,9 @@
  */
 import { statfsSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { LOCAL_POOL } from '@quorate/core/compute/pool-types';
-import type { ProcessState, VmSpec, Volume } from '@quorate/core/compute/vm';
-import { getAllDisks } from '@quorate/core/compute/vm-disks';
+import { LOCAL_POOL } from '@quorate/core/storage/pool-types';
+import type { ProcessState, VmSpec, Volume } from '@quorate/core/vms/vm';
+import { getAllDisks } from '@quorate/core/vms/vm-disks';
 import { findFileHelper } from '@quorate/kit/isolated-directories';
 import { type EtcdSpace, getHysteresisBytes, getProjectMarginBytes } from '../etcd-reserve';
 import type { VmDeps } from './deps';

@@ -1,7 +1,7 @@
 /** Declares what the VM service needs from the agent's other services. */
 
-import type { SeedChange } from '@quorate/core/compute/seed-calls';
-import type { PoolLocation, VmSpec, Volume } from '@quorate/core/compute/vm';
+import type { SeedChange } from '@quorate/core/vms/seed-calls';
+import type { PoolLocation, VmSpec, Volume } from '@quorate/core/vms/vm';
 import type { MetricsRecorder } from '@quorate/host/metrics-recorder';
 import type { DiskIoSupport } from '@quorate/qemu/disk-io';
 import type { Launcher } from '@quorate/qemu/launcher';

@@ -5,9 +5,9 @@
 import { createHash, timingSafeEqual } from 'node:crypto';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import type { TransferAddress } from '@quorate/core/compute/channel-calls';
-import type { MigrationAddresses } from '@quorate/core/compute/migration-calls';
 import { AppError } from '@quorate/core/errors/app-error';
+import type { TransferAddress } from '@quorate/core/nodes/channel-calls';
+import type { MigrationAddresses } from '@quorate/core/vms/migration-calls';
 import { createLatch, untilAborted, withTimeout } from '@quorate/kit/abort';
 import { breakMigrationConnections, LISTENER_NAME, passedSocketName } from '@quorate/qemu/migration';
 import { deleteMigrationKeyFile, loadMigrationKey, unloadMigrationKey } from '@quorate/qemu/migration-tls';

@@ -3,8 +3,9 @@
  * locks and delegations until that node's NFS lease expires (RFC 8881, section 8.4.1), which usually takes longer than
  * the VM's own lease. A start that failed instead of waiting would be retried only after a delay.
  */
-import type { VmSpec } from '@quorate/core/compute/vm';
+
 import { AppError } from '@quorate/core/errors/app-error';
+import type { VmSpec } from '@quorate/core/vms/vm';
 import type { DiskTool } from '@quorate/qemu/disk-tool';
 import type { CallContext } from '../context';
 import type { VmContext } from './deps';

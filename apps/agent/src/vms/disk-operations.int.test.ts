@@ -4,9 +4,9 @@
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
-import type { SnapshotMemory, VmSnapshot, VmSpec } from '@quorate/core/compute/vm';
-import { vmCalls } from '@quorate/core/compute/vm-calls';
+import { DEFAULT_NETWORK } from '@quorate/core/networks/network';
+import type { SnapshotMemory, VmSnapshot, VmSpec } from '@quorate/core/vms/vm';
+import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { withSpareMonitor } from '@quorate/qemu/testing/guest-writes';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { TINY_GREETING } from '@quorate/qemu/tiny-guest';

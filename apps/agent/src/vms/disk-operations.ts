@@ -1,5 +1,7 @@
-import { getGuestNics } from '@quorate/core/compute/overlay';
-import type { SnapshotMemory, VmDisk, VmSnapshot } from '@quorate/core/compute/vm';
+import { AppError } from '@quorate/core/errors/app-error';
+import { getGuestNics } from '@quorate/core/networks/overlay';
+import { formatBytes } from '@quorate/core/text/format';
+import type { SnapshotMemory, VmDisk, VmSnapshot } from '@quorate/core/vms/vm';
 import {
   findDisk,
   getAllDisks,
@@ -7,10 +9,8 @@ import {
   getDiskLayout,
   type SlottedDisk,
   withChangedDisk,
-} from '@quorate/core/compute/vm-disks';
-import { getVmSettings } from '@quorate/core/compute/vm-settings';
-import { AppError } from '@quorate/core/errors/app-error';
-import { formatBytes } from '@quorate/core/text/format';
+} from '@quorate/core/vms/vm-disks';
+import { getVmSettings } from '@quorate/core/vms/vm-settings';
 import { diskNode } from '@quorate/qemu/arguments';
 import { resolveBacking } from '@quorate/qemu/disk-chain';
 import { type Disks, findSnapshot, type OfflineDisks, offlineDisks, onlineDisks } from '@quorate/qemu/disks';

@@ -3,8 +3,8 @@
 import { randomBytes } from 'node:crypto';
 import { appendFileSync, rmSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
-import type { VmSpec, Volume } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import type { VmSpec, Volume } from '@quorate/core/vms/vm';
 import { getFileBytes } from '../etcd-reserve';
 import type { VmContext } from './deps';
 

@@ -3,12 +3,12 @@
  * freezes the guest's file systems for backups, snapshots and clones. See "The QEMU guest agent" in DESIGN.md.
  */
 import { isDeepStrictEqual } from 'node:util';
+import { isAppError } from '@quorate/core/errors/app-error';
 import {
   GuestAddressSchema,
   type GuestAgentReport,
   MAX_GUEST_ADDRESSES_PER_NIC,
-} from '@quorate/core/compute/guest-addresses';
-import { isAppError } from '@quorate/core/errors/app-error';
+} from '@quorate/core/vms/guest-addresses';
 import { createMutex } from '@quorate/kit/mutex';
 import { queryGuestAgentChannel, type RunGuestCommand, withGuestAgent } from '@quorate/qemu/guest-agent';
 import type { Launcher } from '@quorate/qemu/launcher';

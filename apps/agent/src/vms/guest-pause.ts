@@ -4,8 +4,8 @@
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { getPoolCapabilities } from '@quorate/core/compute/pool-types';
-import type { PoolLocation } from '@quorate/core/compute/vm';
+import { getPoolCapabilities } from '@quorate/core/storage/pool-types';
+import type { PoolLocation } from '@quorate/core/vms/vm';
 import { isolateDirectory } from '@quorate/kit/isolated-directories';
 import { silentLogger } from '@quorate/kit/logger';
 import { findQemu } from '@quorate/qemu/process';

@@ -1,6 +1,6 @@
 // Tests hardware version 2 with real QEMU processes. On the tiny test guest's serial console, P panics and C counts.
 import { join } from 'node:path';
-import { vmCalls } from '@quorate/core/compute/vm-calls';
+import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { FILES } from '@quorate/qemu/arguments';
 import { openQmp } from '@quorate/qemu/qmp';
 import { connectSocket } from '@quorate/qemu/sockets';

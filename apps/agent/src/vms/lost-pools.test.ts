@@ -1,6 +1,7 @@
 // Tests when a node gives up an HA VM. The drill `lost-pool` tests the failover itself, with QEMU and Ceph.
-import { vmCalls } from '@quorate/core/compute/vm-calls';
+
 import { AppError } from '@quorate/core/errors/app-error';
+import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { silentLogger } from '@quorate/kit/logger';
 import { createFakeClock } from '@quorate/kit/testing/fake-clock';
 import { expect, it, onTestFinished, vi } from 'vitest';

@@ -1,8 +1,8 @@
 /** Handles the VMs whose storage pool does not respond to this node. See ../pools/DESIGN.md. */
 import { isDeepStrictEqual } from 'node:util';
-import { claimRequests, MAX_VMS_PER_TAKEOVER } from '@quorate/core/compute/claims';
-import { getOwnedVolumes } from '@quorate/core/compute/vm';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { claimRequests, MAX_VMS_PER_TAKEOVER } from '@quorate/core/vms/claims';
+import { getOwnedVolumes } from '@quorate/core/vms/vm';
 import { withTimeout } from '@quorate/kit/abort';
 import { runLoop } from '@quorate/kit/loop';
 import { abandonDuringOutage } from '@quorate/kit/outage';

@@ -4,9 +4,9 @@
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import type { VmStatus } from '@quorate/core/compute/vm';
-import { vmRequests } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
+import type { VmStatus } from '@quorate/core/vms/vm';
+import { vmRequests } from '@quorate/core/vms/vm-calls';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { createMutex } from '@quorate/kit/mutex';
 import { FILES } from '@quorate/qemu/arguments';

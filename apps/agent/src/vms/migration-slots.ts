@@ -3,8 +3,8 @@
  * the jobs of all replicas, and the slot of a replica that has died is released when its link closes.
  */
 import { PassThrough } from 'node:stream';
-import { migrationCalls, migrationStreams } from '@quorate/core/compute/migration-calls';
 import type { Config } from '@quorate/core/config/schema';
+import { migrationCalls, migrationStreams } from '@quorate/core/vms/migration-calls';
 import { untilAborted } from '@quorate/kit/abort';
 import { createFairQueue } from '@quorate/kit/fair-queue';
 import type { AgentContext } from '../context';

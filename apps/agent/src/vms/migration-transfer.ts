@@ -6,9 +6,9 @@ import { chmodSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Duplex, PassThrough } from 'node:stream';
 import { finished } from 'node:stream/promises';
-import { migrationCalls, migrationStreams } from '@quorate/core/compute/migration-calls';
-import { type TransferState, toTransferProgress } from '@quorate/core/compute/transfer-progress';
 import { AppError } from '@quorate/core/errors/app-error';
+import { type TransferState, toTransferProgress } from '@quorate/core/nodes/transfer-progress';
+import { migrationCalls, migrationStreams } from '@quorate/core/vms/migration-calls';
 import { joinStreams } from '@quorate/kit/wire-stream';
 import { FILES } from '@quorate/qemu/arguments';
 import {

@@ -1,6 +1,6 @@
 // Tests the source of a live migration that fails before it sends the memory, with a real QEMU process.
-import { migrationCalls } from '@quorate/core/compute/migration-calls';
-import { vmCalls } from '@quorate/core/compute/vm-calls';
+import { migrationCalls } from '@quorate/core/vms/migration-calls';
+import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { withSpareMonitor } from '@quorate/qemu/testing/guest-writes';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';

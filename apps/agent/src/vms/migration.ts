@@ -1,5 +1,5 @@
 /**
- * Implements a node's part in a VM migration, as the source, the target or both. `compute/migration-calls.ts` in
+ * Implements a node's part in a VM migration, as the source, the target or both. `vms/migration-calls.ts` in
  * `@quorate/core` describes the order of the steps.
  *
  * During a migration, the VM's record has a migration mark. The node keeps the mark until it has
@@ -9,16 +9,16 @@
 import { rmSync } from 'node:fs';
 import { cpus } from 'node:os';
 import { join } from 'node:path';
-import { downtimeError, isMethodAccepted } from '@quorate/core/compute/downtime';
-import { MIGRATION_PAUSE_REASON } from '@quorate/core/compute/guest-memory';
+import { AppError, errorChain, toAppError } from '@quorate/core/errors/app-error';
+import { downtimeError, isMethodAccepted } from '@quorate/core/vms/downtime';
+import { MIGRATION_PAUSE_REASON } from '@quorate/core/vms/guest-memory';
 import {
   type MigrationMark,
   type MigrationVerdict,
   migrationCalls,
   migrationRequests,
-} from '@quorate/core/compute/migration-calls';
-import { getOwnedVolumes, includesVolume, isPausedByDisk, type Volume } from '@quorate/core/compute/vm';
-import { AppError, errorChain, toAppError } from '@quorate/core/errors/app-error';
+} from '@quorate/core/vms/migration-calls';
+import { getOwnedVolumes, includesVolume, isPausedByDisk, type Volume } from '@quorate/core/vms/vm';
 import { withTimeout } from '@quorate/kit/abort';
 import { announceGuest, cancelOutgoingMigration, EXPORT_DIR, mustPauseGuest } from '@quorate/qemu/migration';
 import { deleteMigrationKeyFile } from '@quorate/qemu/migration-tls';

@@ -1,7 +1,7 @@
 /** Applies the setting `onPanic` to a guest that has panicked or whose watchdog has expired, and retries HA VMs. */
 
-import { isPausedByDisk } from '@quorate/core/compute/vm';
-import { getVmSettings } from '@quorate/core/compute/vm-settings';
+import { isPausedByDisk } from '@quorate/core/vms/vm';
+import { getVmSettings } from '@quorate/core/vms/vm-settings';
 import { runLoop } from '@quorate/kit/loop';
 import type { ActiveRun } from './active-run';
 import type { VmContext } from './deps';

@@ -1,4 +1,4 @@
-import { GUEST_AGENT_WAIT_MS } from '@quorate/core/compute/start-order';
+import { GUEST_AGENT_WAIT_MS } from '@quorate/core/vms/start-order';
 import { expect, it } from 'vitest';
 import type { ManagedVm } from './managed-vm';
 import { trackBoot } from './periodic-tasks';

@@ -5,8 +5,8 @@
 
 import { join } from 'node:path';
 import { SAMPLE_EVERY_MS } from '@quorate/core/api/history-metrics';
-import { GUEST_AGENT_WAIT_MS, getMaxBootWaitMs } from '@quorate/core/compute/start-order';
-import { getVmSettings } from '@quorate/core/compute/vm-settings';
+import { GUEST_AGENT_WAIT_MS, getMaxBootWaitMs } from '@quorate/core/vms/start-order';
+import { getVmSettings } from '@quorate/core/vms/vm-settings';
 import { FILES } from '@quorate/qemu/arguments';
 import { readDiskCounters } from '@quorate/qemu/disks';
 import { createGuestMetricsReader, type GuestMetricsReader } from '@quorate/qemu/guest-metrics';

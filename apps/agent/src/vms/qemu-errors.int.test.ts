@@ -1,5 +1,5 @@
 // Tests that errors and statuses keep the reason that a real QEMU gave.
-import { vmCalls } from '@quorate/core/compute/vm-calls';
+import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { detachedLauncher } from '@quorate/qemu/launcher';
 import type { Qemu } from '@quorate/qemu/probe';
 import { installedQemu, TEST_SEARCH_PATH } from '@quorate/qemu/testing/installed';

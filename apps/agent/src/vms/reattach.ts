@@ -1,5 +1,5 @@
-import { needsClientRecords } from '@quorate/core/compute/devices';
 import { errorChain } from '@quorate/core/errors/app-error';
+import { needsClientRecords } from '@quorate/core/placement/devices';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { closeBitmapStore } from '@quorate/qemu/backup/bitmaps';
 import { removePointInTime } from '@quorate/qemu/backup/point-in-time';

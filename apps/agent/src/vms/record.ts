@@ -4,11 +4,11 @@
  */
 import { mkdir, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { MigrationMarkSchema } from '@quorate/core/compute/migration-calls';
-import { NetworkBackendSchema } from '@quorate/core/compute/network-backend';
-import { SignedVmSchema } from '@quorate/core/compute/signed-vm';
-import { ChangeResultSchema, PROCESS_STATES, VmIdSchema, VmIsoSchema, VmSpecSchema } from '@quorate/core/compute/vm';
-import { FencedSchema } from '@quorate/core/compute/vm-calls';
+import { MigrationMarkSchema } from '@quorate/core/vms/migration-calls';
+import { NetworkBackendSchema } from '@quorate/core/vms/network-backend';
+import { SignedVmSchema } from '@quorate/core/vms/signed-vm';
+import { ChangeResultSchema, PROCESS_STATES, VmIdSchema, VmIsoSchema, VmSpecSchema } from '@quorate/core/vms/vm';
+import { FencedSchema } from '@quorate/core/vms/vm-calls';
 import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
 import type { Logger } from '@quorate/kit/logger';
 import { createMutex } from '@quorate/kit/mutex';

@@ -1,6 +1,6 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import type { VmSpec } from '@quorate/core/compute/vm';
+import type { VmSpec } from '@quorate/core/vms/vm';
 import { FILES } from '@quorate/qemu/arguments';
 import type { DeviceVm } from './devices/device';
 import { DEVICES } from './devices/table';

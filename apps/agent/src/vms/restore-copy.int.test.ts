@@ -15,8 +15,8 @@ import {
 import { type FileHandle, open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { backupDiskFile } from '@quorate/core/compute/backup-calls';
-import { vmCalls } from '@quorate/core/compute/vm-calls';
+import { backupDiskFile } from '@quorate/core/vm-backups/backup-calls';
+import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { untilAborted } from '@quorate/kit/abort';
 import { FILES } from '@quorate/qemu/arguments';
 import { startNbdServer } from '@quorate/qemu/backup/nbd-server';

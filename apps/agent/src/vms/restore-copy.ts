@@ -4,10 +4,10 @@
  */
 import { constants } from 'node:fs';
 import { join } from 'node:path';
-import { getRestoringDisks } from '@quorate/core/compute/instant-restore';
-import { MAX_CHANGE_ERROR_LENGTH, type VmSpec } from '@quorate/core/compute/vm';
-import type { SlottedDisk } from '@quorate/core/compute/vm-disks';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
+import { getRestoringDisks } from '@quorate/core/vm-backups/instant-restore';
+import { MAX_CHANGE_ERROR_LENGTH, type VmSpec } from '@quorate/core/vms/vm';
+import type { SlottedDisk } from '@quorate/core/vms/vm-disks';
 import { untilAborted } from '@quorate/kit/abort';
 import { abortOnHang } from '@quorate/kit/isolated-directories';
 import { open } from '@quorate/kit/isolated-fs';

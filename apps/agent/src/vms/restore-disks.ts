@@ -1,8 +1,9 @@
 /** Finds the disks of a VM that still depend on a backup. The header of each disk decides that, and not a record. */
-import { getRestoringDisks } from '@quorate/core/compute/instant-restore';
-import type { VmSpec } from '@quorate/core/compute/vm';
-import type { SlottedDisk } from '@quorate/core/compute/vm-disks';
+
 import { AppError } from '@quorate/core/errors/app-error';
+import { getRestoringDisks } from '@quorate/core/vm-backups/instant-restore';
+import type { VmSpec } from '@quorate/core/vms/vm';
+import type { SlottedDisk } from '@quorate/core/vms/vm-disks';
 import { exec } from '@quorate/kit/exec';
 import { resolveBacking } from '@quorate/qemu/disk-chain';
 import { hasRestoreBacking } from '@quorate/qemu/disk-header';

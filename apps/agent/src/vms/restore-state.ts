@@ -1,5 +1,5 @@
 /** What the agent knows in memory about the instant restore of one VM. `restore-copy.ts` changes it. */
-import type { RestoreReport, VmSpec } from '@quorate/core/compute/vm';
+import type { RestoreReport, VmSpec } from '@quorate/core/vms/vm';
 import type { VmContext } from './deps';
 
 /** Further copies would only share the same bandwidth, and each copy of a stopped VM needs a process. */

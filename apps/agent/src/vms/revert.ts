@@ -1,9 +1,10 @@
 /** Reverts a VM to a snapshot. A revert cannot be undone, so all checks precede the first change. See DESIGN.md. */
-import { possibleMemorySizes, withoutPadding } from '@quorate/core/compute/guest-memory';
-import type { SnapshotMemory, VmDisk, VmSpec } from '@quorate/core/compute/vm';
-import { getAttachedDisks, getAttachedSlots, withSnapshotDisks } from '@quorate/core/compute/vm-disks';
-import { getVmSettings } from '@quorate/core/compute/vm-settings';
+
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
+import { possibleMemorySizes, withoutPadding } from '@quorate/core/vms/guest-memory';
+import type { SnapshotMemory, VmDisk, VmSpec } from '@quorate/core/vms/vm';
+import { getAttachedDisks, getAttachedSlots, withSnapshotDisks } from '@quorate/core/vms/vm-disks';
+import { getVmSettings } from '@quorate/core/vms/vm-settings';
 import { diskNode } from '@quorate/qemu/arguments';
 import { type Disks, findSnapshot, onlineDisks, requireWritable } from '@quorate/qemu/disks';
 import { selectEmulator, supportsMachineType } from '@quorate/qemu/hardware/emulators';

@@ -1,8 +1,8 @@
 /** Derives a VM's metrics from two consecutive samples of its counters. */
 
 import { VM_METRICS, type VmMetricId } from '@quorate/core/api/history-metrics';
-import type { VmSpec } from '@quorate/core/compute/vm';
-import type { VmSample } from '@quorate/core/compute/vm-sample';
+import type { VmSpec } from '@quorate/core/vms/vm';
+import type { VmSample } from '@quorate/core/vms/vm-sample';
 import { getIncrease, getRatio, type MetricValues } from '@quorate/kit/metric-summary';
 
 /** Returns the average number of busy CPUs between two samples, or undefined if there is no earlier sample. */

@@ -1,13 +1,13 @@
 /**
  * Supports the migration of a VM that a failed disk write has paused. The VM's memory, which includes the pending
  * write, is saved to a temporary volume in the target pool and loaded into a new process. See
- * apps/daemon/src/modules/compute/vms/DESIGN.md.
+ * apps/daemon/src/modules/vms/DESIGN.md.
  */
 
 import { constants } from 'node:fs';
 import type { Duplex } from 'node:stream';
-import type { Volume } from '@quorate/core/compute/vm';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import type { Volume } from '@quorate/core/vms/vm';
 import { open, writeFile } from '@quorate/kit/isolated-fs';
 import { prepareIncomingMigration, receiveGuest } from '@quorate/qemu/migration';
 import type { Qmp } from '@quorate/qemu/qmp';

@@ -4,12 +4,12 @@
  */
 
 import { join } from 'node:path';
-import { firmwareCalls } from '@quorate/core/compute/firmware';
-import { seedCalls } from '@quorate/core/compute/seed-calls';
-import type { SignedVm } from '@quorate/core/compute/signed-vm';
-import type { VmSpec } from '@quorate/core/compute/vm';
-import { vmCalls, vmStreams } from '@quorate/core/compute/vm-calls';
-import { getVmSettings } from '@quorate/core/compute/vm-settings';
+import { firmwareCalls } from '@quorate/core/vms/firmware';
+import { seedCalls } from '@quorate/core/vms/seed-calls';
+import type { SignedVm } from '@quorate/core/vms/signed-vm';
+import type { VmSpec } from '@quorate/core/vms/vm';
+import { vmCalls, vmStreams } from '@quorate/core/vms/vm-calls';
+import { getVmSettings } from '@quorate/core/vms/vm-settings';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { abandonDuringOutage } from '@quorate/kit/outage';
 import { readProcessStartTime } from '@quorate/kit/process-info';

@@ -3,7 +3,7 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { vmCalls } from '@quorate/core/compute/vm-calls';
+import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { queryBlockNodes } from '@quorate/qemu/backup/bitmaps';
 import { outgoingSocketName, startOutgoingMigration, waitForMigrationStatus } from '@quorate/qemu/migration';
 import type { Qmp } from '@quorate/qemu/qmp';

@@ -4,10 +4,10 @@
  */
 
 import { join } from 'node:path';
-import { getSavedMemoryLimits } from '@quorate/core/compute/guest-memory';
-import { locateMemoryVolume, nameMemoryVolume, type Volume } from '@quorate/core/compute/vm';
 import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
+import { getSavedMemoryLimits } from '@quorate/core/vms/guest-memory';
+import { locateMemoryVolume, nameMemoryVolume, type Volume } from '@quorate/core/vms/vm';
 import { truncate, writeFile } from '@quorate/kit/isolated-fs';
 import { FILES } from '@quorate/qemu/arguments';
 import { withDiskServer } from '@quorate/qemu/backup/disk-server';

@@ -4,7 +4,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { appendFileSync, mkdirSync, mkdtempSync, rmSync, statfsSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { vmCalls } from '@quorate/core/compute/vm-calls';
+import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { createTestMember, testCerts } from '@quorate/etcd/testing/test-member';
 import { untilAborted } from '@quorate/kit/abort';
 import { runDiskCommand, withSpareMonitor } from '@quorate/qemu/testing/guest-writes';

@@ -6,8 +6,8 @@
 import { randomBytes } from 'node:crypto';
 import { appendFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import type { Volume } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
+import type { Volume } from '@quorate/core/vms/vm';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { type Loop, runLoop } from '@quorate/kit/loop';
 import { z } from 'zod';

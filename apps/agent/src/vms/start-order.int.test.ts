@@ -1,8 +1,8 @@
 // Tests with real QEMU processes when a node starts its VMs again. The test plays the cluster.
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
+import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { describe, expect, it } from 'vitest';
 import { findQemusUnder, killQemusUnder, openTestNode } from '../testing/test-node';

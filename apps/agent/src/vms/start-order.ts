@@ -2,9 +2,10 @@
  * Starts the VMs again that ran until their host went down or the cluster was shut down. A replica decides when it is a
  * VM's turn. Without a replica, the agent follows the start order of its own VMs. See "Start order" in DESIGN.md.
  */
-import { createStartBarrier, sortInTurns } from '@quorate/core/compute/start-order';
-import { MAX_VMS_PER_TURN_REQUEST, type StartTurns, vmRequests } from '@quorate/core/compute/vm-calls';
+
 import { errorChain } from '@quorate/core/errors/app-error';
+import { createStartBarrier, sortInTurns } from '@quorate/core/vms/start-order';
+import { MAX_VMS_PER_TURN_REQUEST, type StartTurns, vmRequests } from '@quorate/core/vms/vm-calls';
 import { withTimeout } from '@quorate/kit/abort';
 import { runLoop } from '@quorate/kit/loop';
 import type { VmContext } from './deps';

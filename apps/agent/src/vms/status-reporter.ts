@@ -2,8 +2,8 @@
  * Announces status changes of this node's VMs to a replica, which then reads the statuses and stores them. Changes are
  * batched, and an announcement is repeated until a replica has acknowledged it.
  */
-import type { VmStatus } from '@quorate/core/compute/vm';
-import { type ListedVmStatus, MAX_CHANGED_VMS, vmRequests } from '@quorate/core/compute/vm-calls';
+import type { VmStatus } from '@quorate/core/vms/vm';
+import { type ListedVmStatus, MAX_CHANGED_VMS, vmRequests } from '@quorate/core/vms/vm-calls';
 import { withTimeout } from '@quorate/kit/abort';
 import { coalesce } from '@quorate/kit/coalesce';
 import type { AgentContext } from '../context';

@@ -5,8 +5,8 @@
  */
 import { constants, existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { MAX_DISKS, type VmSpec, type Volume } from '@quorate/core/compute/vm';
-import { getAttachedDisks, type SlottedDisk } from '@quorate/core/compute/vm-disks';
+import { MAX_DISKS, type VmSpec, type Volume } from '@quorate/core/vms/vm';
+import { getAttachedDisks, type SlottedDisk } from '@quorate/core/vms/vm-disks';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { chmod, open } from '@quorate/kit/isolated-fs';

@@ -1,7 +1,8 @@
 /** Looks up a node's VMs by ID, and runs changes under each VM's lock. */
-import { chooseSignedVm, type SignedVm } from '@quorate/core/compute/signed-vm';
-import type { VmSpec } from '@quorate/core/compute/vm';
+
 import { AppError } from '@quorate/core/errors/app-error';
+import { chooseSignedVm, type SignedVm } from '@quorate/core/vms/signed-vm';
+import type { VmSpec } from '@quorate/core/vms/vm';
 import { withQemuOutput } from './active-run';
 import type { VmContext } from './deps';
 import { ManagedVm } from './managed-vm';

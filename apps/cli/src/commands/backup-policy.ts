@@ -9,8 +9,8 @@ import {
   SetBackupPolicyInputSchema,
 } from '@quorate/core/api/backup-policy';
 import { RecoveryKitStateSchema } from '@quorate/core/api/recovery-kit';
-import { isNewBucket } from '@quorate/core/backup/off-site-location';
-import type { BackupRulesText } from '@quorate/core/backup/rules-text';
+import { isNewBucket } from '@quorate/core/cluster-backups/snapshots/off-site-location';
+import type { BackupRulesText } from '@quorate/core/cluster-backups/snapshots/rules-text';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { z } from 'zod';
 import type { QuorateClient } from '../client';

@@ -12,8 +12,8 @@ import {
   SnapshotOutputSchema,
   SnapshotUploadSchema,
 } from '@quorate/core/api/backups';
-import type { Snapshot } from '@quorate/core/backup/reports';
-import { formatSnapshotName, parseSnapshotTime } from '@quorate/core/backup/snapshot-name';
+import type { Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
+import { formatSnapshotName, parseSnapshotTime } from '@quorate/core/cluster-backups/snapshots/snapshot-name';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { Session } from '../session';
 import { formatBytes } from '../view/format';

@@ -3,9 +3,9 @@
 import { type Device, deviceKind } from '@quorate/core/api/devices';
 import { type ListHostDevicesOutput, ListHostDevicesOutputSchema } from '@quorate/core/api/host-devices';
 import { NamedHostSchema } from '@quorate/core/api/hosts';
-import { formatSelector, HARDWARE_ID, PCI_ADDRESS, USB_PORT } from '@quorate/core/compute/passthrough';
 import { describeDeviceState } from '@quorate/core/descriptions/devices';
 import { AppError } from '@quorate/core/errors/app-error';
+import { formatSelector, HARDWARE_ID, PCI_ADDRESS, USB_PORT } from '@quorate/core/vms/passthrough';
 import type { Command } from 'commander';
 import type { Session } from '../session';
 import { getLabelLines } from '../view/labels';

@@ -14,9 +14,9 @@ import {
   PlanHostOperationInputSchema,
 } from '@quorate/core/api/host-operations';
 import { ListHostsOutputSchema, ListHostUpdatesOutputSchema, NamedHostSchema } from '@quorate/core/api/hosts';
-import { listDowntime } from '@quorate/core/compute/downtime';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { describeUpdates, type PackageUpdate } from '@quorate/core/hosts/updates';
+import { listDowntime } from '@quorate/core/vms/downtime';
 import type { Command } from 'commander';
 import type { Api, CallOptions } from '../client';
 import type { Session } from '../session';

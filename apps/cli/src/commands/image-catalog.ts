@@ -15,8 +15,8 @@ import {
   SetCatalogInputSchema,
 } from '@quorate/core/api/image-catalogs';
 import { ImageTaskSchema } from '@quorate/core/api/images';
-import { getDefaultSize } from '@quorate/core/compute/vm-defaults';
 import { AppError } from '@quorate/core/errors/app-error';
+import { getDefaultSize } from '@quorate/core/vms/vm-defaults';
 import { Option } from 'commander';
 import { parse as parseYaml } from 'yaml';
 import type { Session } from '../session';

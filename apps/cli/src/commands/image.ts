@@ -2,14 +2,14 @@
 
 import { NamedFileSchema } from '@quorate/core/api/files';
 import { CopyImageInputSchema, type Image, ImageTaskSchema, imageFileName, imageKind } from '@quorate/core/api/images';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { toFullName } from '@quorate/core/resources/names';
 import {
   type ImageDefaults,
   ImageDefaultsSchema,
   type SourceFormat,
   SourceFormatSchema,
-} from '@quorate/core/compute/image';
-import { AppError, isAppError } from '@quorate/core/errors/app-error';
-import { toFullName } from '@quorate/core/resources/names';
+} from '@quorate/core/vms/image';
 import { Option } from 'commander';
 import type { Session } from '../session';
 import { formatBytes } from '../view/format';

@@ -3,8 +3,8 @@
 
 import { isIP } from 'node:net';
 import type { Vm } from '@quorate/core/api/vms';
-import { SearchDomainSchema } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
+import { SearchDomainSchema } from '@quorate/core/vms/vm';
 import { z } from 'zod';
 import { buildProxyCommand, getInstalledProgram, getTunnelOptions, SSH_DOMAIN } from '../ssh-options';
 import { shellQuote } from '../view/browse';

@@ -6,8 +6,8 @@ import {
   type LoadBalancer,
   loadBalancerKind,
 } from '@quorate/core/api/load-balancers';
-import type { LoadBalancerSpec } from '@quorate/core/compute/load-balancer';
 import { AppError } from '@quorate/core/errors/app-error';
+import type { LoadBalancerSpec } from '@quorate/core/networks/load-balancer';
 import { Option } from 'commander';
 import type { Session } from '../session';
 import { getLabelLines, LABELS_COLUMN, NAME_COLUMN } from '../view/labels';

@@ -1,7 +1,7 @@
 import {
   ConnectionExplanationSchema,
   ExplainConnectionInputSchema,
-} from '@quorate/core/compute/connection-explanation';
+} from '@quorate/core/networks/connection-explanation';
 import { Option } from 'commander';
 import { formatExplanation } from '../view/security-groups';
 import { type CommandFactory, defineCommand, printResult, validateInput } from './command';

@@ -1,9 +1,9 @@
 // Implements `quorate network`, which manages the overlay and bridge networks that VMs connect to.
 
 import { type Network, type NetworkTopology, NetworkTopologySchema, networkKind } from '@quorate/core/api/networks';
-import { formatForward } from '@quorate/core/compute/forward';
-import { NO_RULES } from '@quorate/core/compute/network-rules';
 import { AppError } from '@quorate/core/errors/app-error';
+import { NO_RULES } from '@quorate/core/networks/network-rules';
+import { formatForward } from '@quorate/core/vms/forward';
 import type { Session } from '../session';
 import { getLabelLines, LABELS_COLUMN, NAME_COLUMN } from '../view/labels';
 import { ENFORCED_COLUMN, formatEnforcement } from '../view/security-groups';

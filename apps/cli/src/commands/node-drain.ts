@@ -8,8 +8,8 @@ import {
   DrainPlanSchema,
   nodeKind,
 } from '@quorate/core/api/nodes';
-import { listDowntime } from '@quorate/core/compute/downtime';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { listDowntime } from '@quorate/core/vms/downtime';
 import { Option } from 'commander';
 import type { Session } from '../session';
 import { count } from '../view/format';

@@ -1,7 +1,7 @@
 // Implements `quorate node`, which manages the hosts that run VMs.
 
 import { type Node, nodeKind, RemoveNodeOutputSchema, SetNodeTrustInputSchema } from '@quorate/core/api/nodes';
-import { describeNodeDiskIo, getUsableMemoryBytes } from '@quorate/core/compute/node';
+import { describeNodeDiskIo, getUsableMemoryBytes } from '@quorate/core/nodes/node';
 import { REVOKE_EXPORT_NOTICE } from '@quorate/core/text/pool-access';
 import type { Session } from '../session';
 import { count, formatBytes, formatTimestamp } from '../view/format';

@@ -6,8 +6,8 @@ import {
   PlanRebalanceOutputSchema,
 } from '@quorate/core/api/placement';
 import { NamedVmSchema, VmTaskSchema } from '@quorate/core/api/vms';
-import { toDowntime } from '@quorate/core/compute/downtime';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { toDowntime } from '@quorate/core/vms/downtime';
 import type { Command } from 'commander';
 import type { Session } from '../session';
 import { formatExplanation, formatRebalancePlan } from '../view/placement';

@@ -11,11 +11,11 @@ import {
   PoolVolumesSchema,
   poolKind,
 } from '@quorate/core/api/pools';
-import { formatDiskIo, formatFileSystem } from '@quorate/core/compute/pool-file-system';
-import { getPoolCapabilities, POOL_TYPES, type PoolType } from '@quorate/core/compute/pool-types';
+import { listPoolItems, type PoolItem, sortFullestFirst, USAGE_PARTS } from '@quorate/core/descriptions/pool-usage';
 import { AppError } from '@quorate/core/errors/app-error';
 import { describeForecast, FORECAST_RANGE, forecastFull } from '@quorate/core/history/forecast';
-import { listPoolItems, type PoolItem, sortFullestFirst, USAGE_PARTS } from '@quorate/core/pools/pool-usage';
+import { formatDiskIo, formatFileSystem } from '@quorate/core/nodes/pool-file-system';
+import { getPoolCapabilities, POOL_TYPES, type PoolType } from '@quorate/core/storage/pool-types';
 import { withoutTrailingSlashes } from '@quorate/core/text/strings';
 import { type Command, Option } from 'commander';
 import type { Session } from '../session';

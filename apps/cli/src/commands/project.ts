@@ -1,9 +1,9 @@
 // Implements `quorate project`.
 
 import { projectKind } from '@quorate/core/api/projects';
-import { BUDGET_NAMES, BUDGETS, type BudgetOverrides } from '@quorate/core/compute/budgets';
-import { ALLOW_ALL, type ProjectSpec, UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/compute/project';
 import { AppError } from '@quorate/core/errors/app-error';
+import { BUDGET_NAMES, BUDGETS, type BudgetOverrides } from '@quorate/core/projects/budgets';
+import { ALLOW_ALL, type ProjectSpec, UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/projects/project';
 import { toSize } from '@quorate/core/resources/size';
 import type { Command } from 'commander';
 import { formatProject, formatProjectDetails, formatProjects } from '../view/projects';

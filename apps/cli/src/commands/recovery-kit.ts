@@ -8,9 +8,9 @@ import {
   type RecoveryKitState,
   RecoveryKitStateSchema,
 } from '@quorate/core/api/recovery-kit';
+import type { KitProblem } from '@quorate/core/cluster-backups/recovery/kit';
 import { AppError } from '@quorate/core/errors/app-error';
 import { assertNever } from '@quorate/core/errors/assert-never';
-import type { KitProblem } from '@quorate/core/recovery/kit';
 import { formatTime } from '@quorate/core/text/format';
 import { deliverSecret, secretFile } from '@quorate/kit/terminal/secret-output';
 import type { QuorateClient } from '../client';

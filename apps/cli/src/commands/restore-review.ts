@@ -6,9 +6,9 @@ import {
   type RestoreChangesQuery,
   RestoreStatusOutputSchema,
 } from '@quorate/core/api/restore';
+import { CHANGE_KINDS, type ChangeKind, type RestoreChange } from '@quorate/core/cluster-backups/restore/review';
+import { describeReviewState } from '@quorate/core/cluster-backups/restore/review-text';
 import { AppError } from '@quorate/core/errors/app-error';
-import { CHANGE_KINDS, type ChangeKind, type RestoreChange } from '@quorate/core/restore/review';
-import { describeReviewState } from '@quorate/core/restore/review-text';
 import { Option } from 'commander';
 import type { QuorateClient } from '../client';
 import { formatChanges, formatPreview, formatReview } from '../view/restore';

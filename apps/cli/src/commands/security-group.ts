@@ -1,6 +1,7 @@
 // Implements `quorate security-group`.
 
 import { securityGroupKind } from '@quorate/core/api/security-groups';
+import { AppError } from '@quorate/core/errors/app-error';
 import {
   DIRECTIONS,
   type Direction,
@@ -8,8 +9,7 @@ import {
   parseSecurityRule,
   type SecurityGroupSpec,
   type SecurityRule,
-} from '@quorate/core/compute/security-rules';
-import { AppError } from '@quorate/core/errors/app-error';
+} from '@quorate/core/networks/security-rules';
 import { type Command, Option } from 'commander';
 import type { Session } from '../session';
 import { formatGroup, formatGroups } from '../view/security-groups';

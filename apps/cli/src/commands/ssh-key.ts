@@ -6,7 +6,7 @@ import {
   type SshKey,
   SshKeySchema,
 } from '@quorate/core/api/cloud-init';
-import { parseAuthorizedKey } from '@quorate/core/compute/authorized-keys';
+import { parseAuthorizedKey } from '@quorate/core/vms/authorized-keys';
 import { type Column, formatTable } from '../view/table';
 import { type CommandFactory, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
 import { defineDeleteCommand, defineListCommand } from './declared-commands';

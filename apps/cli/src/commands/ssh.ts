@@ -1,8 +1,8 @@
 // Implements `quorate ssh` and `quorate ssh-config`, which connect the user's own OpenSSH client to VMs through the API.
 
 import { ListVmsOutputSchema, type Vm, vmKind } from '@quorate/core/api/vms';
-import { SearchDomainSchema } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
+import { SearchDomainSchema } from '@quorate/core/vms/vm';
 import { execInteractive } from '@quorate/kit/exec-interactive';
 import { z } from 'zod';
 import type { QuorateClient } from '../client';

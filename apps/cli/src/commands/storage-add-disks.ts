@@ -2,7 +2,6 @@
 import { JobSchema } from '@quorate/core/api/jobs';
 import {
   AddStorageDisksInputSchema,
-  type CandidateDisk,
   DEFAULT_STORAGE_POOL,
   EnableStorageInputSchema,
   type PlanStorageInput,
@@ -10,11 +9,11 @@ import {
   StorageJobSchema,
   type StoragePlan,
   StoragePlanSchema,
-  type StorageStatus,
 } from '@quorate/core/api/storage';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
-import { COPIES } from '@quorate/core/hosts/ceph';
 import { isJobSettled } from '@quorate/core/jobs/phase';
+import { COPIES } from '@quorate/core/storage/ceph';
+import type { CandidateDisk, StorageStatus } from '@quorate/core/storage/schemas';
 import { pluralize } from '@quorate/core/text/format';
 import type { Command } from 'commander';
 import type { Api, CallOptions } from '../client';

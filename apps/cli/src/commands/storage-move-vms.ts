@@ -1,5 +1,5 @@
 /** `quorate storage move-vms`, which plans the migration of each VM to replicated storage, and runs one at a time. */
-import type { StorageStatus } from '@quorate/core/api/storage';
+
 import {
   type ListVmsOutput,
   ListVmsOutputSchema,
@@ -8,15 +8,16 @@ import {
   VmTaskSchema,
   vmKind,
 } from '@quorate/core/api/vms';
+import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import type { StorageStatus } from '@quorate/core/storage/schemas';
+import { formatBytes, pluralize } from '@quorate/core/text/format';
 import {
   downtimeError,
   isDowntime,
   type PlannedMigration,
   PlannedMigrationSchema,
   toDowntime,
-} from '@quorate/core/compute/downtime';
-import { AppError, toAppError } from '@quorate/core/errors/app-error';
-import { formatBytes, pluralize } from '@quorate/core/text/format';
+} from '@quorate/core/vms/downtime';
 import { Option } from 'commander';
 import type { CallOptions } from '../client';
 import type { Session } from '../session';

@@ -1,7 +1,7 @@
 /** The requests and arguments that several commands of `quorate storage` share. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type StorageDisk, type StorageStatus, StorageStatusSchema } from '@quorate/core/api/storage';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { type StorageDisk, type StorageStatus, StorageStatusSchema } from '@quorate/core/storage/schemas';
 import type { Api, CallOptions } from '../client';
 import type { Session } from '../session';
 import { createProgressDisplay, type Progress } from '../view/progress';

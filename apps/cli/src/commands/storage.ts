@@ -1,12 +1,7 @@
 /** Implements `quorate storage`, which manages the Ceph cluster that Quorate runs on the hosts' own disks. */
-import {
-  AttachStorageInputSchema,
-  DEFAULT_STORAGE_POOL,
-  StorageHostInputSchema,
-  type StorageStatus,
-  StorageStatusSchema,
-} from '@quorate/core/api/storage';
+import { AttachStorageInputSchema, DEFAULT_STORAGE_POOL, StorageHostInputSchema } from '@quorate/core/api/storage';
 import { AppError } from '@quorate/core/errors/app-error';
+import { type StorageStatus, StorageStatusSchema } from '@quorate/core/storage/schemas';
 import type { Api, CallOptions } from '../client';
 import type { Session } from '../session';
 import { formatLines, formatStorageStatus } from '../view/storage';

@@ -9,7 +9,7 @@ import {
   toDownloadName,
   VmBackupDownloadSchema,
 } from '@quorate/core/api/vm-backup-files';
-import type { GuestFile, GuestFileSystem, GuestListing } from '@quorate/core/compute/guest-files';
+import type { GuestFile, GuestFileSystem, GuestListing } from '@quorate/core/vm-backups/guest-files';
 import type { z } from 'zod';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';

@@ -18,7 +18,7 @@ import {
   VmBackupSchema,
   VmBackupTaskSchema,
 } from '@quorate/core/api/vm-backups';
-import { FullNameSchema } from '@quorate/core/compute/vm';
+import { FullNameSchema } from '@quorate/core/vms/vm';
 import { type Command, Option } from 'commander';
 import { z } from 'zod';
 import type { Api, QuorateClient } from '../client';

@@ -10,9 +10,9 @@ import {
   VmChangeSchema,
   vmKind,
 } from '@quorate/core/api/vms';
-import { findUnmetSpec } from '@quorate/core/compute/unmet-spec';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
+import { findUnmetSpec } from '@quorate/core/vms/unmet-spec';
 import type { Command } from 'commander';
 import type { Api, QuorateClient } from '../client';
 import type { Session } from '../session';

@@ -3,10 +3,10 @@
 import { poolKind } from '@quorate/core/api/pools';
 import type { NicRequest } from '@quorate/core/api/vm-spec';
 import { UpdateVmInputSchema, vmKind } from '@quorate/core/api/vms';
-import { getPoolCapabilities } from '@quorate/core/compute/pool-types';
 import { AppError } from '@quorate/core/errors/app-error';
 import { getLocalName } from '@quorate/core/resources/names';
 import { toSize } from '@quorate/core/resources/size';
+import { getPoolCapabilities } from '@quorate/core/storage/pool-types';
 import type { Command } from 'commander';
 import type { Session } from '../session';
 import { formatCreatedVm } from '../view/created-vm';

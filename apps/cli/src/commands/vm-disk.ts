@@ -7,9 +7,9 @@ import {
   VmDiskInputSchema,
 } from '@quorate/core/api/vm-disks';
 import { type Vm, vmKind } from '@quorate/core/api/vms';
-import { DiskBusSchema, type VmDisk } from '@quorate/core/compute/vm';
 import { describeDiskState, listVmDisks } from '@quorate/core/descriptions/vm-disks';
 import { AppError } from '@quorate/core/errors/app-error';
+import { DiskBusSchema, type VmDisk } from '@quorate/core/vms/vm';
 import { type Command, Option } from 'commander';
 import { formatVmDisks } from '../view/vm-disks';
 import {

@@ -5,9 +5,9 @@ import { type UploadImportPorts, uploadImport } from '@quorate/client/upload-imp
 import { JobSchema } from '@quorate/core/api/jobs';
 import { VmImportStatusSchema } from '@quorate/core/api/vm-import';
 import type { VmTask } from '@quorate/core/api/vms';
-import { IMPORT_IDLE_TIMEOUT_MS } from '@quorate/core/compute/vm-import-calls';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { formatDuration } from '@quorate/core/text/duration';
+import { IMPORT_IDLE_TIMEOUT_MS } from '@quorate/core/vms/vm-import-calls';
 import { systemClock } from '@quorate/kit/clock';
 import type { QuorateClient } from '../client';
 import type { Source } from '../import-sources/source';

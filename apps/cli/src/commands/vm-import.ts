@@ -10,12 +10,12 @@ import {
   VmImportStatusSchema,
 } from '@quorate/core/api/vm-import';
 import { NamedVmSchema, type Vm, type VmTask, VmTaskSchema, vmKind } from '@quorate/core/api/vms';
-import { describeImportResult } from '@quorate/core/compute/import-confirmation';
-import { DiskBusSchema, FullNameSchema, NicModelSchema } from '@quorate/core/compute/vm';
-import { DecompressedStartSchema } from '@quorate/core/compute/vm-import-calls';
-import { pickVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { toBytes } from '@quorate/core/resources/size';
+import { describeImportResult } from '@quorate/core/vms/import-confirmation';
+import { DiskBusSchema, FullNameSchema, NicModelSchema } from '@quorate/core/vms/vm';
+import { DecompressedStartSchema } from '@quorate/core/vms/vm-import-calls';
+import { pickVmSettings } from '@quorate/core/vms/vm-settings';
 import { Option } from 'commander';
 import type { QuorateClient } from '../client';
 import { openSource } from '../import-sources/open-source';

@@ -3,8 +3,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { UndoRestoreInputSchema } from '@quorate/core/api/vm-instant-restore';
 import { NamedVmSchema, vmKind } from '@quorate/core/api/vms';
-import { describeRestore } from '@quorate/core/compute/instant-restore';
 import { AppError } from '@quorate/core/errors/app-error';
+import { describeRestore } from '@quorate/core/vm-backups/instant-restore';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
 import { createProgressDisplay } from '../view/progress';

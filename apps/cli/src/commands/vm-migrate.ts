@@ -1,14 +1,9 @@
 /** `quorate vm migrate`, which shows its plan and causes downtime only with the user's consent. */
 import { MigrateVmInputSchema, vmKind } from '@quorate/core/api/vms';
-import {
-  describePlannedMigration,
-  isDowntime,
-  PlannedMigrationSchema,
-  toDowntime,
-} from '@quorate/core/compute/downtime';
-import { describeRelay } from '@quorate/core/compute/migration-report';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatElapsed } from '@quorate/core/text/format';
+import { describePlannedMigration, isDowntime, PlannedMigrationSchema, toDowntime } from '@quorate/core/vms/downtime';
+import { describeRelay } from '@quorate/core/vms/migration-report';
 import { Option } from 'commander';
 import type { Session } from '../session';
 import { sanitizeLine } from '../view/table';

@@ -2,12 +2,12 @@
 
 import type { NicRequest } from '@quorate/core/api/vm-spec';
 import { UpdateVmInputSchema, type Vm, vmKind } from '@quorate/core/api/vms';
-import { AllowedAddressesSchema } from '@quorate/core/compute/allowed-addresses';
-import { formatForward, parseForward } from '@quorate/core/compute/forward';
-import { listNicAddresses } from '@quorate/core/compute/guest-addresses';
-import { describeDataPath } from '@quorate/core/compute/nic-queues';
-import { NicModelSchema } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
+import { AllowedAddressesSchema } from '@quorate/core/vms/allowed-addresses';
+import { formatForward, parseForward } from '@quorate/core/vms/forward';
+import { listNicAddresses } from '@quorate/core/vms/guest-addresses';
+import { describeDataPath } from '@quorate/core/vms/nic-queues';
+import { NicModelSchema } from '@quorate/core/vms/vm';
 import { type Command, Option } from 'commander';
 import type { Session } from '../session';
 import { type Column, formatTable } from '../view/table';

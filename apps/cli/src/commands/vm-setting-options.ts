@@ -5,7 +5,7 @@ import {
   parseVmSetting,
   VM_SETTING_ENTRIES,
   type VmSettingName,
-} from '@quorate/core/compute/vm-settings';
+} from '@quorate/core/vms/vm-settings';
 import type { Command } from 'commander';
 
 /** The parsed options. An on/off setting has a boolean, and any other setting has the typed text. */

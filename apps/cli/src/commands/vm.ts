@@ -9,9 +9,9 @@ import {
   VmSortSchema,
   vmKind,
 } from '@quorate/core/api/vms';
-import { requireUnprotected } from '@quorate/core/compute/deletion-protection';
-import { VmStateSchema } from '@quorate/core/compute/vm';
 import { listVmDisks } from '@quorate/core/descriptions/vm-disks';
+import { requireUnprotected } from '@quorate/core/vms/deletion-protection';
+import { VmStateSchema } from '@quorate/core/vms/vm';
 import { Option } from 'commander';
 import { z } from 'zod';
 import { formatBytes } from '../view/format';

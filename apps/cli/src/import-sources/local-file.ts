@@ -1,10 +1,10 @@
 /** Reads a file or a block device for an import. The file is only opened for reading. */
 import { type FileHandle, open, realpath, stat } from 'node:fs/promises';
 import type { SourceExtent } from '@quorate/client/upload-import';
-import { MAX_PART_BYTES } from '@quorate/core/compute/vm-import-calls';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { ByteRange } from '@quorate/core/ova/tar';
 import { tryParseJson } from '@quorate/core/text/json';
+import { MAX_PART_BYTES } from '@quorate/core/vms/vm-import-calls';
 import { exec } from '@quorate/kit/exec';
 import { z } from 'zod';
 

@@ -2,9 +2,9 @@
 import type { Readable } from 'node:stream';
 import { type DecompressStart, describeVmaStart, openVmaSource, VMA_PART } from '@quorate/client/import-sources';
 import type { ReadPart } from '@quorate/client/upload-import';
-import { COMPRESSED_START_BYTES } from '@quorate/core/compute/vm-import-calls';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Extent } from '@quorate/core/vm-import/extents';
+import { COMPRESSED_START_BYTES } from '@quorate/core/vms/vm-import-calls';
 import type { LocalFile } from './local-file';
 import type { Source } from './source';
 

@@ -1,8 +1,8 @@
 /** Formats the text output of `quorate backup`. The API calls a cluster backup a snapshot. */
 
-import { formatEncoding } from '@quorate/core/backup/format-encoding';
-import { isOffSite } from '@quorate/core/backup/off-site-location';
-import type { BackupStatus, Snapshot } from '@quorate/core/backup/reports';
+import { formatEncoding } from '@quorate/core/cluster-backups/snapshots/format-encoding';
+import { isOffSite } from '@quorate/core/cluster-backups/snapshots/off-site-location';
+import type { BackupStatus, Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
 import { describeObjectLock } from '@quorate/core/descriptions/object-lock';
 import { formatDuration } from '@quorate/core/text/duration';
 import { formatBytes, formatSeconds, formatTimeAgo, formatTimestamp, formatTimeUntil } from './format';

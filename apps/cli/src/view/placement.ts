@@ -1,7 +1,7 @@
 /** Formats the output of `vm explain`, `node drain`, `cluster rebalance` and `cluster simulate`. */
 import type { ExplainVmOutput, NodeVerdict, PlanRebalanceOutput } from '@quorate/core/api/placement';
-import type { PlannedMigration } from '@quorate/core/compute/downtime';
-import type { NodeFailure, VmFailureOutcome } from '@quorate/core/compute/placement-reports';
+import type { NodeFailure, VmFailureOutcome } from '@quorate/core/placement/placement-reports';
+import type { PlannedMigration } from '@quorate/core/vms/downtime';
 import { formatBytes } from './format';
 import { type DisplayOptions, formatTable, sanitizeLine } from './table';
 

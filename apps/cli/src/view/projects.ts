@@ -1,8 +1,8 @@
 /** Formats projects for `quorate project`. */
 import type { Project } from '@quorate/core/api/projects';
-import { BUDGET_NAMES, describeBudgetUse } from '@quorate/core/compute/budgets';
-import { ALLOW_ALL, type ProjectUsage, toQuotaLimits } from '@quorate/core/compute/project';
-import { formatQuotaAmount } from '@quorate/core/compute/project-limits';
+import { BUDGET_NAMES, describeBudgetUse } from '@quorate/core/projects/budgets';
+import { ALLOW_ALL, type ProjectUsage, toQuotaLimits } from '@quorate/core/projects/project';
+import { formatQuotaAmount } from '@quorate/core/projects/project-limits';
 import { pluralize } from '@quorate/core/text/format';
 import { formatLabels, getLabelLines, NAME_COLUMN } from './labels';
 import { type DisplayOptions, formatKeyValues, formatTable } from './table';

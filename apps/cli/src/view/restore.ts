@@ -8,14 +8,14 @@ import type {
   RestoreStatusOutput,
   UndoPlan,
 } from '@quorate/core/api/restore';
-import { describeCounts } from '@quorate/core/restore/counts';
-import type { RestoreChange, RestoreReview } from '@quorate/core/restore/review';
+import { describeCounts } from '@quorate/core/cluster-backups/restore/counts';
+import type { RestoreChange, RestoreReview } from '@quorate/core/cluster-backups/restore/review';
 import {
   describeChangeCounts,
   describeReviewState,
   formatChangeLines,
   listReviewWarnings,
-} from '@quorate/core/restore/review-text';
+} from '@quorate/core/cluster-backups/restore/review-text';
 import { formatTime } from '@quorate/core/text/format';
 import { restorePhaseText } from '@quorate/kit/terminal/phase-text';
 import { formatBytes } from './format';

@@ -2,9 +2,9 @@
 
 import type { AnyResource } from '@quorate/core/api/resources';
 import type { SecurityGroup } from '@quorate/core/api/security-groups';
-import type { ConnectionExplanation, ExplainStep } from '@quorate/core/compute/connection-explanation';
-import { ENFORCED, getEnforcementWarning } from '@quorate/core/compute/enforcement';
-import { type Direction, formatSecurityRule, type SecurityRule } from '@quorate/core/compute/security-rules';
+import type { ConnectionExplanation, ExplainStep } from '@quorate/core/networks/connection-explanation';
+import { ENFORCED, getEnforcementWarning } from '@quorate/core/networks/enforcement';
+import { type Direction, formatSecurityRule, type SecurityRule } from '@quorate/core/networks/security-rules';
 import { formatLabels, getLabelLines, NAME_COLUMN } from './labels';
 import { type DisplayOptions, formatKeyValues, formatTable, sanitizeLine } from './table';
 

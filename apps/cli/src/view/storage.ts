@@ -1,12 +1,12 @@
 /** Formats the status of replicated storage, and the plan for adding disks to it. */
+import type { StoragePlan } from '@quorate/core/api/storage';
 import type {
   CandidateDisk,
   CephRelease,
   StorageCheck,
   StorageDisk,
-  StoragePlan,
   StorageStatus,
-} from '@quorate/core/api/storage';
+} from '@quorate/core/storage/schemas';
 import { formatBytes } from '@quorate/core/text/format';
 import { formatSeconds } from './format';
 import { type Column, type DisplayOptions, formatKeyValues, formatTable, sanitizeLine } from './table';

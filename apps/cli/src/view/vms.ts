@@ -1,16 +1,16 @@
 /** Formats the text output of `quorate vm list`, `quorate vm show` and `quorate vm snapshot list`. */
 
 import type { ListVmsInput, ListVmsOutput, Vm } from '@quorate/core/api/vms';
-import { listNicAddresses } from '@quorate/core/compute/guest-addresses';
-import { describeImportResult } from '@quorate/core/compute/import-confirmation';
-import { describeRestore } from '@quorate/core/compute/instant-restore';
-import { describeMigration } from '@quorate/core/compute/migration-report';
-import { listPlacementRules, mergePlacementRules, NO_PLACEMENT_RULES } from '@quorate/core/compute/placement-rules';
-import type { TaskKindName } from '@quorate/core/compute/task-kinds';
-import { findLockReason, findRestartProblem, findUnmetSpec } from '@quorate/core/compute/unmet-spec';
-import { formatVmSetting, getVmSettings, VM_SETTING_ENTRIES } from '@quorate/core/compute/vm-settings';
 import { toBytes } from '@quorate/core/resources/size';
 import { formatTime } from '@quorate/core/text/format';
+import { describeRestore } from '@quorate/core/vm-backups/instant-restore';
+import { listNicAddresses } from '@quorate/core/vms/guest-addresses';
+import { describeImportResult } from '@quorate/core/vms/import-confirmation';
+import { describeMigration } from '@quorate/core/vms/migration-report';
+import { listPlacementRules, mergePlacementRules, NO_PLACEMENT_RULES } from '@quorate/core/vms/placement-rules';
+import type { TaskKindName } from '@quorate/core/vms/task-kinds';
+import { findLockReason, findRestartProblem, findUnmetSpec } from '@quorate/core/vms/unmet-spec';
+import { formatVmSetting, getVmSettings, VM_SETTING_ENTRIES } from '@quorate/core/vms/vm-settings';
 import type { Terminal } from '../terminal';
 import { formatBytes, formatSeconds, formatTimeAgo } from './format';
 import { getLabelLines, LABELS_COLUMN, NAME_COLUMN } from './labels';

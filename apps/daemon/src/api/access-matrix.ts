@@ -5,8 +5,8 @@
  */
 import type { AccessRule, ProjectRole, RequiredScope } from '@quorate/core/access/role';
 import { roleAllows } from '@quorate/core/access/role-allows';
-import { VM_BACKUP_CONTENT_PATH } from '../modules/compute/backups/file-restore-router';
-import { CONSOLE_SOCKET_PATH, TUNNEL_SOCKET_PATH } from '../modules/compute/consoles/router';
+import { VM_BACKUP_CONTENT_PATH } from '../modules/vm-backups/file-restore-router';
+import { CONSOLE_SOCKET_PATH, TUNNEL_SOCKET_PATH } from '../modules/vms/consoles/router';
 import { HEALTH_ROUTES } from './health-routes';
 import type { Route } from './http/tcp-server';
 import { REPLICA_RULES, type ReplicaRule } from './replica-access';

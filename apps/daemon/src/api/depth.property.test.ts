@@ -13,7 +13,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { readYaml } from '../config/yaml-source';
 import { validateRecord } from '../main/records';
-import { describeRecord } from '../modules/backup/browse/describe-record';
+import { describeRecord } from '../modules/cluster-backups/browse/describe-record';
 import { keys } from '../platform/store/keys';
 import { createCodec } from '../platform/store/records';
 import { type AdminSocket, createAdminSocket } from './admin-socket';

@@ -1,12 +1,13 @@
 /** The interfaces that the replica listener and the admin socket serve in addition to `ApiServices`. */
-import type { BackupReplicaApi } from '../modules/backup/module';
-import type { RecoveryService } from '../modules/backup/recovery/recovery-service';
-import type { ClusterRestore } from '../modules/backup/restore/service';
+
 import type { AddressesService } from '../modules/cluster/addresses/service';
 import type { ClusterReplicaApi } from '../modules/cluster/module';
-import type { NodesService } from '../modules/compute/nodes/service';
+import type { BackupReplicaApi } from '../modules/cluster-backups/module';
+import type { RecoveryService } from '../modules/cluster-backups/recovery/recovery-service';
+import type { ClusterRestore } from '../modules/cluster-backups/restore/service';
 import type { DataReplicaApi } from '../modules/data/module';
 import type { HostsReplicaApi } from '../modules/hosts/module';
+import type { NodesService } from '../modules/nodes/service';
 
 /** The operations that joining hosts and other replicas call on the replica listener. */
 export type ReplicaPort = ClusterReplicaApi & DataReplicaApi & BackupReplicaApi & HostsReplicaApi;

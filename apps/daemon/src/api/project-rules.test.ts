@@ -3,12 +3,12 @@
 import { RESOURCE_KINDS } from '@quorate/core/api/resource-kinds';
 import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
-import { computeRoutes } from '../modules/compute/routes';
 import { t } from '../platform/rpc/init';
 import { listProcedures, type ProcedureDeclaration } from '../platform/rpc/introspect';
 import { operatorProcedure } from '../platform/rpc/procedures';
 import { getRequiredProjectRole, NEW_NAME } from '../platform/rpc/project-access';
 import { getInputSchema, isNeutralField, listTextFields, REFERENCE_FIELDS } from './testing/input-fields';
+import { resourceRoutes } from './testing/resource-routes';
 
 const findProblems = (declaration: ProcedureDeclaration): string[] => {
   const { procedure, meta, type } = declaration;
@@ -39,14 +39,14 @@ const findProblems = (declaration: ProcedureDeclaration): string[] => {
 };
 
 describe('project rules', () => {
-  it('cover every compute route and every text field that members can send (see "Add a route" in CONTRIBUTING.md)', () => {
-    const procedures = listProcedures(t.router(computeRoutes));
+  it('cover every resource route and every text field that members can send (see "Add a route" in CONTRIBUTING.md)', () => {
+    const procedures = listProcedures(t.router(resourceRoutes));
     expect(procedures.length).toBeGreaterThan(100);
     expect(procedures.flatMap(findProblems)).toEqual([]);
   });
 
   it.each(Object.entries(RESOURCE_KINDS))('of %s match the scope of the kind', (router, { scope }) => {
-    const procedures = listProcedures(t.router(computeRoutes));
+    const procedures = listProcedures(t.router(resourceRoutes));
     const getRole = (operation: string) => {
       const declaration = procedures.find(({ procedure }) => procedure === `${router}.${operation}`);
       return getRequiredProjectRole((declaration ?? expect.unreachable(`${operation} is missing`)).meta);

@@ -13,23 +13,23 @@ import {
 } from '@quorate/core/api/restore';
 import { MemberIdSchema } from '@quorate/core/cluster/member';
 import { ProgramsSchema } from '@quorate/core/cluster/programs';
-import { RejoinRequestSchema, RejoinResponseSchema } from '@quorate/core/join/rejoin';
 import {
   type GenerationCaller,
   GenerationQuerySchema,
   type GenerationReport,
   type GenerationResponse,
   GenerationResponseSchema,
-} from '@quorate/core/recovery/generation';
-import { type KnownMemberResponse, KnownMemberResponseSchema } from '@quorate/core/recovery/stale-data';
-import { PeerRecoverySchema, RecoveryOrderSchema } from '@quorate/core/recovery/wire';
-import { OperationIdSchema } from '@quorate/core/restore/operation';
+} from '@quorate/core/cluster-backups/recovery/generation';
+import { type KnownMemberResponse, KnownMemberResponseSchema } from '@quorate/core/cluster-backups/recovery/stale-data';
+import { PeerRecoverySchema, RecoveryOrderSchema } from '@quorate/core/cluster-backups/recovery/wire';
+import { OperationIdSchema } from '@quorate/core/cluster-backups/restore/operation';
 import {
   ForwardedRestoreSchema,
   RestoreOrderSchema,
   RestoreProgressSchema,
   RestoreReadinessSchema,
-} from '@quorate/core/restore/wire';
+} from '@quorate/core/cluster-backups/restore/wire';
+import { RejoinRequestSchema, RejoinResponseSchema } from '@quorate/core/join/rejoin';
 import type { PeerIdentity } from '@quorate/pki/types';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { z } from 'zod';

@@ -13,20 +13,13 @@ import { CA_SUCCESSOR_PATH, CaSuccessorInputSchema, CaSuccessorOutputSchema } fr
 import { LocalCertificatesSchema } from '@quorate/core/api/certificates';
 import { HostStatsSchema, LogQuerySchema, ReadLogOutputSchema } from '@quorate/core/api/diagnostics';
 import { FileInventorySchema } from '@quorate/core/api/files';
+import { HOST_RELAY_PATH, HostRelayRequestSchema } from '@quorate/core/api/host-service';
 import { RestartRequestSchema } from '@quorate/core/api/member-operations';
 import { JoinIdSchema } from '@quorate/core/cluster/join-saga';
 import { AddressExchangeResponseSchema, ReplicaAddressesSchema } from '@quorate/core/cluster/replica-addresses';
-import {
-  NODE_GENERATION_PATH,
-  NODE_JOIN_PATH,
-  NodeGenerationSchema,
-  NodeJoinRequestSchema,
-  NodeJoinResponseSchema,
-} from '@quorate/core/compute/node-wire';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { FitnessSchema, SafetySchema } from '@quorate/core/health/safety';
 import { HistoryRequestSchema } from '@quorate/core/history/wire';
-import { HOST_RELAY_PATH, HostRelayRequestSchema } from '@quorate/core/hosts/protocol';
 import { PeerViewSchema } from '@quorate/core/join/join-record';
 import {
   CaKeyResponseSchema,
@@ -52,6 +45,13 @@ import {
   UndoRequestSchema,
   UndoResponseSchema,
 } from '@quorate/core/join/wire';
+import {
+  NODE_GENERATION_PATH,
+  NODE_JOIN_PATH,
+  NodeGenerationSchema,
+  NodeJoinRequestSchema,
+  NodeJoinResponseSchema,
+} from '@quorate/core/nodes/node-wire';
 import { Sha256Schema } from '@quorate/core/text/checksums';
 import type { Logger } from '@quorate/kit/logger';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';

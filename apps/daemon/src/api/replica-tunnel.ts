@@ -5,9 +5,9 @@
 import { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { NODE_LINK_PATH, NODE_LINK_PROTOCOL } from '@quorate/core/compute/node-wire';
 import { AppError } from '@quorate/core/errors/app-error';
 import { TUNNEL_PATH, TUNNEL_PROTOCOL } from '@quorate/core/join/wire';
+import { NODE_LINK_PATH, NODE_LINK_PROTOCOL } from '@quorate/core/nodes/node-wire';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { requestSignal } from './http/request-signal';
 

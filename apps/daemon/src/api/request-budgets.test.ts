@@ -2,7 +2,7 @@
 
 import { once } from 'node:events';
 import { connect } from 'node:net';
-import type { BudgetOverrides } from '@quorate/core/compute/budgets';
+import type { BudgetOverrides } from '@quorate/core/projects/budgets';
 import { expect, it, onTestFinished } from 'vitest';
 import { WebSocket } from 'ws';
 import { actor } from './testing/fake-access';

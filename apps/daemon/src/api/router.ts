@@ -4,13 +4,19 @@
  */
 
 import { accessRoutes } from '../modules/access/routes';
-import { backupRoutes } from '../modules/backup/routes';
 import { clusterRoutes } from '../modules/cluster/routes';
-import { computeRoutes } from '../modules/compute/routes';
+import { backupRoutes } from '../modules/cluster-backups/routes';
 import { dataRoutes } from '../modules/data/routes';
 import { hostsRoutes } from '../modules/hosts/routes';
 import { jobsRoutes } from '../modules/jobs/routes';
 import { manifestsRoutes } from '../modules/manifests/routes';
+import { monitoringRoutes } from '../modules/monitoring/routes';
+import { networksRoutes } from '../modules/networks/routes';
+import { projectsRoutes } from '../modules/projects/routes';
+import { siteRecoveryRoutes } from '../modules/site-recovery/routes';
+import { storageRoutes } from '../modules/storage/routes';
+import { vmBackupsRoutes } from '../modules/vm-backups/routes';
+import { vmsRoutes } from '../modules/vms/routes';
 import { platformRoutes } from '../platform/routes';
 import { createTrpc, t } from '../platform/rpc/init';
 import { listProcedures, type ProcedureDeclaration } from '../platform/rpc/introspect';
@@ -22,7 +28,13 @@ const routes = {
   ...jobsRoutes,
   ...backupRoutes,
   ...dataRoutes,
-  ...computeRoutes,
+  ...storageRoutes,
+  ...projectsRoutes,
+  ...networksRoutes,
+  ...vmBackupsRoutes,
+  ...vmsRoutes,
+  ...monitoringRoutes,
+  ...siteRecoveryRoutes,
   ...hostsRoutes,
   ...manifestsRoutes,
 };

@@ -1,6 +1,6 @@
 import { ListDeletedSnapshotsOutputSchema, PurgeSnapshotOutputSchema } from '@quorate/core/api/backups';
 import { ListVmBackupsOutputSchema, PurgeVmBackupOutputSchema, VmBackupTaskSchema } from '@quorate/core/api/vm-backups';
-import { parseSnapshotTime } from '@quorate/core/backup/snapshot-name';
+import { parseSnapshotTime } from '@quorate/core/cluster-backups/snapshots/snapshot-name';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { pluralize } from '@quorate/core/text/format';
 import { Command } from 'commander';

@@ -1,4 +1,4 @@
-import type { RollbackStep } from '@quorate/core/backup/bucket-rollback';
+import type { RollbackStep } from '@quorate/core/cluster-backups/snapshots/bucket-rollback';
 import type { S3Config } from '@quorate/core/config/off-site-schema';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes, formatTime, pluralize } from '@quorate/core/text/format';
@@ -13,8 +13,8 @@ import {
   listLargestChanges,
   planBucketRollback,
   type RollbackPlan,
-} from '../modules/backup/snapshots/bucket-rollback';
-import { connectToBucket } from '../modules/backup/snapshots/follow-ups';
+} from '../modules/cluster-backups/snapshots/bucket-rollback';
+import { connectToBucket } from '../modules/cluster-backups/snapshots/follow-ups';
 import { requireConfirmation } from './confirm';
 import { withInterruptSignal } from './interrupt';
 import { type ConfigOptions, loadConfigFromOptions, withConfigOptions } from './options';

@@ -1,7 +1,7 @@
 import { access, constants } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
-import { isVerified, type Verification } from '@quorate/core/backup/verification';
+import { isVerified, type Verification } from '@quorate/core/cluster-backups/snapshots/verification';
 import { getErrorDefinition } from '@quorate/core/errors/codes';
 import { createSnapshotOpener, removeLeftoverSnapshotDirs } from '@quorate/etcd/open-snapshot';
 import { findEtcd, findEtcdutl } from '@quorate/host/executable';
@@ -13,7 +13,7 @@ import { readClusterKey } from '@quorate/pki/cluster-key';
 import { Command } from 'commander';
 import { resolvePaths } from '../config/paths';
 import { validateRecord } from '../main/records';
-import { type CheckResult, verifySnapshot } from '../modules/backup/snapshots/verify-snapshot';
+import { type CheckResult, verifySnapshot } from '../modules/cluster-backups/snapshots/verify-snapshot';
 import { withInterruptSignal } from './interrupt';
 import { type KeyOption, loadSnapshotKeys, withKeyOption } from './key-option';
 import { loadConfigFromOptions } from './options';

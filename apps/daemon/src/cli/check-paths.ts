@@ -20,7 +20,7 @@ import {
 import { type ConfigProblem, configInvalidError, describeProblem } from '../config/config-problem';
 import type { LoadedConfig } from '../config/load-config';
 import { resolvePaths } from '../config/paths';
-import { toDirFailure } from '../modules/backup/snapshots/snapshot-dir';
+import { toDirFailure } from '../modules/cluster-backups/snapshots/snapshot-dir';
 
 type ConfiguredPath = { readonly key: string; readonly path: string; readonly access: Access };
 

@@ -2,7 +2,7 @@ import { resolve } from 'node:path';
 import type { SnapshotKeys } from '@quorate/pki/snapshot-keys';
 import type { Command } from 'commander';
 import { resolvePaths } from '../config/paths';
-import { createLocalSnapshotKeys } from '../modules/backup/snapshots/context';
+import { createLocalSnapshotKeys } from '../modules/cluster-backups/snapshots/context';
 import { type ConfigOptions, loadConfigFromOptions, withConfigOptions } from './options';
 
 export type KeyOption = ConfigOptions & { readonly key?: string };

@@ -1,8 +1,8 @@
 // Reads a recovery kit and its passphrase for `quorated restore` and `quorated recovery-kit open`.
 
 import { readFile } from 'node:fs/promises';
+import type { RecoveryKitContent } from '@quorate/core/cluster-backups/recovery/kit';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { RecoveryKitContent } from '@quorate/core/recovery/kit';
 import { decryptKit, parseKit } from '@quorate/pki/recovery-kit';
 import type { Command } from 'commander';
 import { promptSecret, readPasswordFromInput } from './read-password';

@@ -1,10 +1,10 @@
 /** `quorated recover` restarts the cluster with this host as its only replica, after the quorum is permanently lost. */
 
 import { join } from 'node:path';
+import { describeDisarmedHostRisk, describeOldQuorumRisk } from '@quorate/core/cluster-backups/recovery/generation';
+import type { RecoveryPlan } from '@quorate/core/cluster-backups/recovery/recovery-plan';
+import type { SurvivorReport } from '@quorate/core/cluster-backups/recovery/survivor-report';
 import { AppError } from '@quorate/core/errors/app-error';
-import { describeDisarmedHostRisk, describeOldQuorumRisk } from '@quorate/core/recovery/generation';
-import type { RecoveryPlan } from '@quorate/core/recovery/recovery-plan';
-import type { SurvivorReport } from '@quorate/core/recovery/survivor-report';
 import { formatTime } from '@quorate/core/text/format';
 import { readEnvironment } from '@quorate/kit/environment';
 import { createFailpoint } from '@quorate/kit/failpoint';
@@ -20,9 +20,9 @@ import {
   type RecoverHost,
   recordCompletedRecovery,
 } from '../main/recover-host';
-import { dismissNewerGeneration } from '../modules/backup/recovery/generation-evidence';
-import { recoverMember } from '../modules/backup/recovery/recover-member';
-import { type RecoveryState, readRecoveryState } from '../modules/backup/recovery/recovery-state';
+import { dismissNewerGeneration } from '../modules/cluster-backups/recovery/generation-evidence';
+import { recoverMember } from '../modules/cluster-backups/recovery/recover-member';
+import { type RecoveryState, readRecoveryState } from '../modules/cluster-backups/recovery/recovery-state';
 import { requireConfirmation } from './confirm';
 import { type ConfigOptions, loadConfigForWriting, withConfigOptions } from './options';
 import { runCommand } from './print-error';

@@ -2,8 +2,8 @@
 
 import { mkdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
+import type { KitStorage, RecoveryKitContent } from '@quorate/core/cluster-backups/recovery/kit';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { KitStorage, RecoveryKitContent } from '@quorate/core/recovery/kit';
 import { formatTime } from '@quorate/core/text/format';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { checkKit } from '@quorate/pki/recovery-kit';

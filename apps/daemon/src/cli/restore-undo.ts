@@ -4,9 +4,13 @@
  */
 import { join } from 'node:path';
 import type { RestorePreview } from '@quorate/core/api/restore';
+import type { RestoreOperation, RestoreRecord } from '@quorate/core/cluster-backups/restore/operation';
+import {
+  describeChangeCounts,
+  formatChangeLines,
+  listReviewWarnings,
+} from '@quorate/core/cluster-backups/restore/review-text';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { RestoreOperation, RestoreRecord } from '@quorate/core/restore/operation';
-import { describeChangeCounts, formatChangeLines, listReviewWarnings } from '@quorate/core/restore/review-text';
 import { systemClock } from '@quorate/kit/clock';
 import { readEnvironment } from '@quorate/kit/environment';
 import { acquireLock } from '@quorate/kit/file-lock';
@@ -14,9 +18,9 @@ import { restorePhaseText } from '@quorate/kit/terminal/phase-text';
 import { Command } from 'commander';
 import { type ReplicaPaths, resolvePaths } from '../config/paths';
 import { probeOtherMembers, type RecoverHost } from '../main/recover-host';
-import { openJournal } from '../modules/backup/restore/journal';
-import { commitOfflineUndo, planOfflineUndo } from '../modules/backup/restore/offline-undo';
-import { previewOfflineUndo } from '../modules/backup/restore/previews';
+import { openJournal } from '../modules/cluster-backups/restore/journal';
+import { commitOfflineUndo, planOfflineUndo } from '../modules/cluster-backups/restore/offline-undo';
+import { previewOfflineUndo } from '../modules/cluster-backups/restore/previews';
 import { requireConfirmation } from './confirm';
 import { type ConfigOptions, loadConfigForWriting, withConfigOptions } from './options';
 import { runCommand } from './print-error';

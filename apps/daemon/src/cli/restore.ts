@@ -1,10 +1,14 @@
 import { mkdir } from 'node:fs/promises';
 import { userInfo } from 'node:os';
 import { join, resolve } from 'node:path';
+import { describeDisarmedHostRisk } from '@quorate/core/cluster-backups/recovery/generation';
+import type { RestoreReview } from '@quorate/core/cluster-backups/restore/review';
+import {
+  describeChangeCounts,
+  describeReviewState,
+  listReviewWarnings,
+} from '@quorate/core/cluster-backups/restore/review-text';
 import { AppError } from '@quorate/core/errors/app-error';
-import { describeDisarmedHostRisk } from '@quorate/core/recovery/generation';
-import type { RestoreReview } from '@quorate/core/restore/review';
-import { describeChangeCounts, describeReviewState, listReviewWarnings } from '@quorate/core/restore/review-text';
 import { formatTime, pluralize } from '@quorate/core/text/format';
 import { reapOrphan } from '@quorate/etcd/orphan';
 import { unitState } from '@quorate/host/systemd';

@@ -13,7 +13,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { Environment } from '@quorate/kit/environment';
 import type { LogTail } from '@quorate/kit/log-tail';
 import { fromPlainError, type PlainError } from '@quorate/kit/plain-error';
-import type { StartRepositoryThread } from '../modules/compute/trusted-hosts/links';
+import type { StartRepositoryThread } from '../modules/vm-backups/trusted-hosts/links';
 import type { AgentSettings, ReplicaInfo, RunAgent } from './local-agent';
 import { createPortStream } from './port-stream';
 

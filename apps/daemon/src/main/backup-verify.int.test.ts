@@ -3,8 +3,8 @@
 import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { verificationFileName } from '@quorate/core/backup/snapshot-name';
-import { isVerified, VerificationSchema } from '@quorate/core/backup/verification';
+import { verificationFileName } from '@quorate/core/cluster-backups/snapshots/snapshot-name';
+import { isVerified, VerificationSchema } from '@quorate/core/cluster-backups/snapshots/verification';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createLocalReplica, type LocalReplica } from './testing/local-replica';
 

@@ -9,10 +9,10 @@ import { ListAuditOutputSchema } from '@quorate/core/api/audit';
 import { BackupPolicyOutputSchema } from '@quorate/core/api/backup-policy';
 import { SnapshotJobOutputSchema } from '@quorate/core/api/backups';
 import { JobSchema } from '@quorate/core/api/jobs';
-import { parseSnapshotTime } from '@quorate/core/backup/snapshot-name';
+import { parseSnapshotTime } from '@quorate/core/cluster-backups/snapshots/snapshot-name';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { METRICS_PATH } from '../api/rest/metrics-exposition';
-import { prepareSnapshotDir } from '../modules/backup/snapshots/snapshot-dir';
+import { prepareSnapshotDir } from '../modules/cluster-backups/snapshots/snapshot-dir';
 import { createLocalReplica, type LocalReplica, type Run } from './testing/local-replica';
 
 let replica: LocalReplica;

@@ -7,10 +7,6 @@ import { JOINED_STEPS, WAITING_FOR_ETCD_STEP } from '@quorate/core/cluster/start
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { systemClock } from '@quorate/kit/clock';
 import { saveCaKey } from '@quorate/pki/ca-files';
-import { reviewLossyRecovery } from '../modules/backup/recovery/review-recovery';
-import { auditRecoveryAtStartup, findRecoveryOfGeneration } from '../modules/backup/recovery/service';
-import { reviewRestoreAtStartup } from '../modules/backup/restore/review-at-startup';
-import { finalizeRestoreAtStartup, isRestoredInPlace, markRestoreDone } from '../modules/backup/restore/service';
 import { isLocalFailure } from '../modules/cluster/join/failed-join';
 import { readJoinerState, removeJoinerState, writeJoinerState } from '../modules/cluster/join/joiner-state';
 import { removeTokenFile } from '../modules/cluster/join/token-file';
@@ -18,6 +14,14 @@ import { type FollowDeps, fetchCaKey, fetchClusterKey, followJoin } from '../mod
 import { writeLocalReplicaRecord } from '../modules/cluster/membership/local-replica-record';
 import { writeIdentity } from '../modules/cluster/supervisor/identity';
 import { startSuspensionService } from '../modules/cluster/suspension/service';
+import { reviewLossyRecovery } from '../modules/cluster-backups/recovery/review-recovery';
+import { auditRecoveryAtStartup, findRecoveryOfGeneration } from '../modules/cluster-backups/recovery/service';
+import { reviewRestoreAtStartup } from '../modules/cluster-backups/restore/review-at-startup';
+import {
+  finalizeRestoreAtStartup,
+  isRestoredInPlace,
+  markRestoreDone,
+} from '../modules/cluster-backups/restore/service';
 import { recordPushedJoinSuccess } from './pushed-join-options';
 import { reconcileLocalCa, resolveClusterKey, saveReceivedClusterKey } from './reconcile-keys';
 import type { ReplicaContext } from './replica-context';

@@ -9,7 +9,7 @@
 
 import { constants, type Stats } from 'node:fs';
 import { join } from 'node:path';
-import { parseSnapshotTime } from '@quorate/core/backup/snapshot-name';
+import { parseSnapshotTime } from '@quorate/core/cluster-backups/snapshots/snapshot-name';
 import type { Config } from '@quorate/core/config/schema';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { HealthCheckFacts } from '@quorate/core/health/facts';

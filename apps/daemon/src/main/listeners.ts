@@ -13,11 +13,11 @@ import type { LocalPort, NodesPort, RecoveryReplicaPort, ReplicaPort, RestoreRep
 import type { PeerCheck } from '../api/replica-access';
 import type { LifecyclePorts } from '../api/replica-lifecycle-routes';
 import { createReplicaServer } from '../api/replica-server';
-import { isUnfinalized } from '../modules/backup/restore/journal-status';
 import type { AddressesService } from '../modules/cluster/addresses/service';
 import { type PublicTls, readServerCertificate } from '../modules/cluster/certificates/public-tls';
 import type { PreparedMember } from '../modules/cluster/supervisor/prepare-member';
 import { parseListenAddress } from '../modules/cluster/supervisor/urls';
+import { isUnfinalized } from '../modules/cluster-backups/restore/journal-status';
 import type { ApiServices } from '../platform/rpc/services';
 import type { ReplicaContext } from './replica-context';
 import type { RunOptions } from './run-options';

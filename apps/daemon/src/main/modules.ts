@@ -8,25 +8,33 @@ import { systemClock } from '@quorate/kit/clock';
 import { canServePackage } from '../api/install-routes';
 import type { ReplicaPort } from '../api/ports';
 import { secretFieldsByProcedure } from '../api/secret-fields';
-import { openBackupModule, startBackupModule } from '../modules/backup/module';
 import type { AddressesService } from '../modules/cluster/addresses/service';
 import { createClusterReplicaApi, openClusterModule, startClusterModule } from '../modules/cluster/module';
 import type { EtcdSupervisor } from '../modules/cluster/supervisor/etcd-supervisor';
 import type { RunLog } from '../modules/cluster/supervisor/run-log';
-import { readBudgetedProject } from '../modules/compute/admission/record-budgets';
-import { listVmsRestoringFrom } from '../modules/compute/backups/backup-users';
-import { imagesUsingFile } from '../modules/compute/definitions/pool';
-import { startComputeModule } from '../modules/compute/module';
-import { createProjectFinder } from '../modules/compute/projects/request-budgets';
+import { openBackupModule, startBackupModule } from '../modules/cluster-backups/module';
 import { openDataModule, startDataModule } from '../modules/data/module';
-import { createKitStorageReader } from '../modules/hosts/kit-storage';
-import { createHostsReplicaApi, type StoragePort, startHostsModule } from '../modules/hosts/module';
-import { createOperationStore, isRunningUpgrade } from '../modules/hosts/operations/store';
-import { startJobsModule } from '../modules/jobs/module';
+import { createHostsReplicaApi, startHostsModule } from '../modules/hosts/module';
+import { type JobsModule, startJobsModule } from '../modules/jobs/module';
 import { startManifestsModule } from '../modules/manifests/module';
+import { startMonitoringModule } from '../modules/monitoring/module';
+import { startNetworksModule } from '../modules/networks/module';
+import { createOperationStore, isRunningUpgrade } from '../modules/nodes/host-service/operation';
+import { startNodesModule } from '../modules/nodes/module';
+import { startProjectsModule } from '../modules/projects/module';
+import { createProjectFinder } from '../modules/projects/request-budgets';
+import { readBudgetedProject } from '../modules/resources/admission/record-budgets';
+import { imagesUsingFile } from '../modules/resources/definitions/pool';
+import { startSiteRecoveryModule } from '../modules/site-recovery/module';
+import { type StoragePort, startStorageModule } from '../modules/storage/module';
+import { createKitStorageReader } from '../modules/storage/replicated/recovery-kit';
+import { listVmsRestoringFrom } from '../modules/vm-backups/backup-users';
+import { withVmBindings } from '../modules/vm-backups/job-bindings';
+import { startVmBackupsModule } from '../modules/vm-backups/module';
+import { startVmsModule } from '../modules/vms/module';
 import { createCpuLimiter } from '../platform/budgets/cpu-limiter';
 import { startPlatform } from '../platform/module';
-import { createParsing } from '../platform/parsing/service';
+import { createParsing, type Parsing } from '../platform/parsing/service';
 import type { ApiServices } from '../platform/rpc/services';
 import { type Host, toJoinHost } from './host';
 import { requireCompatibleEtcd } from './installed-etcd';
@@ -133,20 +141,13 @@ export const startModules = (
   const cpu = createCpuLimiter({ clock: context.clock, getProject: createProjectFinder(context) });
   const loadProgram = async () => (await import('./parser-program.ts?program')).program;
   const parsing = createParsing({ clock: context.clock, signal: context.signal, cpu, loadProgram });
-  // The hosts module starts last, and these functions are only called for requests.
-  const storageGuards: StoragePort = {
-    findBlockers: (...args) => hosts.storageGuards.findBlockers(...args),
-    requireNoStorage: (...args) => hosts.storageGuards.requireNoStorage(...args),
-    readPool: (signal) => hosts.storageGuards.readPool(signal),
-  };
-  const compute = startComputeModule(context, {
-    storageGuards,
-    parsing,
-    startRepositoryThread,
-    jobs,
+  const guests = startGuestModules(context, {
     cluster: modules.cluster,
     data: modules.data,
-    snapshots: backup.snapshots,
+    backup,
+    jobs,
+    parsing,
+    startRepositoryThread,
   });
   const cluster = startClusterModule(context, modules.cluster, {
     parsing,
@@ -154,25 +155,19 @@ export const startModules = (
     isStopping,
     queue,
     moduleMetrics: async (): Promise<string> =>
-      (await Promise.all([compute.metricsText(), hosts.metricsText(), platform.metricsText()])).join(''),
-    listHostedVms: compute.listHostedVms,
-    storageGuards,
-  });
-  const hosts = startHostsModule(context, {
-    cluster: modules.cluster,
-    compute,
-    queue,
-    snapshots: backup.upgradeSnapshots,
+      (await Promise.all([guests.metricsText(), platform.metricsText()])).join(''),
+    listHostedVms: guests.listHostedVms,
+    storageGuards: guests.storageGuards,
   });
   const platform = startPlatform(context, {
     isFinalizingRestore: modules.backup.restore.isFinalizing,
     secrets: secretFieldsByProcedure(),
   });
   const data = startDataModule({ ...context, historyId: platform.historyId }, modules.data);
-  const jobKinds = [jobs, cluster, backup, compute, hosts].flatMap((started) => started.jobKinds);
+  const jobKinds = [jobs, cluster, backup, guests].flatMap((started) => started.jobKinds);
   queue.start(jobKinds);
   onJobKinds?.(jobKinds);
-  handlers.nodes = compute.nodeApi;
+  handlers.nodes = guests.nodeApi;
   return {
     ...platform.services,
     ...context.access,
@@ -180,10 +175,57 @@ export const startModules = (
     ...cluster.services,
     ...data.services,
     ...backup.services,
-    ...compute.services,
-    ...hosts.services,
-    ...startSetup(context, { host, pushedJoin: modules.cluster.join.host, networks: compute.services.networks }),
+    ...guests.services,
+    ...startSetup(context, { host, pushedJoin: modules.cluster.join.host, networks: guests.services.networks }),
     ...startManifestsModule(context, { queue, parsing }).services,
     cpu,
+  };
+};
+
+type GuestModulesDeps = Pick<Modules, 'cluster' | 'data'> &
+  Pick<RunOptions, 'startRepositoryThread'> & {
+    readonly backup: ReturnType<typeof startBackupModule>;
+    readonly jobs: JobsModule;
+    readonly parsing: Parsing;
+  };
+
+/** Starts the modules that run VMs, from the nodes up to site recovery. Each one takes what it needs from the others. */
+const startGuestModules = (context: ReplicaContext, { backup, ...given }: GuestModulesDeps) => {
+  // Replicated storage and the VM service start later. These functions are only called for requests.
+  const storageGuards: Pick<StoragePort, 'readPool'> = { readPool: (signal) => hosts.storageGuards.readPool(signal) };
+  const findUnmanagedReader = (id: string): string | undefined => vms.findUnmanagedReader(id);
+
+  const nodes = startNodesModule(context, given.cluster);
+  const base = { ...given, nodes, queue: given.jobs.queue, snapshots: backup.snapshots, storageGuards };
+  const storage = startStorageModule(context, base);
+  const monitoring = startMonitoringModule(context, { ...base, storage });
+  const deps = { ...base, storage, publishProblems: monitoring.publishProblems };
+  const projects = startProjectsModule(context, deps);
+  const networks = startNetworksModule(context, deps);
+  const vmBackups = startVmBackupsModule(context, { ...deps, projects, findUnmanagedReader });
+  const vms = startVmsModule(context, { ...deps, networks, vmBackups });
+  const hosts = startHostsModule(context, { ...deps, networks, vmBackups, vms, snapshots: backup.upgradeSnapshots });
+  const site = startSiteRecoveryModule(context, { ...deps, hosts, vmBackups, vms });
+
+  const jobKinds = [vmBackups, storage, vms, site].flatMap((started) => started.jobKinds);
+  return {
+    nodeApi: nodes.endpoints,
+    listHostedVms: vms.listHostedVms,
+    storageGuards: hosts.storageGuards,
+    metricsText: async (): Promise<string> => {
+      const sources = [...(nodes.isKnownEmpty() ? [] : [vms, vmBackups, networks, projects]), monitoring, hosts];
+      return (await Promise.all(sources.map((source) => source.metricsText()))).join('');
+    },
+    jobKinds: [...withVmBindings(context, vmBackups.backups, jobKinds), ...hosts.jobKinds],
+    services: {
+      ...storage.services,
+      ...monitoring.services,
+      ...projects.services,
+      ...networks.services,
+      ...vmBackups.services,
+      ...vms.services,
+      ...hosts.services,
+      ...site.services,
+    },
   };
 };

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { createNodeMembership } from '@quorate/agent/node-membership';
 import { CreateApiTokenOutputSchema } from '@quorate/core/api/access';
 import { ClusterStatusSchema } from '@quorate/core/api/cluster';
-import { NODE_GENERATION_PATH, NodeGenerationSchema } from '@quorate/core/compute/node-wire';
+import { NODE_GENERATION_PATH, NodeGenerationSchema } from '@quorate/core/nodes/node-wire';
 import { createReplicaClient } from '@quorate/host/replica-client';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';

@@ -22,7 +22,7 @@ import {
   listTextFields,
   REFERENCE_FIELDS,
 } from '../api/testing/input-fields';
-import { computeRoutes } from '../modules/compute/routes';
+import { resourceRoutes } from '../api/testing/resource-routes';
 import { keysForResource } from '../platform/store/keys';
 import { createApiHelpers, toCreateInput } from './testing/api-helpers';
 import { createLocalReplica, type LocalReplica, runEtcdctl } from './testing/local-replica';
@@ -72,9 +72,9 @@ const projectRoutes = operations
   .filter(({ projectRole }) => projectRole !== null)
   .map((operation) => ({ ...operation, schema: getInputSchema({ inputs: [operation.input] }) }));
 type Route = (typeof projectRoutes)[number];
-const isCompute = ({ procedure }: RestOperation) => (procedure.split('.')[0] ?? '') in computeRoutes;
-/** A stream outside the compute module may have no first event. The test of open streams covers those. */
-const answeringRoutes = projectRoutes.filter((route) => route.type !== 'subscription' || isCompute(route));
+const isResourceRoute = ({ procedure }: RestOperation) => (procedure.split('.')[0] ?? '') in resourceRoutes;
+/** A stream outside the resource routes may have no first event. The test of open streams covers those. */
+const answeringRoutes = projectRoutes.filter((route) => route.type !== 'subscription' || isResourceRoute(route));
 
 /** Returns the value with which a field refers to a project's resource. */
 const referTo = (
@@ -144,10 +144,10 @@ const checkForeignField = async (route: Route, path: FieldPath, caller: Pick<Cal
     };
     const input = toInput(route, path, referTo(route, path, target));
     const error = route.input?.safeParse(input).error;
-    // Outside the compute module, a field that cannot hold the name is a filter, such as a time.
-    if (error !== undefined && !isCompute(route)) return;
+    // Outside the resource routes, a field that cannot hold the name is a filter, such as a time.
+    if (error !== undefined && !isResourceRoute(route)) return;
     expect.soft(error?.message, `${route.procedure} needs valid input`).toBeUndefined();
-    const mustDeny = isCompute(route) && (route.type === 'mutation' || !isReference);
+    const mustDeny = isResourceRoute(route) && (route.type === 'mutation' || !isReference);
     const request = { ...caller, procedure: route.procedure };
     const answer = await check({ ...request, input }, mustDeny ? DENIED : undefined);
     const other = await check({ ...request, input: toInput(route, path, referTo(route, path, missing)) });
@@ -254,7 +254,8 @@ describe.skipIf(installedQemu === null)('project isolation', { timeout: 180_000 
       // The cluster has one node, so a migration has no target.
       const code = procedure === 'vms.planMigration' ? 'NODE_UNSCHEDULABLE' : 'OK';
       const { text } = await check({ token, procedure, input: toInput(route), transport: 'REST' }, [code]);
-      if (isCompute(route) && !withoutNames.includes(procedure)) expect.soft(text, procedure).toMatch(/mine[.@]shop/);
+      if (isResourceRoute(route) && !withoutNames.includes(procedure))
+        expect.soft(text, procedure).toMatch(/mine[.@]shop/);
     }
     expect(findLeaks((await call(asDeveloper('vms.list', {}, zebra.token))).text)).toContain(zebra.vm.metadata.id);
   });
@@ -465,7 +466,7 @@ describe.skipIf(installedQemu === null)('project isolation', { timeout: 180_000 
         return stream;
       }),
     );
-    const watches = streams.filter(({ route }) => isCompute(route));
+    const watches = streams.filter(({ route }) => isResourceRoute(route));
     await expect.poll(() => watches.every(({ text }) => text.includes('isSynced'))).toBe(true);
     await mutate('securityGroups.delete', { name: SECRET });
     await expectJobSucceeds('vms.delete', { name: SECRET, confirm: SECRET });
@@ -522,7 +523,7 @@ describe.skipIf(installedQemu === null)('project isolation', { timeout: 180_000 
   // This is the positive control. Many of these calls fail because the VM is stopped or busy, but none may be denied.
   it('admits a developer to every change in their own project, with the input that was denied for the others', async () => {
     const routes = projectRoutes.filter(
-      (route) => route.type === 'mutation' && isCompute(route) && !/^sshKeys/.test(route.procedure),
+      (route) => route.type === 'mutation' && isResourceRoute(route) && !/^sshKeys/.test(route.procedure),
     );
     const isDeletion = ({ procedure }: Route) => Number(procedure.endsWith('.delete'));
     for (const route of routes.toSorted((a, b) => isDeletion(a) - isDeletion(b))) {

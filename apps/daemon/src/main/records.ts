@@ -1,12 +1,14 @@
 // Combines the record decoders of all modules. Backup verification and the backup browser use them to validate records.
 
 import { accessRecords } from '../modules/access/records';
-import { backupRecords } from '../modules/backup/records';
 import { clusterRecords } from '../modules/cluster/records';
-import { computeRecords } from '../modules/compute/records';
+import { backupRecords } from '../modules/cluster-backups/records';
 import { dataRecords } from '../modules/data/records';
 import { hostsRecords } from '../modules/hosts/records';
 import { jobsRecords } from '../modules/jobs/records';
+import { networksRecords } from '../modules/networks/records';
+import { projectsRecords } from '../modules/projects/records';
+import { resourcesRecords } from '../modules/resources/records';
 import { platformRecords } from '../platform/records';
 import { createRecordCheck } from '../platform/store/record-decoders';
 
@@ -21,6 +23,8 @@ export const validateRecord = createRecordCheck({
   ...clusterRecords,
   ...dataRecords,
   ...backupRecords,
-  ...computeRecords,
+  ...resourcesRecords,
+  ...projectsRecords,
+  ...networksRecords,
   ...hostsRecords,
 });

@@ -3,11 +3,15 @@
  * data, probes the other members, and provides the dependencies that rebuild the local etcd member.
  */
 import { readFile } from 'node:fs/promises';
+import {
+  type OtherMember,
+  planRecovery,
+  type RecoveryPlan,
+} from '@quorate/core/cluster-backups/recovery/recovery-plan';
+import { type SurvivorReport, SurvivorReportSchema } from '@quorate/core/cluster-backups/recovery/survivor-report';
+import { firstRestoredRevision, maxRevision } from '@quorate/core/cluster-backups/restore/revision-bump';
 import type { Config } from '@quorate/core/config/schema';
 import { AppError } from '@quorate/core/errors/app-error';
-import { type OtherMember, planRecovery, type RecoveryPlan } from '@quorate/core/recovery/recovery-plan';
-import { type SurvivorReport, SurvivorReportSchema } from '@quorate/core/recovery/survivor-report';
-import { firstRestoredRevision, maxRevision } from '@quorate/core/restore/revision-bump';
 import { type inspectWal, readWal } from '@quorate/etcd/wal';
 import { findEtcdutl } from '@quorate/host/executable';
 import type { ReplicaClient } from '@quorate/host/replica-client';
@@ -17,19 +21,23 @@ import type { Failpoint } from '@quorate/kit/failpoint';
 import { readClusterCa } from '@quorate/pki/ca-files';
 import { readTrust } from '@quorate/pki/ca-trust';
 import type { ReplicaPaths } from '../config/paths';
-import { fetchGeneration } from '../modules/backup/recovery/fence';
-import { readLatestOtherGeneration } from '../modules/backup/recovery/generation-evidence';
-import { OFFLINE_REQUESTER, openRecoveryJournal, type RecoveryJournal } from '../modules/backup/recovery/journal';
-import { findRebuildPauseWarning } from '../modules/backup/recovery/rebuild-member';
-import type { RecoverDeps, RecoveryParams } from '../modules/backup/recovery/recover-member';
-import { readRecoveryState } from '../modules/backup/recovery/recovery-state';
-import { resumeRecoveryAtBoot } from '../modules/backup/recovery/run-recovery';
-import { reportSurvivor } from '../modules/backup/recovery/survivor';
-import { openJournal } from '../modules/backup/restore/journal';
 import { openReplicaClient } from '../modules/cluster/certificates/keyring';
 import { type CachedMember, readMemberCache } from '../modules/cluster/health/member-cache';
 import { readIdentity, writeIdentity } from '../modules/cluster/supervisor/identity';
 import { getPkiDir } from '../modules/cluster/supervisor/prepare-member';
+import { fetchGeneration } from '../modules/cluster-backups/recovery/fence';
+import { readLatestOtherGeneration } from '../modules/cluster-backups/recovery/generation-evidence';
+import {
+  OFFLINE_REQUESTER,
+  openRecoveryJournal,
+  type RecoveryJournal,
+} from '../modules/cluster-backups/recovery/journal';
+import { findRebuildPauseWarning } from '../modules/cluster-backups/recovery/rebuild-member';
+import type { RecoverDeps, RecoveryParams } from '../modules/cluster-backups/recovery/recover-member';
+import { readRecoveryState } from '../modules/cluster-backups/recovery/recovery-state';
+import { resumeRecoveryAtBoot } from '../modules/cluster-backups/recovery/run-recovery';
+import { reportSurvivor } from '../modules/cluster-backups/recovery/survivor';
+import { openJournal } from '../modules/cluster-backups/restore/journal';
 import { resolveHost } from './host';
 
 const DIAL_TIMEOUT_MS = 1_500;

@@ -8,16 +8,6 @@ import { systemClock } from '@quorate/kit/clock';
 import type { Closer } from '@quorate/kit/closer';
 import { createExternalGate } from '@quorate/kit/external-gate';
 import { createAccessModule } from '../modules/access/module';
-import type { RecoveryJournal } from '../modules/backup/recovery/journal';
-import type { Journal } from '../modules/backup/restore/journal';
-import {
-  describeRunningRestore,
-  getDataSwitchTime,
-  mustCompleteRestore,
-} from '../modules/backup/restore/journal-status';
-import { createBackupMonitor, createCorruptSnapshotCache } from '../modules/backup/snapshots/backup-monitor';
-import { createSnapshotAccess } from '../modules/backup/snapshots/context';
-import { type BackupMemory, createReplicaBackupPolicy } from '../modules/backup/snapshots/effective-policy';
 import { loadServedCertificate, type ServedCertificate } from '../modules/cluster/certificates/acme/served-certificate';
 import { createKeyring, type Keyring } from '../modules/cluster/certificates/keyring';
 import type { PublicTls } from '../modules/cluster/certificates/public-tls';
@@ -37,6 +27,16 @@ import type { PreparedMember } from '../modules/cluster/supervisor/prepare-membe
 import type { RunLog } from '../modules/cluster/supervisor/run-log';
 import { listVirtualUrls } from '../modules/cluster/supervisor/urls';
 import { createReplicaSuspension } from '../modules/cluster/suspension/service';
+import type { RecoveryJournal } from '../modules/cluster-backups/recovery/journal';
+import type { Journal } from '../modules/cluster-backups/restore/journal';
+import {
+  describeRunningRestore,
+  getDataSwitchTime,
+  mustCompleteRestore,
+} from '../modules/cluster-backups/restore/journal-status';
+import { createBackupMonitor, createCorruptSnapshotCache } from '../modules/cluster-backups/snapshots/backup-monitor';
+import { createSnapshotAccess } from '../modules/cluster-backups/snapshots/context';
+import { type BackupMemory, createReplicaBackupPolicy } from '../modules/cluster-backups/snapshots/effective-policy';
 import { createAuditLog } from '../platform/audit/audit-log';
 import type { ServiceContext } from '../platform/context';
 import { type ReplicaSpace, startDatabaseSpace } from '../platform/database-space';

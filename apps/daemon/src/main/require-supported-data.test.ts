@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { systemClock } from '@quorate/kit/clock';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { openRecoveryJournal } from '../modules/backup/recovery/journal';
 import { writeIdentity } from '../modules/cluster/supervisor/identity';
+import { openRecoveryJournal } from '../modules/cluster-backups/recovery/journal';
 import { requireSupportedData } from './require-supported-data';
 
 const CLUSTER = { v: 1, clusterId: '0123456789abcdef', generation: 3 } as const;

@@ -5,13 +5,13 @@
 
 import { stat } from 'node:fs/promises';
 import { basename } from 'node:path';
-import { parseSnapshotTime } from '@quorate/core/backup/snapshot-name';
-import { isVerified, type Verification } from '@quorate/core/backup/verification';
+import type { RecoveryKitContent } from '@quorate/core/cluster-backups/recovery/kit';
+import type { RestoreReview } from '@quorate/core/cluster-backups/restore/review';
+import { listReviewWarnings } from '@quorate/core/cluster-backups/restore/review-text';
+import { maxRevision } from '@quorate/core/cluster-backups/restore/revision-bump';
+import { parseSnapshotTime } from '@quorate/core/cluster-backups/snapshots/snapshot-name';
+import { isVerified, type Verification } from '@quorate/core/cluster-backups/snapshots/verification';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { RecoveryKitContent } from '@quorate/core/recovery/kit';
-import type { RestoreReview } from '@quorate/core/restore/review';
-import { listReviewWarnings } from '@quorate/core/restore/review-text';
-import { maxRevision } from '@quorate/core/restore/revision-bump';
 import { formatTime } from '@quorate/core/text/format';
 import { readRevision } from '@quorate/etcd/database-file';
 import { databaseFilePath } from '@quorate/etcd/etcd-data';
@@ -22,13 +22,6 @@ import { systemClock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
 import { listKeyIds, parseClusterKey, readClusterKey, type StoredClusterKey } from '@quorate/pki/cluster-key';
 import { checkKit } from '@quorate/pki/recovery-kit';
-import { readLatestOtherGeneration } from '../modules/backup/recovery/generation-evidence';
-import { getRestoreSpaceBytes } from '../modules/backup/restore/replica-readiness';
-import { reviewDataSwitch } from '../modules/backup/review/apply-review';
-import { createSnapshotAccess } from '../modules/backup/snapshots/context';
-import { readManifestFile } from '../modules/backup/snapshots/snapshot-dir';
-import { requireSupportedManifest } from '../modules/backup/snapshots/supported-version';
-import { type CheckResult, verifySnapshot } from '../modules/backup/snapshots/verify-snapshot';
 import { readMemberCache } from '../modules/cluster/health/member-cache';
 import {
   checkRestoreTarget,
@@ -43,6 +36,13 @@ import {
 } from '../modules/cluster/supervisor/fresh-restore';
 import { readIdentity, writeIdentity } from '../modules/cluster/supervisor/identity';
 import { kitMismatchError } from '../modules/cluster/supervisor/kit-keys';
+import { readLatestOtherGeneration } from '../modules/cluster-backups/recovery/generation-evidence';
+import { getRestoreSpaceBytes } from '../modules/cluster-backups/restore/replica-readiness';
+import { reviewDataSwitch } from '../modules/cluster-backups/review/apply-review';
+import { createSnapshotAccess } from '../modules/cluster-backups/snapshots/context';
+import { readManifestFile } from '../modules/cluster-backups/snapshots/snapshot-dir';
+import { requireSupportedManifest } from '../modules/cluster-backups/snapshots/supported-version';
+import { type CheckResult, verifySnapshot } from '../modules/cluster-backups/snapshots/verify-snapshot';
 import { findPauseWarning } from '../platform/spare-space';
 import { type Host, toInstallPaths } from './host';
 import { validateRecord } from './records';

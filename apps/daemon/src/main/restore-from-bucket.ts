@@ -5,25 +5,25 @@
 
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { getSegmentFolder, parseSegmentName } from '@quorate/core/backup/continuous';
-import type { Manifest } from '@quorate/core/backup/manifest';
-import { getLineageFolder } from '@quorate/core/backup/off-site-location';
-import { getSnapshotPosition, sortNewestFirst } from '@quorate/core/backup/order';
-import { manifestFileName } from '@quorate/core/backup/snapshot-name';
+import { maxRevision } from '@quorate/core/cluster-backups/restore/revision-bump';
+import { getSegmentFolder, parseSegmentName } from '@quorate/core/cluster-backups/snapshots/continuous';
+import type { Manifest } from '@quorate/core/cluster-backups/snapshots/manifest';
+import { getLineageFolder } from '@quorate/core/cluster-backups/snapshots/off-site-location';
+import { getSnapshotPosition, sortNewestFirst } from '@quorate/core/cluster-backups/snapshots/order';
+import { manifestFileName } from '@quorate/core/cluster-backups/snapshots/snapshot-name';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
-import { maxRevision } from '@quorate/core/restore/revision-bump';
 import type { EtcdClient } from '@quorate/etcd/api';
 import type { ObjectStore } from '@quorate/host/object-store';
 import { parseClusterKey } from '@quorate/pki/cluster-key';
-import { getRestoreSpaceBytes } from '../modules/backup/restore/replica-readiness';
-import { connectToBucket } from '../modules/backup/snapshots/follow-ups';
+import { checkRestoreTarget, type FreshRestoreOptions } from '../modules/cluster/supervisor/fresh-restore';
+import { getRestoreSpaceBytes } from '../modules/cluster-backups/restore/replica-readiness';
+import { connectToBucket } from '../modules/cluster-backups/snapshots/follow-ups';
 import {
   type BucketSnapshot,
   listBucketSnapshots,
   type ReplayResult,
   replaySegments,
-} from '../modules/backup/snapshots/segments';
-import { checkRestoreTarget, type FreshRestoreOptions } from '../modules/cluster/supervisor/fresh-restore';
+} from '../modules/cluster-backups/snapshots/segments';
 import {
   announceGuestPause,
   type HostRestoreResult,

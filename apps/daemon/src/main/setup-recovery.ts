@@ -3,16 +3,16 @@
  * replica, which stages the restored data. The next start installs that data.
  */
 import { randomBytes } from 'node:crypto';
-import { policySecretContext } from '@quorate/core/backup/catalog';
-import { toRulesText } from '@quorate/core/backup/rules-text';
+import { policySecretContext } from '@quorate/core/cluster-backups/snapshots/catalog';
+import { toRulesText } from '@quorate/core/cluster-backups/snapshots/rules-text';
 import type { BackupConfig } from '@quorate/core/config/backup-schema';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatTime } from '@quorate/core/text/format';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { parseClusterKey } from '@quorate/pki/cluster-key';
-import { createBackupPolicyStore } from '../modules/backup/snapshots/policy-store';
 import type { Recovery } from '../modules/cluster/setup/service';
-import { nodeResource } from '../modules/compute/definitions/node';
+import { createBackupPolicyStore } from '../modules/cluster-backups/snapshots/policy-store';
+import { nodeResource } from '../modules/resources/definitions/node';
 import { keysForKind } from '../platform/store/keys';
 import { createCodec } from '../platform/store/records';
 import type { Host } from './host';

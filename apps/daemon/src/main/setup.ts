@@ -7,7 +7,7 @@ import type { PushedJoinHandler } from '../modules/cluster/join/pushed-join-hand
 import { joinFromInvitationFile } from '../modules/cluster/setup/invitation-file';
 import { createSetupService } from '../modules/cluster/setup/service';
 import { guessDashboardUrl } from '../modules/cluster/supervisor/urls';
-import { toJobMutation } from '../modules/compute/resources/writer';
+import { toJobMutation } from '../modules/resources/api/writer';
 import type { ApiServices } from '../platform/rpc/services';
 import { keys, keysForKind } from '../platform/store/keys';
 import type { Host } from './host';

@@ -1,6 +1,6 @@
 import type { EtcdClient } from '@quorate/etcd/api';
-import { createBackupStores } from '../modules/backup/stores';
 import { createClusterStores } from '../modules/cluster/stores';
+import { createBackupStores } from '../modules/cluster-backups/stores';
 import { createJobsStores } from '../modules/jobs/stores';
 import { createPlatformStores } from '../platform/stores';
 

@@ -18,7 +18,7 @@ import {
   ListVmBackupsOutputSchema,
   VmBackupSchema,
 } from '@quorate/core/api/vm-backups';
-import { UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/compute/project';
+import { UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/projects/project';
 import { ORIGINAL_CLUSTER } from '@quorate/core/suspension/lineage';
 import { type ObjectStore, openObjectStore } from '@quorate/host/object-store';
 import { startTestStore, type TestStore } from '@quorate/host/testing/test-store';

@@ -13,7 +13,7 @@ import { ClusterStatusSchema } from '@quorate/core/api/cluster';
 import { vmKind } from '@quorate/core/api/vms';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import type { VmRecord } from '../modules/compute/definitions/vm';
+import type { VmRecord } from '../modules/resources/definitions/vm';
 import { keys, keysForResource, keysForStatus } from '../platform/store/keys';
 import { createApiHelpers, toCreateInput } from './testing/api-helpers';
 import { createLocalReplica, type LocalReplica, runEtcdctl } from './testing/local-replica';

@@ -3,8 +3,8 @@
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { statfs } from '@quorate/kit/isolated-fs';
 import { runLoop } from '@quorate/kit/loop';
-import { isolateBackupDir } from '../modules/backup/snapshots/backup-disk';
-import { readBackupMemory } from '../modules/backup/snapshots/effective-policy';
+import { isolateBackupDir } from '../modules/cluster-backups/snapshots/backup-disk';
+import { readBackupMemory } from '../modules/cluster-backups/snapshots/effective-policy';
 import { checkFilePermissions, type PermissionProblem } from './file-permissions';
 import type { RunOptions } from './run-options';
 

@@ -1,4 +1,4 @@
-import { describePlannedMigration, isDowntime, type PlannedMigration } from '@quorate/core/compute/downtime';
+import { describePlannedMigration, isDowntime, type PlannedMigration } from '@quorate/core/vms/downtime';
 import { StatusLabel } from '../ui/status-label';
 
 /** Lists what a migration or a drain does with each VM, starting with the VMs that have downtime. */

@@ -1,6 +1,6 @@
 // Links to the tabs of the Networks page, and the labels of a node's network modes.
 
-import type { NetworkReport } from '@quorate/core/compute/network-report';
+import type { NetworkReport } from '@quorate/core/networks/network-report';
 import type { Tone } from '../ui/tone';
 import { LINK_CLASSES } from './compute-components';
 import { PageLink } from './page-link';

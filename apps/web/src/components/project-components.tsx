@@ -4,7 +4,7 @@
 
 import { canManageProject } from '@quorate/core/access/project-access';
 import type { Project } from '@quorate/core/api/projects';
-import { toQuotaLimits } from '@quorate/core/compute/project';
+import { toQuotaLimits } from '@quorate/core/projects/project';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { toFullName } from '@quorate/core/resources/names';
 import { type ReactNode, useState } from 'react';

@@ -1,6 +1,6 @@
 'use client';
 
-import { describeDisarmedHostRisk } from '@quorate/core/recovery/generation';
+import { describeDisarmedHostRisk } from '@quorate/core/cluster-backups/recovery/generation';
 import { Power } from 'lucide-react';
 import { ConfirmDialog } from './confirm-dialog';
 

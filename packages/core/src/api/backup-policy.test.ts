@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { toPlanningPolicy } from '../backup/planning-policy';
-import { findDifferingRules, toRulesText } from '../backup/rules-text';
+import { toPlanningPolicy } from '../cluster-backups/snapshots/planning-policy';
+import { findDifferingRules, toRulesText } from '../cluster-backups/snapshots/rules-text';
 import { BackupConfigSchema, BackupRulesSchema } from '../config/backup-schema';
 import { plainErrorMap } from '../text/validation';
 import { PreviewBackupPolicyInputSchema, SetBackupPolicyInputSchema } from './backup-policy';

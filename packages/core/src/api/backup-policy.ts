@@ -3,7 +3,7 @@
  * formats as `workers.backup` in the configuration file.
  */
 import { z } from 'zod';
-import { BackupRulesTextSchema } from '../backup/rules-text';
+import { BackupRulesTextSchema } from '../cluster-backups/snapshots/rules-text';
 import { type BackupRules, BackupRulesSchema, CompleteBackupRulesSchema } from '../config/backup-schema';
 import { S3ConfigSchema } from '../config/off-site-schema';
 import type { RuleProblem } from '../config/rule-problem';

@@ -4,10 +4,10 @@
  */
 
 import { z } from 'zod';
-import { DeletionReasonSchema } from '../backup/deleted';
-import { BackupStatusSchema, SnapshotSchema } from '../backup/reports';
-import { parseSnapshotTime } from '../backup/snapshot-name';
-import { JobIdSchema } from './jobs';
+import { DeletionReasonSchema } from '../cluster-backups/snapshots/deleted';
+import { BackupStatusSchema, SnapshotSchema } from '../cluster-backups/snapshots/reports';
+import { parseSnapshotTime } from '../cluster-backups/snapshots/snapshot-name';
+import { JobIdSchema } from '../jobs/job-id-schema';
 import { SearchSchema, TotalSchema } from './search';
 
 export const SnapshotNameSchema = z

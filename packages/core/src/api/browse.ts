@@ -3,7 +3,7 @@
  * them with the live state or with another backup.
  */
 import { z } from 'zod';
-import { parseSnapshotTime } from '../backup/snapshot-name';
+import { parseSnapshotTime } from '../cluster-backups/snapshots/snapshot-name';
 import { JsonSchema } from '../text/json-value';
 import { SnapshotNameSchema } from './backups';
 import { toForeignPath } from './foreign-keys';

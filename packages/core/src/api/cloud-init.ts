@@ -1,7 +1,7 @@
 /** API schemas for the cloud-init settings of a VM and for the SSH keys that users save. */
 import { z } from 'zod';
-import { findKeyProblem } from '../compute/authorized-keys';
-import { ComputeNameSchema, FullNameSchema } from '../compute/vm';
+import { findKeyProblem } from '../vms/authorized-keys';
+import { ComputeNameSchema, FullNameSchema } from '../vms/vm';
 import { WarningsSchema } from './warnings';
 
 /** The limits keep all settings of a VM within one job payload. */

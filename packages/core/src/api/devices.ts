@@ -1,8 +1,8 @@
 /** API schemas for named PCI and USB devices, which an administrator maps to the hardware of nodes. */
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
-import { DEVICE_SELECTOR_FIELDS, PassthroughTypeSchema, PCI_ADDRESS, USB_PORT } from '../compute/passthrough';
 import { ProjectNameSchema } from '../resources/names';
+import { DEVICE_SELECTOR_FIELDS, PassthroughTypeSchema, PCI_ADDRESS, USB_PORT } from '../vms/passthrough';
 import { defineKind, type ResourceOf } from './resources';
 
 export const MAX_DEVICES = 256;

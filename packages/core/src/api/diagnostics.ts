@@ -5,7 +5,7 @@
 import { z } from 'zod';
 import { DiskSchema } from '../cluster/disk';
 import { MemberNameSchema } from '../cluster/member';
-import { nodeCall } from '../compute/link';
+import { nodeCall } from '../nodes/link';
 
 /** The resource usage of a process. `cpuPercent` is relative to one CPU. */
 const ProcessSchema = z.object({ cpuPercent: z.number(), residentBytes: z.number() });

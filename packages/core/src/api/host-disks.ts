@@ -1,7 +1,6 @@
 /** The API for the disks of hosts, and for the storage pools that Quorate creates on them or mounts over NFS. */
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
-import { ComputeNameSchema } from '../compute/vm';
 import {
   DiskSelectionsSchema,
   HostDisksSchema,
@@ -10,6 +9,7 @@ import {
   ReplaceRequestSchema,
   WipeRequestSchema,
 } from '../hosts/disks';
+import { ComputeNameSchema } from '../vms/vm';
 
 export const ListHostDisksOutputSchema = HostDisksSchema.extend({
   name: z.string(),

@@ -1,9 +1,9 @@
 /** The API that changes the networks of hosts. The current state is in each host's report. */
 import { z } from 'zod';
-import { ComputeNameSchema } from '../compute/vm';
 import { HostNetworkConfigSchema, InterfaceNameSchema } from '../hosts/network/config';
 import { NetworkPlanSchema } from '../hosts/network/plan';
 import { TrialIdSchema } from '../hosts/network/report';
+import { ComputeNameSchema } from '../vms/vm';
 import { NamedHostSchema } from './hosts';
 
 export const DEFAULT_TRIAL_SECONDS = 90;

@@ -2,8 +2,8 @@
 import { z } from 'zod';
 import { DisplayNameSchema } from '../access/user-name';
 import { MemberNameSchema } from '../cluster/member';
-import { DowntimeConsentSchema, PlannedMigrationSchema } from '../compute/downtime';
 import { HostUpdatesSchema, ReleaseVersionSchema } from '../hosts/updates';
+import { DowntimeConsentSchema, PlannedMigrationSchema } from '../vms/downtime';
 
 export const HostOperationKindSchema = z
   .enum(['maintenance', 'reboot', 'update', 'upgrade'])

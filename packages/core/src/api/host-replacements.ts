@@ -1,9 +1,9 @@
 /** The API that replaces a dead host with a blank one. */
 import { z } from 'zod';
-import { ComputeNameSchema } from '../compute/vm';
 import { InterfaceNameSchema } from '../hosts/network/config';
 import { NetworkTakeoverSchema } from '../hosts/network/takeover';
 import { pluralize } from '../text/format';
+import { ComputeNameSchema } from '../vms/vm';
 import { NamedHostSchema } from './hosts';
 
 const ReplacedVmSchema = z.object({

@@ -1,8 +1,8 @@
 /** The API of host management. A host is the server of a replica, a node or both, and has their name. */
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
-import { HostReportSchema } from '../hosts/protocol';
 import { PackageUpdateSchema } from '../hosts/updates';
+import { HostReportSchema } from './host-service';
 
 export const NamedHostSchema = z.object({ name: MemberNameSchema });
 

@@ -3,7 +3,7 @@
  * checksums are. An image is named `CATALOG/VERSION`, such as `debian/13`, and is downloaded on first use.
  */
 import { z } from 'zod';
-import { ImageDefaultsSchema } from '../compute/image';
+import { ImageDefaultsSchema } from '../vms/image';
 
 export const CATALOG_ARCHITECTURES = ['x86_64', 'aarch64'] as const;
 export const CatalogArchSchema = z.enum(CATALOG_ARCHITECTURES);

@@ -1,18 +1,18 @@
 /** API schemas for images, which are disk templates or ISO files for VMs. */
 
 import { z } from 'zod';
+import { JobIdSchema } from '../jobs/job-id-schema';
+import { sizeSchema, toBytes, toSize } from '../resources/size';
+import { Sha256Schema, Sha512Schema } from '../text/checksums';
 import {
   type ImageDefaults,
   ImageDefaultsSchema,
   ImageFormatSchema,
   ImageNameSchema,
   SourceFormatSchema,
-} from '../compute/image';
-import { ComputeNameSchema, FullNameSchema } from '../compute/vm';
-import { sizeSchema, toBytes, toSize } from '../resources/size';
-import { Sha256Schema, Sha512Schema } from '../text/checksums';
+} from '../vms/image';
+import { ComputeNameSchema, FullNameSchema } from '../vms/vm';
 import { FileNameSchema } from './files';
-import { JobIdSchema } from './jobs';
 import { defineKind, type ResourceOf } from './resources';
 
 /** The name of the built-in test image, whose guest consists of a single boot sector. */

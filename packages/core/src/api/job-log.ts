@@ -3,7 +3,7 @@
  * first.
  */
 import { z } from 'zod';
-import { JobIdSchema } from './jobs';
+import { JobIdSchema } from '../jobs/job-id-schema';
 
 /** The maximum size of the log text that is kept for one job. */
 export const JOB_LOG_MAX_BYTES = 256 * 1024;

@@ -2,6 +2,7 @@
 
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
+import { JobIdSchema } from '../jobs/job-id-schema';
 import { createNameSchema, RESERVED_KINDS, RESERVED_QUEUES } from '../jobs/job-names';
 import { JobPhaseSchema } from '../jobs/phase';
 import { RetryPolicySchema } from '../jobs/retry';
@@ -23,8 +24,6 @@ export const JOB_AFTER_MAX = 64;
 /** The range of job priorities. Jobs with a lower number are claimed first. */
 export const JOB_PRIORITY = { first: 0, default: 5, last: 9 } as const;
 
-export const JOB_ID_PATTERN = /^[0-9a-z]{8,48}$/;
-export const JobIdSchema = z.string().regex(JOB_ID_PATTERN, 'must be a job ID (8 to 48 lowercase letters and digits)');
 export const QueueNameSchema = createNameSchema('a queue name', RESERVED_QUEUES);
 export const JobKindSchema = createNameSchema('a job kind', RESERVED_KINDS);
 

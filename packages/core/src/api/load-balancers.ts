@@ -1,6 +1,6 @@
 /** API schemas for load balancers, shared by the daemon, the CLI and the dashboard. */
 import { z } from 'zod';
-import { BackendHealthSchema, LoadBalancerSpecSchema } from '../compute/load-balancer';
+import { BackendHealthSchema, LoadBalancerSpecSchema } from '../networks/load-balancer';
 import { defineKind, type ResourceOf } from './resources';
 
 export const loadBalancerKind = defineKind({

@@ -1,8 +1,8 @@
 /** API schemas for manifests. The schemas of the documents themselves are in `manifests/documents.ts`. */
 
 import { z } from 'zod';
-import { ComputeNameSchema } from '../compute/vm';
-import { JobIdSchema } from './jobs';
+import { JobIdSchema } from '../jobs/job-id-schema';
+import { ComputeNameSchema } from '../vms/vm';
 import { MANIFEST_KINDS, ManifestKindSchema } from './manifest-kinds';
 import { API_VERSION, SelectorSchema } from './resources';
 import { WarningsSchema } from './warnings';

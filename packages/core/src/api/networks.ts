@@ -1,9 +1,9 @@
 /** API schemas for VM networks, shared by the daemon, the CLI and the dashboard. */
 import { z } from 'zod';
-import { ForwardSchema } from '../compute/forward';
-import { NetworkModeSchema, ProbeSchema } from '../compute/network-report';
-import { NetworkRulesSchema } from '../compute/network-rules';
-import { MtuSchema, NetworkConfigSchema, VlanSchema } from '../compute/vm';
+import { NetworkModeSchema, ProbeSchema } from '../networks/network-report';
+import { NetworkRulesSchema } from '../networks/network-rules';
+import { ForwardSchema } from '../vms/forward';
+import { MtuSchema, NetworkConfigSchema, VlanSchema } from '../vms/vm';
 import { defineKind, type ResourceOf } from './resources';
 
 const TypeSchema = NetworkConfigSchema.shape.type;

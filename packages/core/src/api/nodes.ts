@@ -4,9 +4,9 @@
  */
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
-import { DowntimeConsentSchema, PlannedMigrationSchema } from '../compute/downtime';
-import { NetworkModeSchema } from '../compute/network-report';
-import { NodeInfoSchema } from '../compute/node';
+import { NetworkModeSchema } from '../networks/network-report';
+import { NodeInfoSchema } from '../nodes/node';
+import { DowntimeConsentSchema, PlannedMigrationSchema } from '../vms/downtime';
 import { defineKind, type ResourceOf } from './resources';
 import { VmTaskSchema } from './vms';
 

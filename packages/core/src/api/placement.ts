@@ -1,8 +1,8 @@
 /** API schemas for explaining a VM's placement, planning a rebalance and simulating node failures. */
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
-import { PlannedMigrationSchema } from '../compute/downtime';
-import { RebalancePlanSchema } from '../compute/placement-reports';
+import { RebalancePlanSchema } from '../placement/placement-reports';
+import { PlannedMigrationSchema } from '../vms/downtime';
 
 const NodeVerdictSchema = z.object({
   node: z.string(),

@@ -4,11 +4,11 @@
  */
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
-import { PoolDiskIoSchema, PoolFileSystemSchema } from '../compute/pool-file-system';
-import { findSettingsProblem, POOL_TYPES } from '../compute/pool-types';
-import { CephConnectionSchema } from '../compute/rbd';
-import { PoolLocationSchema } from '../compute/vm';
-import { JobIdSchema } from './jobs';
+import { JobIdSchema } from '../jobs/job-id-schema';
+import { PoolDiskIoSchema, PoolFileSystemSchema } from '../nodes/pool-file-system';
+import { findSettingsProblem, POOL_TYPES } from '../storage/pool-types';
+import { CephConnectionSchema } from '../storage/rbd';
+import { PoolLocationSchema } from '../vms/vm';
 import { defineKind, type ResourceOf } from './resources';
 
 export const PoolVolumeSchema = z.object({

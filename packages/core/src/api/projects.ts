@@ -1,7 +1,7 @@
 /** API schemas for projects, shared by the daemon, the CLI and the dashboard. */
 import { z } from 'zod';
-import { BudgetStatusSchema, StoredBudgetsSchema } from '../compute/budgets';
-import { ProjectQuotaSchema, ProjectSpecSchema, ProjectUsageSchema } from '../compute/project';
+import { BudgetStatusSchema, StoredBudgetsSchema } from '../projects/budgets';
+import { ProjectQuotaSchema, ProjectSpecSchema, ProjectUsageSchema } from '../projects/project';
 import { ProjectNameSchema } from '../resources/names';
 import { defineKind, type ResourceOf } from './resources';
 

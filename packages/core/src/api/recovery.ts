@@ -4,8 +4,8 @@
  */
 import { z } from 'zod';
 import { MemberIdSchema, MemberRoleSchema } from '../cluster/member';
-import { RECOVERY_PHASES } from '../recovery/phases';
-import { SurvivorReportSchema } from '../recovery/survivor-report';
+import { RECOVERY_PHASES } from '../cluster-backups/recovery/phases';
+import { SurvivorReportSchema } from '../cluster-backups/recovery/survivor-report';
 
 /** What the responding replica knows about a member. */
 export const SurvivorSchema = z.object({

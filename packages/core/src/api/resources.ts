@@ -3,7 +3,6 @@
  * use this shape, so the output of `-o yaml` is a valid manifest. `defineKind` derives the schemas of one kind.
  */
 import { z } from 'zod';
-import { ComputeNameSchema, FullNameSchema } from '../compute/vm';
 import { LabelSelectorSchema } from '../resources/label-selector';
 import {
   ConditionSchema,
@@ -15,6 +14,7 @@ import {
   MetadataSchema,
 } from '../resources/metadata';
 import { ProjectNameSchema } from '../resources/names';
+import { ComputeNameSchema, FullNameSchema } from '../vms/vm';
 import { SearchSchema } from './search';
 import { WarningsSchema } from './warnings';
 

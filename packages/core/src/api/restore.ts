@@ -1,8 +1,13 @@
 /** API schemas for restoring the whole cluster from a backup, and for undoing a restore (`/v1/restore`). */
 import { z } from 'zod';
-import { RestoreCountsSchema } from '../restore/counts';
-import { OperationIdSchema, RestorePhaseSchema } from '../restore/operation';
-import { ChangeKindSchema, ChangeSummarySchema, RestoreChangeSchema, RestoreReviewSchema } from '../restore/review';
+import { RestoreCountsSchema } from '../cluster-backups/restore/counts';
+import { OperationIdSchema, RestorePhaseSchema } from '../cluster-backups/restore/operation';
+import {
+  ChangeKindSchema,
+  ChangeSummarySchema,
+  RestoreChangeSchema,
+  RestoreReviewSchema,
+} from '../cluster-backups/restore/review';
 import { SnapshotNameSchema } from './backups';
 
 export const RestorePlanInputSchema = z.object({

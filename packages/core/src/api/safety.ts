@@ -1,7 +1,7 @@
 /** API schemas for the safety report: what happens if a host fails, and which VMs lack a recent verified backup. */
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
-import { VmStateSchema } from '../compute/vm';
+import { VmStateSchema } from '../vms/vm';
 import { VmCoverageSchema } from './vm-backup-policies';
 
 export const SafetyInputSchema = z.object({

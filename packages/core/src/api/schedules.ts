@@ -4,9 +4,10 @@
  */
 
 import { z } from 'zod';
+import { JobIdSchema } from '../jobs/job-id-schema';
 import { JobDurationSchema } from '../text/job-duration';
 import { JsonSchema } from '../text/json-value';
-import { EnqueueJobSchema, JobIdSchema } from './jobs';
+import { EnqueueJobSchema } from './jobs';
 import { SearchSchema, TotalSchema } from './search';
 
 /** The limit allows for the schedule of a VM backup policy, whose name contains the policy's full name. */

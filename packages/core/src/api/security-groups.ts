@@ -1,6 +1,6 @@
 /** API schemas for security groups, shared by the daemon, the CLI and the dashboard. */
 import { z } from 'zod';
-import { SecurityGroupSpecSchema } from '../compute/security-rules';
+import { SecurityGroupSpecSchema } from '../networks/security-rules';
 import { defineKind, type ResourceOf } from './resources';
 
 export const securityGroupKind = defineKind({

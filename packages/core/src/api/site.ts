@@ -1,8 +1,8 @@
 /** API schemas for site recovery, which restores files, images and VMs from the object store after all hosts are lost. */
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
-import { ComputeNameSchema } from '../compute/vm';
-import { JobIdSchema } from './jobs';
+import { JobIdSchema } from '../jobs/job-id-schema';
+import { ComputeNameSchema } from '../vms/vm';
 import { CopyFirstSchema } from './vm-instant-restore';
 
 /** The word that confirms a site restore. */

@@ -1,8 +1,8 @@
 // The API and manifests share these schemas, and store one canonical form of each value.
 import { expect, it } from 'vitest';
-import { LoadBalancerSpecSchema } from '../compute/load-balancer';
-import { ProjectSpecSchema } from '../compute/project';
-import { parseSecurityRule, SecurityGroupSpecSchema } from '../compute/security-rules';
+import { LoadBalancerSpecSchema } from '../networks/load-balancer';
+import { parseSecurityRule, SecurityGroupSpecSchema } from '../networks/security-rules';
+import { ProjectSpecSchema } from '../projects/project';
 import { Sha256Schema } from '../text/checksums';
 import { NicRequestSchema, VmRequestSpecSchema } from './vm-spec';
 

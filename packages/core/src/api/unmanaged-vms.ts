@@ -1,7 +1,7 @@
 /** API schemas for unmanaged VMs: VMs that a node has, but that the cluster does not adopt automatically. */
 import { z } from 'zod';
-import { ComputeNameSchema, PROCESS_STATES, VmIdSchema } from '../compute/vm';
 import { LabelsSchema } from '../resources/metadata';
+import { ComputeNameSchema, PROCESS_STATES, VmIdSchema } from '../vms/vm';
 import { nodeKind } from './nodes';
 import { PlanVmMoveInputSchema } from './vm-move';
 

@@ -1,7 +1,7 @@
 /** API schemas for a VM's activity, which joins its audit log entries, its jobs and its events. */
 import { z } from 'zod';
-import { FullNameSchema } from '../compute/vm';
 import { JobPhaseSchema } from '../jobs/phase';
+import { FullNameSchema } from '../vms/vm';
 
 export const VmActivityInputSchema = z.object({
   name: FullNameSchema,

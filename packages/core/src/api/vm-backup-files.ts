@@ -1,6 +1,6 @@
-/** The API of file restore. `../compute/guest-files.ts` describes paths. */
+/** The API of file restore. `../vm-backups/guest-files.ts` describes paths. */
 import { z } from 'zod';
-import { GuestListingSchema, GuestPageSchema, GuestPathSchema } from '../compute/guest-files';
+import { GuestListingSchema, GuestPageSchema, GuestPathSchema } from '../vm-backups/guest-files';
 import { OneVmBackupSchema } from './vm-backups';
 
 export const BrowseVmBackupInputSchema = OneVmBackupSchema.extend(GuestPageSchema.shape);

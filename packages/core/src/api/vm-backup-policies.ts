@@ -3,9 +3,9 @@
  * cluster backups is in `backup-policy.ts`.
  */
 import { z } from 'zod';
-import { FullNameSchema } from '../compute/vm';
+import { JobIdSchema } from '../jobs/job-id-schema';
 import { LabelSelectorSchema } from '../resources/label-selector';
-import { JobIdSchema } from './jobs';
+import { FullNameSchema } from '../vms/vm';
 import { defineKind, type ResourceOf, SelectorSchema } from './resources';
 import { VmBackupDestinationSchema, VmBackupRetentionSchema } from './vm-backups';
 

@@ -4,11 +4,11 @@
  */
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
-import { VerificationOutcomeSchema } from '../compute/backup-calls';
-import { ComputeNameSchema, FullNameSchema, VmIdSchema } from '../compute/vm';
+import { JOB_ID_PATTERN, JobIdSchema } from '../jobs/job-id-schema';
 import { ProjectNameSchema } from '../resources/names';
 import { pluralize } from '../text/format';
-import { JOB_ID_PATTERN, JobIdSchema } from './jobs';
+import { VerificationOutcomeSchema } from '../vm-backups/backup-calls';
+import { ComputeNameSchema, FullNameSchema, VmIdSchema } from '../vms/vm';
 import { CopyFirstSchema } from './vm-instant-restore';
 import { NicRequestSchema } from './vm-spec';
 

@@ -8,7 +8,7 @@ import {
   FullNameSchema,
   MAX_DISKS,
   VmIdSchema,
-} from '../compute/vm';
+} from '../vms/vm';
 
 const MIB = 2 ** 20;
 

@@ -1,6 +1,8 @@
 /** API schemas for importing a VM from Proxmox VE, libvirt or an OVA file. */
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
+import { DescriptionSchema, LabelsSchema } from '../resources/metadata';
+import { Sha256Schema } from '../text/checksums';
 import {
   ComputeNameSchema,
   DiskBusSchema,
@@ -10,11 +12,9 @@ import {
   NicModelSchema,
   VlanSchema,
   VmIdSchema,
-} from '../compute/vm';
-import { ImportPartSchema, MAX_IMPORT_PARTS, UploadPositionSchema } from '../compute/vm-import-calls';
-import { VM_SETTING_FIELDS } from '../compute/vm-settings';
-import { DescriptionSchema, LabelsSchema } from '../resources/metadata';
-import { Sha256Schema } from '../text/checksums';
+} from '../vms/vm';
+import { ImportPartSchema, MAX_IMPORT_PARTS, UploadPositionSchema } from '../vms/vm-import-calls';
+import { VM_SETTING_FIELDS } from '../vms/vm-settings';
 import { NicRequestSchema, VmMemoryBytesSchema, VmRequestSpecSchema } from './vm-spec';
 
 const SourceNetworkSchema = z.string().max(100);

@@ -1,9 +1,9 @@
 /** API schemas for renaming a VM and for moving a VM to another project. The VM keeps its ID in both cases. */
 import { z } from 'zod';
-import { ForwardSchema } from '../compute/forward';
-import { ProjectUsageSchema } from '../compute/project';
-import { ComputeNameSchema, FullNameSchema, MAX_NICS } from '../compute/vm';
+import { ProjectUsageSchema } from '../projects/project';
 import { ProjectNameSchema } from '../resources/names';
+import { ForwardSchema } from '../vms/forward';
+import { ComputeNameSchema, FullNameSchema, MAX_NICS } from '../vms/vm';
 import { vmKind } from './vms';
 
 const { resourceVersion } = vmKind.deleteSchema.shape;

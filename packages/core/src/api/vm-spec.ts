@@ -1,11 +1,13 @@
-/** The spec of a VM in requests, responses and manifests. Nodes use another form, `VmSpec` in `compute/vm.ts`. */
+/** The spec of a VM in requests, responses and manifests. Nodes use another form, `VmSpec` in `vms/vm.ts`. */
 
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
-import { AllowedAddressesSchema } from '../compute/allowed-addresses';
-import { ForwardSchema } from '../compute/forward';
-import { MAX_VM_DEVICES } from '../compute/passthrough';
-import { MAX_SPREAD_VMS, PlacementRulesInputSchema, PlacementRulesSchema } from '../compute/placement-rules';
+import { sizeSchema } from '../resources/size';
+import { UnicastMacSchema } from '../text/mac-address';
+import { AllowedAddressesSchema } from '../vms/allowed-addresses';
+import { ForwardSchema } from '../vms/forward';
+import { MAX_VM_DEVICES } from '../vms/passthrough';
+import { MAX_SPREAD_VMS, PlacementRulesInputSchema, PlacementRulesSchema } from '../vms/placement-rules';
 import {
   ComputeNameSchema,
   DiskLimitsSchema,
@@ -15,10 +17,8 @@ import {
   NicModelSchema,
   RateLimitMbpsSchema,
   VlanSchema,
-} from '../compute/vm';
-import { VM_SETTING_FIELDS } from '../compute/vm-settings';
-import { sizeSchema } from '../resources/size';
-import { UnicastMacSchema } from '../text/mac-address';
+} from '../vms/vm';
+import { VM_SETTING_FIELDS } from '../vms/vm-settings';
 import { CloudInitSchema, SetCloudInitInputSchema } from './cloud-init';
 import { DiskBytesSchema, DiskRequestSchema, VmDiskInputSchema } from './vm-disks';
 

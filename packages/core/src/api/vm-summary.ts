@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { VmStateSchema } from '../compute/vm';
+import { VmStateSchema } from '../vms/vm';
 
 /** Totals over all VMs. */
 export const VmSummarySchema = z.object({

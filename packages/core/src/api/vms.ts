@@ -5,11 +5,13 @@
 
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
-import { DowntimeSchema } from '../compute/downtime';
-import { ForwardSchema } from '../compute/forward';
-import { VmImportStateSchema } from '../compute/import-confirmation';
-import { MigrationReportSchema } from '../compute/migration-report';
-import { NicDataPathSchema } from '../compute/nic-queues';
+import { JobIdSchema } from '../jobs/job-id-schema';
+import { DurationSchema } from '../text/duration';
+import { DowntimeSchema } from '../vms/downtime';
+import { ForwardSchema } from '../vms/forward';
+import { VmImportStateSchema } from '../vms/import-confirmation';
+import { MigrationReportSchema } from '../vms/migration-report';
+import { NicDataPathSchema } from '../vms/nic-queues';
 import {
   CloudInitSummarySchema,
   ComputeNameSchema,
@@ -20,10 +22,9 @@ import {
   VmIdSchema,
   VmSnapshotSchema,
   VmStateSchema,
-} from '../compute/vm';
-import { VM_SETTING_FIELDS } from '../compute/vm-settings';
-import { DurationSchema } from '../text/duration';
-import { JobErrorSchema, JobIdSchema } from './jobs';
+} from '../vms/vm';
+import { VM_SETTING_FIELDS } from '../vms/vm-settings';
+import { JobErrorSchema } from './jobs';
 import { defineKind, ListResourcesInputSchema, type ResourceOf, WatchResourcesInputSchema } from './resources';
 import { DiskBytesSchema, ExpectedVmIdSchema, VmDiskInfoSchema } from './vm-disks';
 import { VmRestoreStatusSchema } from './vm-instant-restore';

@@ -4,9 +4,10 @@
  * as it sends heartbeats to any of them.
  */
 import { z } from 'zod';
+import { JobIdSchema } from '../jobs/job-id-schema';
 import { createNameSchema } from '../jobs/job-names';
 import { JsonSchema } from '../text/json-value';
-import { ItemErrorSchema, JobIdSchema, JobKindSchema, JobSchema, QueueNameSchema } from './jobs';
+import { ItemErrorSchema, JobKindSchema, JobSchema, QueueNameSchema } from './jobs';
 import { SearchSchema, TotalSchema } from './search';
 
 export const WorkerIdSchema = z

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { CatalogEntrySchema, SetCatalogInputSchema } from '../api/image-catalogs';
-import { ImageNameSchema } from '../compute/image';
+import { ImageNameSchema } from '../vms/image';
 import { BUILT_IN_CATALOGS } from './built-in-catalogs';
 import { mergeCatalogs, toBuildName } from './catalogs';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { SecurityGroupSpecSchema } from '../compute/security-rules';
+import { SecurityGroupSpecSchema } from '../networks/security-rules';
 import { listCopyWarnings, type VmCopy } from './copy-warnings';
 
 const COPY: VmCopy = {

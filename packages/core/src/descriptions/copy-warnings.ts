@@ -3,11 +3,11 @@
  * result as warnings, and the dashboard shows it before the copy is created. See docs/guides/virtual-machines.md.
  */
 import type { Warning } from '../api/warnings';
-import type { LoadBalancerSpec } from '../compute/load-balancer';
-import type { SecurityGroupSpec } from '../compute/security-rules';
-import type { NetworkConfig } from '../compute/vm';
+import type { LoadBalancerSpec } from '../networks/load-balancer';
+import type { SecurityGroupSpec } from '../networks/security-rules';
 import { compileSelector } from '../resources/label-selector';
 import type { Labels } from '../resources/metadata';
+import type { NetworkConfig } from '../vms/vm';
 
 export type VmCopy = {
   readonly name: string;

@@ -1,5 +1,5 @@
 /** Describes the status of S3 Object Lock in the same words for the CLI, the dashboard and the health checks. */
-import { MISSING_LOCK_REASONS, type ObjectLockStatus } from '../backup/object-lock-status';
+import { MISSING_LOCK_REASONS, type ObjectLockStatus } from '../cluster-backups/snapshots/object-lock-status';
 import { formatDuration } from '../text/duration';
 import { formatTime, pluralize } from '../text/format';
 

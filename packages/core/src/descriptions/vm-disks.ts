@@ -1,8 +1,8 @@
 /** Lists and describes the disks of a VM for the CLI and the dashboard. */
 import type { VmDiskInfo } from '../api/vm-disks';
 import type { Vm } from '../api/vms';
-import { DISK_BUSES } from '../compute/vm-disks';
 import { formatBytes } from '../text/format';
+import { DISK_BUSES } from '../vms/vm-disks';
 
 export type ListedDisk = VmDiskInfo & { readonly isAttached: boolean };
 

@@ -1,6 +1,6 @@
 /** The preview of a move to another project, as the CLI and the dashboard show it. */
 import type { VmMovePlan } from '../api/vm-move';
-import { formatQuotaAmount, QUOTA_FIELDS, QUOTA_LABELS } from '../compute/project-limits';
+import { formatQuotaAmount, QUOTA_FIELDS, QUOTA_LABELS } from '../projects/project-limits';
 
 type Nic = VmMovePlan['nics'][number];
 

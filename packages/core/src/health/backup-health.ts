@@ -1,9 +1,9 @@
 /** The backup state that one replica knows, and the pure functions that the backup health checks use to evaluate it. */
 
-import type { ContinuousStatus } from '../backup/continuous';
-import type { ObjectLockStatus } from '../backup/object-lock-status';
-import type { Retention } from '../backup/retention';
-import type { KitProblem } from '../recovery/kit';
+import type { KitProblem } from '../cluster-backups/recovery/kit';
+import type { ContinuousStatus } from '../cluster-backups/snapshots/continuous';
+import type { ObjectLockStatus } from '../cluster-backups/snapshots/object-lock-status';
+import type { Retention } from '../cluster-backups/snapshots/retention';
 
 export type BackupHealth = {
   /** The replicas whose latest backup attempt failed. */

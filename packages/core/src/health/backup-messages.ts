@@ -1,8 +1,9 @@
 /** The messages of the health checks about cluster backups and the recovery kit. Part of `message-catalog.ts`. */
-import type { ObjectLockStatus } from '../backup/object-lock-status';
-import { MISSING_LOCK_REASONS } from '../backup/object-lock-status';
-import type { Retention, RetentionTier } from '../backup/retention';
-import type { KitProblem } from '../recovery/kit';
+
+import type { KitProblem } from '../cluster-backups/recovery/kit';
+import type { ObjectLockStatus } from '../cluster-backups/snapshots/object-lock-status';
+import { MISSING_LOCK_REASONS } from '../cluster-backups/snapshots/object-lock-status';
+import type { Retention, RetentionTier } from '../cluster-backups/snapshots/retention';
 import { formatDuration } from '../text/duration';
 import { formatTime } from '../text/format';
 import { formatList } from './format-list';

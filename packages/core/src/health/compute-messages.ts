@@ -3,7 +3,7 @@
  * names the first few resources and counts the rest. Part of `message-catalog.ts`.
  */
 
-import { NFS_MOUNT_OPTIONS } from '../compute/pool-file-system';
+import { NFS_MOUNT_OPTIONS } from '../nodes/pool-file-system';
 import { formatBytes, formatTime, pluralize } from '../text/format';
 import { HA_STATE_TEXTS } from '../text/ha-states';
 import type { HealthCheck } from './health-check';

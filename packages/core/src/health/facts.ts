@@ -1,7 +1,7 @@
 // The values that the `*-checks.ts` files pass to `message-catalog.ts` to fill in the messages of a failing check.
 import type { Maintenance } from '../cluster/member';
-import type { RestorePhase } from '../restore/operation';
-import type { ChangeSummary } from '../restore/review';
+import type { RestorePhase } from '../cluster-backups/restore/operation';
+import type { ChangeSummary } from '../cluster-backups/restore/review';
 import type { AddressFacts } from './address-messages';
 import type { BackupFacts } from './backup-messages';
 import type { ComputeFacts } from './compute-messages';

@@ -5,8 +5,8 @@
  * A code does not compile unless it has an entry here and its facts are declared.
  */
 
-import { describeNewerGenerationRemedy } from '../recovery/generation';
-import { describeChangeCounts, listReviewWarnings } from '../restore/review-text';
+import { describeNewerGenerationRemedy } from '../cluster-backups/recovery/generation';
+import { describeChangeCounts, listReviewWarnings } from '../cluster-backups/restore/review-text';
 import { formatBytes, formatTime } from '../text/format';
 import { addressMessages } from './address-messages';
 import { backupMessages } from './backup-messages';

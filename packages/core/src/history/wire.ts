@@ -1,6 +1,6 @@
 /** The messages with which replicas collect metrics from nodes and from each other, and fill gaps in their history. */
 import { z } from 'zod';
-import { nodeCall } from '../compute/link';
+import { nodeCall } from '../nodes/link';
 
 /** How many finished minutes a host keeps in memory for replicas that could not collect them in time. */
 export const RECENT_MINUTES = 10;

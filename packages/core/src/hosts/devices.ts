@@ -7,8 +7,8 @@ import {
   MAX_VM_DEVICES,
   PassthroughTypeSchema,
   VmDeviceSchema,
-} from '../compute/passthrough';
-import { FullNameSchema, VmIdSchema } from '../compute/vm';
+} from '../vms/passthrough';
+import { FullNameSchema, VmIdSchema } from '../vms/vm';
 import { HostTextSchema, hostCall } from './call';
 
 export const MAX_HOST_DEVICES = 1_024;

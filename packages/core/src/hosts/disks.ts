@@ -3,7 +3,7 @@
  * rules that protect data.
  */
 import { z } from 'zod';
-import { ComputeNameSchema } from '../compute/vm';
+import { ComputeNameSchema } from '../vms/vm';
 import { HostTextSchema, hostCall } from './call';
 import { RESERVED_FIELD } from './devices';
 

@@ -1,11 +1,11 @@
 /** Decides whether a host can be taken out of service. One check covers quorum, storage and the host's VMs. */
 import { isUp, type Member } from '../cluster/member';
 import { votesNeeded } from '../cluster/quorum';
-import type { PlannedMigration } from '../compute/downtime';
-import type { NodeInfo } from '../compute/node';
 import type { HealthCheck } from '../health/health-check';
 import { findRestartingOperations, type Safety } from '../health/safety';
+import type { NodeInfo } from '../nodes/node';
 import { pluralize } from '../text/format';
+import type { PlannedMigration } from '../vms/downtime';
 import type { DisksReport } from './disks';
 
 export type HostSafetyView = {

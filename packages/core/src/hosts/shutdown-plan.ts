@@ -1,8 +1,8 @@
 /** The decisions of a cluster shutdown. See DESIGN.md in the daemon's `modules/hosts/shutdown`. */
 
-import { groupByProject } from '../compute/start-order';
-import type { ProcessState } from '../compute/vm';
 import { DEFAULT_PROJECT } from '../resources/metadata';
+import { groupByProject } from '../vms/start-order';
+import type { ProcessState } from '../vms/vm';
 import { type ClusterShutdown, MAX_LISTED_VMS, type ShutdownPlan } from './shutdown';
 
 /** A VM that has a process. */

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { exampleHostReport } from './example-report';
+import { exampleHostReport } from '../api/example-host-report';
 import { describeUpdates, hasPendingRelease } from './updates';
 
 it.each([

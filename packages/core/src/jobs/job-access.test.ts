@@ -12,7 +12,7 @@ describe('job kind permissions', () => {
     // Otherwise, a token with only the scope `jobs` could delay the job by pausing its queue.
     // A command is an application's job, which runs in that application's queue.
     if (rule.scope !== 'jobs' && kind !== 'command.run') expect(rule.queue).toBeDefined();
-    // Users can enqueue these kinds, so the daemon must bind their payloads (`compute/job-bindings.ts`).
+    // Users can enqueue these kinds, so the daemon must bind their payloads (`vm-backups/job-bindings.ts`).
     if (rule.hasProject && rule.command === undefined) expect(['vm.backup', 'vm.backup-verify']).toContain(kind);
     // The error for a denied retry names the command.
     if (rule.isDestructive) expect(rule.command).toBeDefined();

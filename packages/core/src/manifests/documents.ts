@@ -12,7 +12,7 @@ import type { ManifestKind } from '../api/manifest-kinds';
 import { type KnownKind, RESOURCE_KINDS } from '../api/resource-kinds';
 import { API_VERSION } from '../api/resources';
 import { PutScheduleInputSchema } from '../api/schedules';
-import { ComputeNameSchema } from '../compute/vm';
+import { ComputeNameSchema } from '../vms/vm';
 import { ScheduleManifestSpecSchema } from './schedule-spec';
 
 const defineDocument = <Kind extends ManifestKind, Spec extends z.ZodType>(kind: Kind, name: z.ZodString, spec: Spec) =>

@@ -1,9 +1,9 @@
 /** Finds the disks of the VM in an OVF descriptor, and the files that hold their content. */
 
 import type { ExportedDisk } from '../api/vm-import';
-import { MAX_DISKS } from '../compute/vm';
 import { toSafeText } from '../vm-import/source-text';
 import { findAll, getAttribute, getText, takeSubtrees, type XmlNode } from '../vm-import/xml';
+import { MAX_DISKS } from '../vms/vm';
 import { invalidOvaError } from './invalid-ova';
 import { appliesTo, getResourceType, parseUnit, RESOURCE_TYPES, takeItem } from './ovf-items';
 

@@ -3,7 +3,6 @@
  * standard way to describe firmware, so the extensions of VMware and VirtualBox are also read.
  */
 import type { ExportedHardware } from '../api/vm-import';
-import { MAX_NICS } from '../compute/vm';
 import { toBoundedList, toDescription, toMac, toSafeText, toUuid } from '../vm-import/source-text';
 import {
   find,
@@ -18,6 +17,7 @@ import {
   takeText,
   type XmlNode,
 } from '../vm-import/xml';
+import { MAX_NICS } from '../vms/vm';
 import { invalidOvaError } from './invalid-ova';
 import { listDisks } from './ovf-disks';
 import { chooseConfiguration, getResourceType, parseUnit, RESOURCE_TYPES, selectItems, takeItem } from './ovf-items';

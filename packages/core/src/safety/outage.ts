@@ -1,7 +1,7 @@
 /** Decides whether a VM has an outage now, which a prediction of future failures does not show. */
 import type { OutageReason } from '../api/safety';
-import { listRecentRestarts } from '../compute/claims';
-import type { VmState } from '../compute/vm';
+import { listRecentRestarts } from '../vms/claims';
+import type { VmState } from '../vms/vm';
 
 type OutageFacts = {
   /** True if the VM should be running. */

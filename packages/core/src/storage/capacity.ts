@@ -1,6 +1,7 @@
 /** Estimates how much data fits into a Ceph pool that keeps three copies on different hosts. */
-import type { StorageCapacity } from '../api/storage';
-import { type CephState, COPIES, DEFAULT_RATIOS } from '../hosts/ceph';
+
+import { type CephState, COPIES, DEFAULT_RATIOS } from './ceph';
+import type { StorageCapacity } from './schemas';
 
 export type HostDisk = { readonly host: string; readonly sizeBytes: number };
 

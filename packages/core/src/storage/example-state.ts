@@ -1,4 +1,4 @@
-import { type CephState, DEFAULT_RATIOS, type Osd } from '../hosts/ceph';
+import { type CephState, DEFAULT_RATIOS, type Osd } from './ceph';
 
 const GIB = 2 ** 30;
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { CephMembership } from '../hosts/ceph';
+import type { CephMembership } from './ceph';
 import { type AddressedHost, chooseCephAddress, needsNewMonitorMap, planMonitorMap } from './moves';
 
 const ip = (number: number): string => `10.0.0.${number}`;

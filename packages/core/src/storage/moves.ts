@@ -1,7 +1,8 @@
-/** Plans how Ceph follows new addresses. See "Address changes" in apps/daemon/src/modules/hosts/storage/DESIGN.md. */
-import { cidrContains } from '../compute/ip-ranges';
-import type { CephMembership, MonitorMap } from '../hosts/ceph';
+/** Plans how Ceph follows new addresses. See "Address changes" in apps/daemon/src/modules/storage/replicated/DESIGN.md. */
+
 import { withoutPrefixLength } from '../hosts/network/config';
+import { cidrContains } from '../text/ip-ranges';
+import type { CephMembership, MonitorMap } from './ceph';
 
 /** A storage host that responds. `address` is the address that its daemons should have. */
 export type AddressedHost = { readonly name: string; readonly membership: CephMembership; readonly address: string };

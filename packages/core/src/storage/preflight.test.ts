@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { CephPreflight } from '../hosts/ceph';
+import type { CephPreflight } from './ceph';
 import { exampleCephState, exampleOsd } from './example-state';
 import { evaluatePreflight, type PreflightHost, type PreflightView } from './preflight';
 

@@ -1,12 +1,13 @@
 /** Decides whether hosts and disks are suitable for replicated storage, before anything is erased. */
-import type { CandidateDisk, StorageCheck } from '../api/storage';
-import { cidrContains } from '../compute/ip-ranges';
-import { type CephPreflight, type CephState, COPIES, DEFAULT_RATIOS } from '../hosts/ceph';
+
 import { withoutPrefixLength } from '../hosts/network/config';
 import { formatBytes, formatElapsed, pluralize } from '../text/format';
+import { cidrContains } from '../text/ip-ranges';
 import { computeCapacity, type HostDisk, sumByHost } from './capacity';
+import { type CephPreflight, type CephState, COPIES, DEFAULT_RATIOS } from './ceph';
 import { getReservedMemory } from './memory';
 import { getMajorVersion } from './release';
+import type { CandidateDisk, StorageCheck } from './schemas';
 
 export type PreflightHost = {
   readonly name: string;

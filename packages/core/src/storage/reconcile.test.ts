@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { type CephMembership, type CephState, DEFAULT_RATIOS, type Osd } from '../hosts/ceph';
+import { type CephMembership, type CephState, DEFAULT_RATIOS, type Osd } from './ceph';
 import { listDaemonAddresses, planStorageChanges, type ReconcileView } from './reconcile';
 import { findHostRemovalRisk, findRemovalRisk } from './removal';
 

@@ -1,5 +1,5 @@
-/** Plans the automatic changes of replicated storage. See apps/daemon/src/modules/hosts/storage/DESIGN.md. */
-import { type CephMembership, type CephState, MONITOR_COUNT } from '../hosts/ceph';
+/** Plans the automatic changes of replicated storage. See apps/daemon/src/modules/storage/replicated/DESIGN.md. */
+import { type CephMembership, type CephState, MONITOR_COUNT } from './ceph';
 
 export type ReconcileView = {
   readonly state: CephState;

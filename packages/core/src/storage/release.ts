@@ -1,6 +1,7 @@
 /** Says whether the Ceph project still supports the release that the hosts run. */
-import type { CephRelease } from '../api/storage';
+
 import { compareNatural } from '../text/natural-order';
+import type { CephRelease } from './schemas';
 
 /** The Ceph project has archived this major version and all earlier ones. Source: https://docs.ceph.com/en/latest/releases/. */
 const LAST_ARCHIVED_MAJOR = 18;

@@ -1,7 +1,8 @@
 /** Decides whether disks may be removed from replicated storage. */
-import { type CephState, COPIES } from '../hosts/ceph';
+
 import { formatBytes, pluralize } from '../text/format';
 import { computeCapacity, type HostDisk, sumByHost } from './capacity';
+import { type CephState, COPIES } from './ceph';
 
 type Removal = {
   readonly uuids: readonly string[];

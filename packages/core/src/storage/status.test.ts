@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { evaluateCompute } from '../health/compute-checks';
-import { type CephState, RELEASED_RATIOS } from '../hosts/ceph';
+import { type CephState, RELEASED_RATIOS } from './ceph';
 import { exampleCephState, exampleOsd } from './example-state';
 import { describeCeph, findStorageProblems, markStale, NO_STORAGE_PROBLEMS } from './status';
 

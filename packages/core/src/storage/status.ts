@@ -1,12 +1,13 @@
 /** Translates Ceph's state into the status of replicated storage, and into the facts of its health checks. */
-import type { StorageDisk, StorageStatus } from '../api/storage';
+
 import { evaluateCompute } from '../health/compute-checks';
 import type { ReplicatedStorageFacts } from '../health/replicated-storage-messages';
-import { type CephState, COPIES, DEFAULT_RATIOS, MONITOR_COUNT, type Osd } from '../hosts/ceph';
 import { compareNatural } from '../text/natural-order';
 import { computeCapacity, sumByHost } from './capacity';
+import { type CephState, COPIES, DEFAULT_RATIOS, MONITOR_COUNT, type Osd } from './ceph';
 import { listRunningHosts } from './reconcile';
 import { describeRelease } from './release';
+import type { StorageDisk, StorageStatus } from './schemas';
 
 export type CephView = {
   /** Null if Ceph does not respond. */

@@ -1,6 +1,6 @@
 /** Decides what replicated storage can do without some of its hosts, for host operations and failure predictions. */
 import { votesNeeded } from '../cluster/quorum';
-import { type CephState, COPIES, type Osd } from '../hosts/ceph';
+import { type CephState, COPIES, type Osd } from './ceph';
 
 /** The storage pool that refers to the Ceph cluster that Quorate runs. `state` is null if Ceph does not respond. */
 export type ReplicatedPool = { readonly name: string; readonly state: CephState | null };

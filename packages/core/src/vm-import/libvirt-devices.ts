@@ -1,6 +1,6 @@
 /** Reads the disks, NICs and boot order of a libvirt domain. Source: https://libvirt.org/formatdomain.html */
 import type { ExportedDisk, ExportedHardware, ExportedNic } from '../api/vm-import';
-import { MAX_DISKS, MAX_NICS, VlanSchema } from '../compute/vm';
+import { MAX_DISKS, MAX_NICS, VlanSchema } from '../vms/vm';
 import { invalidSourceError, toMac, toSafeText } from './source-text';
 import { find, findAll, getAttribute, take, takeAttribute, takeSubtrees, takeText, type XmlNode } from './xml';
 

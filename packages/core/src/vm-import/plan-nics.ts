@@ -1,7 +1,7 @@
 /** Chooses the network, model and MAC address of each NIC of an imported VM. Pure. */
 import type { ExportedHardware, ExportedNic, ImportVmOptions, VmImportPlan } from '../api/vm-import';
-import { type NetworkConfig, NicModelSchema } from '../compute/vm';
 import { AppError } from '../errors/app-error';
+import { type NetworkConfig, NicModelSchema } from '../vms/vm';
 
 type BridgeNetwork = Pick<NetworkConfig, 'name' | 'bridge' | 'vlan'>;
 /** What the plan of an import needs to know about the cluster. */

@@ -6,11 +6,11 @@ import {
   type ImportVmOptions,
   type VmImportPlan,
 } from '../api/vm-import';
-import { DiskSerialSchema } from '../compute/vm';
-import { DISK_BUSES } from '../compute/vm-disks';
-import type { SomeVmSettings, VmSettings } from '../compute/vm-settings';
 import { AppError } from '../errors/app-error';
 import { formatBytes } from '../text/format';
+import { DiskSerialSchema } from '../vms/vm';
+import { DISK_BUSES } from '../vms/vm-disks';
+import type { SomeVmSettings, VmSettings } from '../vms/vm-settings';
 import { type ImportTarget, planImportedNics } from './plan-nics';
 
 type ImportedHardware = Pick<

@@ -1,6 +1,6 @@
 /** Reads the disks, NICs and boot order of a Proxmox VE VM. Omitted values have the defaults of qm.conf(5). */
 import type { ExportedDisk, ExportedHardware, ExportedNic } from '../api/vm-import';
-import { MAX_DISKS, MAX_NICS, VlanSchema } from '../compute/vm';
+import { MAX_DISKS, MAX_NICS, VlanSchema } from '../vms/vm';
 import type { Properties, ProxmoxConfig } from './proxmox-config';
 import { invalidSourceError, toMac, toSafeText } from './source-text';
 import type { VmaDevice } from './vma-header';

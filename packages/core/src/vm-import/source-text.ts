@@ -1,8 +1,8 @@
 /** Converts untrusted values of a source VM to the bounded values of `ExportedHardware`. All readers use it. */
 import { SOURCE_LIST_LIMITS } from '../api/vm-import';
 import { NicRequestSchema } from '../api/vm-spec';
-import { VmIdSchema } from '../compute/vm';
 import { AppError } from '../errors/app-error';
+import { VmIdSchema } from '../vms/vm';
 
 const MAX_DESCRIPTION_LENGTH = 1_024;
 

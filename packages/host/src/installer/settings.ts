@@ -3,7 +3,6 @@
  * against the host, so that every mistake is found before a disk is changed.
  */
 import { checkPassword } from '@quorate/core/access/password';
-import { findKeyProblem, splitKeyLines } from '@quorate/core/compute/authorized-keys';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import {
   BOND_MODES,
@@ -15,6 +14,7 @@ import type { HostLink } from '@quorate/core/hosts/network/report';
 import { requireValidNetwork } from '@quorate/core/hosts/network/validate';
 import { parseInvitation } from '@quorate/core/join/invitation';
 import { describeIssue } from '@quorate/core/text/validation';
+import { findKeyProblem, splitKeyLines } from '@quorate/core/vms/authorized-keys';
 import { z } from 'zod';
 import { findSystemDiskProblem, type TargetDisk } from './disks';
 

@@ -1,6 +1,7 @@
 /** What the topics of the host service receive and provide. */
+
+import type { HOST_CALLS, HostCallName, HostCallOutput } from '@quorate/core/api/host-service';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { HOST_CALLS, HostCallName, HostCallOutput } from '@quorate/core/hosts/protocol';
 import type { ExecOptions } from '@quorate/kit/exec';
 import type { Logger } from '@quorate/kit/logger';
 import type { z } from 'zod';

@@ -3,8 +3,8 @@ import { once } from 'node:events';
 import { chmod, rm } from 'node:fs/promises';
 import { connect, createServer } from 'node:net';
 import { join } from 'node:path';
+import { HOST_CALLS, type HostCallName, type HostRequest } from '@quorate/core/api/host-service';
 import { AppError } from '@quorate/core/errors/app-error';
-import { HOST_CALLS, type HostCallName, type HostRequest } from '@quorate/core/hosts/protocol';
 import { openWire, parseMessage } from '@quorate/kit/wire';
 import type { HostHandlers } from './context';
 

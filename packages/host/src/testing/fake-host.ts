@@ -2,7 +2,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { exampleHostReport } from '@quorate/core/hosts/example-report';
+import { exampleHostReport } from '@quorate/core/api/example-host-report';
 import type { HostHandlers } from '../service/context';
 import { serveHostCalls } from '../service/socket';
 

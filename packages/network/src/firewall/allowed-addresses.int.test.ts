@@ -2,11 +2,11 @@
 
 import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { resolveAllowedAddresses } from '@quorate/core/compute/allowed-addresses';
-import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
-import type { LocalPort } from '@quorate/core/compute/network-state';
-import { getProxyAddress } from '@quorate/core/compute/overlay-addresses';
-import { type Direction, parseSecurityRule } from '@quorate/core/compute/security-rules';
+import { DEFAULT_NETWORK } from '@quorate/core/networks/network';
+import type { LocalPort } from '@quorate/core/networks/network-state';
+import { getProxyAddress } from '@quorate/core/networks/overlay-addresses';
+import { type Direction, parseSecurityRule } from '@quorate/core/networks/security-rules';
+import { resolveAllowedAddresses } from '@quorate/core/vms/allowed-addresses';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { findSkipReason, type TestNamespace } from '../testing/namespaces';
 import {

@@ -1,6 +1,7 @@
 /** The rules that keep a guest from using addresses that are not its own, and from acting as a DHCP server or router. */
-import { getInterfaceId, LINK_LOCAL_CIDR } from '@quorate/core/compute/ip-ranges';
-import type { LocalPort } from '@quorate/core/compute/network-state';
+
+import type { LocalPort } from '@quorate/core/networks/network-state';
+import { getInterfaceId, LINK_LOCAL_CIDR } from '@quorate/core/text/ip-ranges';
 import { type Chain, formatRange, matchAny, quoteTap } from './syntax';
 
 /** The EtherType of RARP, with which QEMU announces a MAC address after a migration. */

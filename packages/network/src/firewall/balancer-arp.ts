@@ -1,5 +1,5 @@
 /** Prevents a former owner with an outdated state from claiming the address of a load balancer. */
-import type { ResolvedBalancer } from '@quorate/core/compute/network-state';
+import type { ResolvedBalancer } from '@quorate/core/networks/network-state';
 import { getProxyMac } from '../layout';
 import { type Chain, filterHook } from './syntax';
 

@@ -1,13 +1,13 @@
 /** Renders the filter for traffic that leaves an overlay network. `checkDestination` in core makes the same decision. */
-import { numberToIpv4 } from '@quorate/core/compute/network';
+import { numberToIpv4 } from '@quorate/core/networks/network';
 import {
   type AddressRange,
   BLOCKED_RANGES,
   type FilterRule,
   type GuestFilter,
   listProtected,
-} from '@quorate/core/compute/network-rules';
-import type { Overlay } from '@quorate/core/compute/network-state';
+} from '@quorate/core/networks/network-rules';
+import type { Overlay } from '@quorate/core/networks/network-state';
 import { type Chain, formatRange, formatSet, matchAny } from './syntax';
 
 const DESTINATION_PORT = 'meta l4proto { tcp, udp } th dport';

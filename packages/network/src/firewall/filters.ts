@@ -2,9 +2,9 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { getEui64Address } from '@quorate/core/compute/ip-ranges';
-import type { LocalPort, Member } from '@quorate/core/compute/network-state';
 import { toAppError } from '@quorate/core/errors/app-error';
+import type { LocalPort, Member } from '@quorate/core/networks/network-state';
+import { getEui64Address } from '@quorate/core/text/ip-ranges';
 import { memoizeLast } from '@quorate/kit/memoize';
 import type { Host } from '../host';
 import type { Namespace } from '../layout';

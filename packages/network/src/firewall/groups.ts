@@ -2,9 +2,10 @@
  * Renders security groups as chains in the bridge family. The chains see every frame that enters or leaves a TAP device,
  * so they cover bridged and routed traffic alike.
  */
-import { getEui64Address, isIpv6, LINK_LOCAL_CIDR } from '@quorate/core/compute/ip-ranges';
-import type { LocalPort, ResolvedGroup, ResolvedRule } from '@quorate/core/compute/network-state';
-import { DIRECTIONS, type Direction } from '@quorate/core/compute/security-rules';
+
+import type { LocalPort, ResolvedGroup, ResolvedRule } from '@quorate/core/networks/network-state';
+import { DIRECTIONS, type Direction } from '@quorate/core/networks/security-rules';
+import { getEui64Address, isIpv6, LINK_LOCAL_CIDR } from '@quorate/core/text/ip-ranges';
 import { RARP } from './anti-spoofing';
 import { type Chain, filterHook, formatRange, formatSet, matchAny, quoteTap, type Table } from './syntax';
 import {

@@ -1,4 +1,4 @@
-import type { LocalPort } from '@quorate/core/compute/network-state';
+import type { LocalPort } from '@quorate/core/networks/network-state';
 import { describe, expect, it } from 'vitest';
 import { formatTable } from './syntax';
 import { renderHostBridgeTables } from './tables';

@@ -1,7 +1,7 @@
 /** Renders the filter tables of each kind of network namespace. All functions are pure. See DESIGN.md. */
-import { getNatAddresses } from '@quorate/core/compute/network';
-import type { GuestFilter } from '@quorate/core/compute/network-rules';
-import type { Overlay, ResolvedBalancer } from '@quorate/core/compute/network-state';
+import { getNatAddresses } from '@quorate/core/networks/network';
+import type { GuestFilter } from '@quorate/core/networks/network-rules';
+import type { Overlay, ResolvedBalancer } from '@quorate/core/networks/network-state';
 import { DEVICES, GATEWAY_MAC, VXLAN_PORT } from '../layout';
 import { BRIDGE_CONTROL_FRAMES, renderAntiSpoofing } from './anti-spoofing';
 import { renderBalancerArp } from './balancer-arp';

@@ -1,6 +1,6 @@
 /** Lets rules in the bridge family recognize the packets of established connections, in the way that the kernel allows. */
 import { createHash } from 'node:crypto';
-import type { LocalPort } from '@quorate/core/compute/network-state';
+import type { LocalPort } from '@quorate/core/networks/network-state';
 import { type Chain, filterHook, formatSet, quoteTap, type Table } from './syntax';
 
 /** The kernel module that tracks bridged connections, or null if there is none. */

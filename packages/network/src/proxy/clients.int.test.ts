@@ -1,8 +1,8 @@
 // Tests which source addresses guests see, and when their connections close, with real HAProxy on two simulated hosts.
 
-import { cidrContains } from '@quorate/core/compute/ip-ranges';
-import type { ResolvedBalancer } from '@quorate/core/compute/network-state';
-import { getProxyAddresses, PROXY_CIDR } from '@quorate/core/compute/overlay-addresses';
+import type { ResolvedBalancer } from '@quorate/core/networks/network-state';
+import { getProxyAddresses, PROXY_CIDR } from '@quorate/core/networks/overlay-addresses';
+import { cidrContains } from '@quorate/core/text/ip-ranges';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { detectConnectionLimit } from '../firewall/connection-limit';
 import { findSkipReason, type TestNamespace, waitForPing } from '../testing/namespaces';

@@ -2,9 +2,9 @@
  * Renders the HAProxy configuration of one network. It works with HAProxy 2.6 and newer.
  * See https://docs.haproxy.org/2.6/configuration.html.
  */
-import { ipv4ToNumber } from '@quorate/core/compute/network';
-import type { ResolvedBalancer } from '@quorate/core/compute/network-state';
-import type { ProxyAddresses } from '@quorate/core/compute/overlay-addresses';
+import { ipv4ToNumber } from '@quorate/core/networks/network';
+import type { ResolvedBalancer } from '@quorate/core/networks/network-state';
+import type { ProxyAddresses } from '@quorate/core/networks/overlay-addresses';
 import { getLocalName } from '@quorate/core/resources/names';
 import type { LocalForward } from './host-ports';
 import { toAlias } from './source-addresses';

@@ -6,7 +6,7 @@ import { randomUUID } from 'node:crypto';
 import { mkdir, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import type { BalancerReport } from '@quorate/core/compute/load-balancer';
+import type { BalancerReport } from '@quorate/core/networks/load-balancer';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { connectSocket } from '@quorate/qemu/sockets';
 import type { Host } from '../host';

@@ -1,8 +1,8 @@
 /** Lists and checks the host ports that port forwards and load balancers use. */
 import { once } from 'node:events';
 import { createServer } from 'node:net';
-import type { Forward } from '@quorate/core/compute/forward';
-import type { LocalPort, Overlay } from '@quorate/core/compute/network-state';
+import type { LocalPort, Overlay } from '@quorate/core/networks/network-state';
+import type { Forward } from '@quorate/core/vms/forward';
 
 /** A port forward with the network and the address of its guest. */
 export type LocalForward = Forward & Pick<Overlay, 'vni' | 'cidr'> & { readonly address: string };

@@ -5,7 +5,7 @@ import { writeFile } from 'node:fs/promises';
 import { createServer, type Server } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { isDeepStrictEqual } from 'node:util';
-import { getProxyAddresses, listUnpreservableRanges } from '@quorate/core/compute/overlay-addresses';
+import { getProxyAddresses, listUnpreservableRanges } from '@quorate/core/networks/overlay-addresses';
 import { shareNextRun } from '@quorate/kit/mutex';
 import { deleteConnections } from '../firewall/filters';
 import type { Rulesets } from '../firewall/rulesets';

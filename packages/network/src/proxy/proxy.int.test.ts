@@ -1,6 +1,6 @@
 // Tests load balancers and port forwards with real HAProxy processes on two simulated hosts.
 
-import { type ResolvedBalancer, toShortVmId } from '@quorate/core/compute/network-state';
+import { type ResolvedBalancer, toShortVmId } from '@quorate/core/networks/network-state';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { getProxyMac } from '../layout';
 import { findSkipReason, type TestNamespace, waitForPing } from '../testing/namespaces';

@@ -1,9 +1,9 @@
 /** Keeps the load balancers and TCP port forwards of one network equal to its state. See DESIGN.md. */
 import { readFile } from 'node:fs/promises';
-import { type BalancerReport, isPortInRanges } from '@quorate/core/compute/load-balancer';
-import type { ResolvedBalancer } from '@quorate/core/compute/network-state';
-import { getProxyAddresses } from '@quorate/core/compute/overlay-addresses';
 import { toAppError } from '@quorate/core/errors/app-error';
+import { type BalancerReport, isPortInRanges } from '@quorate/core/networks/load-balancer';
+import type { ResolvedBalancer } from '@quorate/core/networks/network-state';
+import { getProxyAddresses } from '@quorate/core/networks/overlay-addresses';
 import { deleteConnections } from '../firewall/filters';
 import type { Host } from '../host';
 import { DEVICES } from '../layout';

@@ -2,8 +2,8 @@
  * Lets HAProxy choose the source address of each connection, which it can otherwise do only as root. HAProxy connects
  * from an alias of the guest to the desired source address, and NAT swaps the two addresses. See DESIGN.md.
  */
-import { ipv4ToNumber, numberToIpv4, parseCidr } from '@quorate/core/compute/network';
-import type { ProxyAddresses } from '@quorate/core/compute/overlay-addresses';
+import { ipv4ToNumber, numberToIpv4, parseCidr } from '@quorate/core/networks/network';
+import type { ProxyAddresses } from '@quorate/core/networks/overlay-addresses';
 import { filterHook, type Table } from '../firewall/syntax';
 import { NAT_TABLE } from '../uplink';
 

@@ -1,7 +1,7 @@
 import { appendFileSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { StateEntry, StateUpdate } from '@quorate/core/compute/network-state';
+import type { StateEntry, StateUpdate } from '@quorate/core/networks/network-state';
 import { silentLogger } from '@quorate/kit/logger';
 import { expect, it, onTestFinished } from 'vitest';
 import { openStateCopies } from './copies';

@@ -9,7 +9,7 @@ import {
   type StateEntry,
   StateUpdateSchema,
   type StateVersion,
-} from '@quorate/core/compute/network-state';
+} from '@quorate/core/networks/network-state';
 import { removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
 import type { Logger } from '@quorate/kit/logger';
 import { shareNextRun } from '@quorate/kit/mutex';

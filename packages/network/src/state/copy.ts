@@ -3,7 +3,12 @@
  * on its size, although several replicas send the same changes in different batches.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { getEntryKey, type StateEntry, type StateUpdate, type StateVersion } from '@quorate/core/compute/network-state';
+import {
+  getEntryKey,
+  type StateEntry,
+  type StateUpdate,
+  type StateVersion,
+} from '@quorate/core/networks/network-state';
 
 /** The state that one sender has sent, as its differences from the copy. An undefined entry is absent in that state. */
 type SenderView = { digest: string; readonly differences: Map<string, StateEntry | undefined> };

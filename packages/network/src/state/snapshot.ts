@@ -2,7 +2,7 @@
  * The sending side of a network's state: immutable snapshots, their differences, and the pages in which they travel.
  */
 import { createHash } from 'node:crypto';
-import { getEntryKey, type StateEntry, type StateUpdate } from '@quorate/core/compute/network-state';
+import { getEntryKey, type StateEntry, type StateUpdate } from '@quorate/core/networks/network-state';
 import { memoizeByObject } from '@quorate/kit/memoize';
 
 export type Snapshot = { readonly digest: string; readonly entries: ReadonlyMap<string, StateEntry> };

@@ -7,8 +7,7 @@ import { chmod, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { getEui64Address } from '@quorate/core/compute/ip-ranges';
-import { NO_RULES } from '@quorate/core/compute/network-rules';
+import { NO_RULES } from '@quorate/core/networks/network-rules';
 import {
   type LocalPort,
   type Member,
@@ -20,7 +19,7 @@ import {
   type ResolvedGroup,
   type StateEntry,
   toBalancerEntries,
-} from '@quorate/core/compute/network-state';
+} from '@quorate/core/networks/network-state';
 import {
   compileSelectors,
   type GroupDefinition,
@@ -28,7 +27,8 @@ import {
   listSelectors,
   matchSelectors,
   resolveGroups,
-} from '@quorate/core/compute/security-groups';
+} from '@quorate/core/networks/security-groups';
+import { getEui64Address } from '@quorate/core/text/ip-ranges';
 import { silentLogger } from '@quorate/kit/logger';
 import { DEVICES, type Namespace } from '../layout';
 import { type CallInput, type CallName, type NodeSettings, SOCKET_NAME } from '../protocol';

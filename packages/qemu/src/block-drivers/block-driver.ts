@@ -1,5 +1,5 @@
 /** The part of a storage driver that tells QEMU how to open the volumes of one type of pool. */
-import type { Volume } from '@quorate/core/compute/vm';
+import type { Volume } from '@quorate/core/vms/vm';
 import type { FileAccess, PrepareOptions } from '../disk-access';
 import type { Qmp } from '../qmp';
 

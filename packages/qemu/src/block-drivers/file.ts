@@ -1,5 +1,5 @@
 /** Opens the volumes of a directory pool, which are qcow2 or raw files. */
-import type { Volume } from '@quorate/core/compute/vm';
+import type { Volume } from '@quorate/core/vms/vm';
 import { type FileAccess, prepareWritableFile } from '../disk-access';
 import { validateDiskHeader } from '../disk-header';
 import { withPassedFiles } from '../pass-file';

@@ -1,7 +1,7 @@
 /** Opens the volumes of an RBD pool, which are raw images that QEMU reaches with its own Ceph client. */
 import { chmod, copyFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Volume } from '@quorate/core/compute/vm';
+import type { Volume } from '@quorate/core/vms/vm';
 import { FILES } from '../arguments';
 import { toBlockOptions } from '../disk-location';
 import type { BlockDriver, BlockOptions, LiveProcess } from './block-driver';

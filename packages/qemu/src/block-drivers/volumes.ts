@@ -1,6 +1,6 @@
 /** Finds the block driver of a volume. */
-import type { PoolType } from '@quorate/core/compute/pool-types';
-import type { Volume } from '@quorate/core/compute/vm';
+import type { PoolType } from '@quorate/core/storage/pool-types';
+import type { Volume } from '@quorate/core/vms/vm';
 import type { DiskLocation } from '../disk-location';
 import type { BlockDriver } from './block-driver';
 import { FILE_BLOCK_DRIVER } from './file';

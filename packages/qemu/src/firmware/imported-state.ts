@@ -3,8 +3,8 @@
  * volumes. The input is untrusted, and no message quotes it, because it contains secrets.
  */
 import { readFile } from 'node:fs/promises';
-import type { FirmwareVolumeKind } from '@quorate/core/compute/firmware';
 import { isAppError } from '@quorate/core/errors/app-error';
+import type { FirmwareVolumeKind } from '@quorate/core/vms/firmware';
 import { type FirmwareRequest, listUefiFirmware, requireUefiFirmware } from './descriptors';
 import { MAX_STATE_BYTES } from './swtpm';
 import { encodeTpmArchive, newTpmArchive } from './tpm-archive';

@@ -2,9 +2,9 @@
 
 import { mkdtemp } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { IMAGE_HEADER_BYTES, readQcow2Header } from '@quorate/core/compute/image-header';
-import type { Volume } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { IMAGE_HEADER_BYTES, readQcow2Header } from '@quorate/core/vms/image-header';
+import type { Volume } from '@quorate/core/vms/vm';
 import { exec } from '@quorate/kit/exec';
 import { open, readFile, rm, writeFile } from '@quorate/kit/isolated-fs';
 import { locateVolume } from '../block-drivers/volumes';

@@ -5,10 +5,10 @@
 import { stat, truncate } from 'node:fs/promises';
 import type { Socket } from 'node:net';
 import { join } from 'node:path';
-import type { VmSpec } from '@quorate/core/compute/vm';
-import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
+import type { VmSpec } from '@quorate/core/vms/vm';
+import { getVmSettings } from '@quorate/core/vms/vm-settings';
 import { createLatch, raceAbort } from '@quorate/kit/abort';
 import { FILES } from '../arguments';
 import { bootTestRunName } from '../boot-test';

@@ -1,5 +1,5 @@
 /** Builds the QEMU command line of a VM. The board of each hardware version is in a separate file. */
-import { getSmbiosUuid } from '@quorate/core/compute/vm-settings';
+import { getSmbiosUuid } from '@quorate/core/vms/vm-settings';
 import { FILES } from '../arguments';
 import type { HardwareInput } from './options';
 import { buildVersion2 } from './version-2';

@@ -1,8 +1,8 @@
 /** Maps a VM's CPU model to QEMU's `-cpu` option, and finds the models that a host supports. */
 
-import { CPU_LEVELS, type CpuLevel, getVmSettings, type SomeVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
 import { compareNatural } from '@quorate/core/text/natural-order';
+import { CPU_LEVELS, type CpuLevel, getVmSettings, type SomeVmSettings } from '@quorate/core/vms/vm-settings';
 import { z } from 'zod';
 import type { Qmp } from '../qmp';
 

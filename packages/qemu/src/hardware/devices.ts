@@ -3,12 +3,13 @@
  * hot-plugged device has the same address after a restart or a migration. `Properties` suit both `-device` and QMP's
  * `device_add`.
  */
-import { backupDiskFile } from '@quorate/core/compute/backup-calls';
-import { getNicModel } from '@quorate/core/compute/nic-options';
-import { getGuestMtu } from '@quorate/core/compute/overlay';
-import { MAX_DISKS, MAX_NICS, type VmNic, type VmSpec, type Volume } from '@quorate/core/compute/vm';
-import { getDiskBus, getDiskSerial, type SlottedDisk } from '@quorate/core/compute/vm-disks';
-import { getVmSettings, type SomeVmSettings, type VmSettings } from '@quorate/core/compute/vm-settings';
+
+import { getNicModel } from '@quorate/core/networks/nic-options';
+import { getGuestMtu } from '@quorate/core/networks/overlay';
+import { backupDiskFile } from '@quorate/core/vm-backups/backup-calls';
+import { MAX_DISKS, MAX_NICS, type VmNic, type VmSpec, type Volume } from '@quorate/core/vms/vm';
+import { getDiskBus, getDiskSerial, type SlottedDisk } from '@quorate/core/vms/vm-disks';
+import { getVmSettings, type SomeVmSettings, type VmSettings } from '@quorate/core/vms/vm-settings';
 import { diskNode, FILES, restoreSourceNode } from '../arguments';
 import { getBlockDriver } from '../block-drivers/volumes';
 import type { FileAccess } from '../disk-access';

@@ -1,14 +1,14 @@
 /** Selects the QEMU program and the accelerator for a VM, and lists what this host's QEMU can run. */
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import type { Capability } from '@quorate/core/compute/capabilities';
+import { AppError } from '@quorate/core/errors/app-error';
+import type { Capability } from '@quorate/core/placement/capabilities';
 import {
   GUEST_ARCHITECTURES,
   type GuestArchitecture,
   getVmSettings,
   type SomeVmSettings,
-} from '@quorate/core/compute/vm-settings';
-import { AppError } from '@quorate/core/errors/app-error';
+} from '@quorate/core/vms/vm-settings';
 import { exec } from '@quorate/kit/exec';
 import { HOST_ARCHITECTURE, type Qemu } from '../probe';
 import { findCpuLevels } from './cpu';

@@ -3,7 +3,7 @@
  * not accept JSON use fixed file names relative to QEMU's working directory.
  */
 
-import type { VmSpec } from '@quorate/core/compute/vm';
+import type { VmSpec } from '@quorate/core/vms/vm';
 
 /** The properties of a device or block node, as the command line and QMP both take them. */
 export type Properties = Readonly<Record<string, unknown>>;

@@ -2,7 +2,7 @@
  * The PCI and USB devices of the host that a VM gets. They use the last spare root ports, so the command line of a VM
  * without such devices does not change.
  */
-import type { VmDevice } from '@quorate/core/compute/passthrough';
+import type { VmDevice } from '@quorate/core/vms/passthrough';
 import { deviceOption, type Properties } from './options';
 
 /** A device with what the host service has claimed for it: the PCI functions, or the file of the USB device. */

@@ -3,8 +3,8 @@
  * devices that all VMs have requires a new hardware version, because running VMs and memory snapshots depend on them.
  */
 import { createHash } from 'node:crypto';
-import type { VmSpec } from '@quorate/core/compute/vm';
-import { getVmSettings } from '@quorate/core/compute/vm-settings';
+import type { VmSpec } from '@quorate/core/vms/vm';
+import { getVmSettings } from '@quorate/core/vms/vm-settings';
 import { FILES } from '../arguments';
 import { buildCpuOption } from './cpu';
 import { buildRootPorts } from './devices';

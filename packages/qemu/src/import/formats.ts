@@ -6,10 +6,11 @@
  * The offsets come from VMware's Virtual Disk Format 5.0, Microsoft's Virtual Hard Disk Image Format Specification,
  * VirtualBox's VDI header 1.1, and ECMA-119 (ISO 9660).
  */
-import type { SourceFormat } from '@quorate/core/compute/image';
-import { findHeaderProblem, readQcow2Header } from '@quorate/core/compute/image-header';
+
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
+import type { SourceFormat } from '@quorate/core/vms/image';
+import { findHeaderProblem, readQcow2Header } from '@quorate/core/vms/image-header';
 import { findVmdkEnd, type ImageFile } from './allocation';
 import { findPartitionedBytes, HEAD_BYTES, hasBootSignature } from './boot-layout';
 

@@ -1,7 +1,7 @@
 /** Runs the decompressors and `qemu-img` on untrusted images, in a sandbox and with bounded time and output. */
 
-import type { SourceFormat } from '@quorate/core/compute/image';
 import { AppError } from '@quorate/core/errors/app-error';
+import type { SourceFormat } from '@quorate/core/vms/image';
 import type { ExecFilesResult } from '@quorate/kit/exec-files';
 import { abortOnHang } from '@quorate/kit/isolated-directories';
 import { chmod, readFile, stat, writeFile } from '@quorate/kit/isolated-fs';

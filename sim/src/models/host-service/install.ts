@@ -3,9 +3,9 @@
  * It reports a fixed network and no devices, and the other operations have no model.
  */
 import { mkdir } from 'node:fs/promises';
+import { exampleHostReport } from '@quorate/core/api/example-host-report';
+import { HOST_CALLS } from '@quorate/core/api/host-service';
 import { HOST_SERVICE_DIRS } from '@quorate/core/config/host-schema';
-import { exampleHostReport } from '@quorate/core/hosts/example-report';
-import { HOST_CALLS } from '@quorate/core/hosts/protocol';
 import type { CephRuntime } from '@quorate/host/service/ceph/local';
 import { createCeph } from '@quorate/host/service/ceph/service';
 import { serveHostCalls } from '@quorate/host/service/socket';

@@ -1,7 +1,7 @@
 /** Implements the listings and the downloads of one file restore session, with the paths and the types of the API. */
 import { Readable } from 'node:stream';
-import type { GuestFile, GuestListing, GuestPage } from '@quorate/core/compute/guest-files';
 import { AppError } from '@quorate/core/errors/app-error';
+import type { GuestFile, GuestListing, GuestPage } from '@quorate/core/vm-backups/guest-files';
 import { writeArchive } from './archive';
 import { type GuestEntry, type GuestFiles, MAX_NAMES_BYTES, type Names, takeNames } from './guest-files';
 import { parseGuestPath, toPrintable } from './guest-names';

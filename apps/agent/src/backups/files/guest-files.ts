@@ -3,8 +3,8 @@
  * turns. Only one file system is mounted, as the root, so a symbolic link never leads out of its file system.
  */
 import { constants } from 'node:fs';
-import type { GuestFileSystem } from '@quorate/core/compute/guest-files';
 import { AppError } from '@quorate/core/errors/app-error';
+import type { GuestFileSystem } from '@quorate/core/vm-backups/guest-files';
 import { createMutex } from '@quorate/kit/mutex';
 import { type Decoder, type Guestfsd, GuestfsError } from '@quorate/qemu/guestfs/daemon-client';
 import { isFileName, toPrintable } from './guest-names';

@@ -1,6 +1,7 @@
 /** Finds the file systems on the disks, partitions, LVM volumes and RAID arrays that the appliance sees. */
-import { type GuestFileSystem, MAX_GUEST_FILE_SYSTEMS } from '@quorate/core/compute/guest-files';
+
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { type GuestFileSystem, MAX_GUEST_FILE_SYSTEMS } from '@quorate/core/vm-backups/guest-files';
 import { type Guestfsd, GuestfsError } from '@quorate/qemu/guestfs/daemon-client';
 import { toPrintable } from './guest-names';
 

@@ -1,9 +1,9 @@
 /** Serves the files in VM backups to the replicas. See "File restore" in ../DESIGN.md. */
 import { freemem } from 'node:os';
 import { join } from 'node:path';
-import { fileRestoreCalls } from '@quorate/core/compute/file-restore-calls';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
+import { fileRestoreCalls } from '@quorate/core/vm-backups/file-restore-calls';
 import { raceAbort } from '@quorate/kit/abort';
 import { mkdir } from '@quorate/kit/isolated-fs';
 import { shareNextRun } from '@quorate/kit/mutex';

@@ -1,7 +1,7 @@
 /** Keeps the file restore sessions of a node, limits their number, and ends those that are idle. */
 import { Duplex, PassThrough, type Readable } from 'node:stream';
-import type { GuestListing, GuestPage } from '@quorate/core/compute/guest-files';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import type { GuestListing, GuestPage } from '@quorate/core/vm-backups/guest-files';
 import { createLatch, raceAbort } from '@quorate/kit/abort';
 import type { Clock } from '@quorate/kit/clock';
 import type { Browser } from './browser';

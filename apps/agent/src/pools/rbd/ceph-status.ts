@@ -1,8 +1,9 @@
 /** Reads a Ceph cluster's capacity and addresses from its monitors. */
-import type { CephDaemons } from '@quorate/core/compute/rbd';
+
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
-import { COPIES } from '@quorate/core/hosts/ceph';
 import { estimateLimit } from '@quorate/core/storage/capacity';
+import { COPIES } from '@quorate/core/storage/ceph';
+import type { CephDaemons } from '@quorate/core/storage/rbd';
 import { z } from 'zod';
 import { type CephTools, unusableError } from './ceph-tools';
 

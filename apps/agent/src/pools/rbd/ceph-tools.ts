@@ -1,8 +1,8 @@
 /** Runs the programs `rbd`, `rados` and `ceph` for one pool, and converts their failures to clear errors. */
 import { constants } from 'node:os';
 import { basename, dirname } from 'node:path';
-import type { PoolLocation } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import type { PoolLocation } from '@quorate/core/vms/vm';
 import { type ExecOptions, exec } from '@quorate/kit/exec';
 import { toJsonPath } from '@quorate/qemu/disk-location';
 import { z } from 'zod';

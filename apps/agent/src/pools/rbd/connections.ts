@@ -5,9 +5,9 @@
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { mkdir, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { type CephConnection, cephConnectionRequest } from '@quorate/core/compute/rbd';
-import type { PoolLocation } from '@quorate/core/compute/vm';
 import { AppError, errorChain } from '@quorate/core/errors/app-error';
+import { type CephConnection, cephConnectionRequest } from '@quorate/core/storage/rbd';
+import type { PoolLocation } from '@quorate/core/vms/vm';
 import { withTimeout } from '@quorate/kit/abort';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { randomHex } from '@quorate/kit/ids';

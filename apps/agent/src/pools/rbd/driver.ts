@@ -1,8 +1,8 @@
 /** Implements a storage pool as raw RBD images in a Ceph cluster. See DESIGN.md. */
 
-import { getPoolCapabilities } from '@quorate/core/compute/pool-types';
-import type { PoolLocation } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { getPoolCapabilities } from '@quorate/core/storage/pool-types';
+import type { PoolLocation } from '@quorate/core/vms/vm';
 import { randomHex } from '@quorate/kit/ids';
 import { stat, truncate } from '@quorate/kit/isolated-fs';
 import { findStandaloneQcow2Problem } from '@quorate/qemu/disk-header';

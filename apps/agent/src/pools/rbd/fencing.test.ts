@@ -1,4 +1,4 @@
-import type { VmSpec } from '@quorate/core/compute/vm';
+import type { VmSpec } from '@quorate/core/vms/vm';
 import { silentLogger } from '@quorate/kit/logger';
 import { createFakeClock } from '@quorate/kit/testing/fake-clock';
 import { expect, it, onTestFinished, vi } from 'vitest';

@@ -2,9 +2,10 @@
  * Records the Ceph clients of each QEMU process in Ceph itself, and blocklists the clients of a VM's earlier processes
  * before the VM starts again. QEMU has one client for each open image. See "Fencing" in DESIGN.md.
  */
-import { listOpenedVolumes } from '@quorate/core/compute/devices';
-import { getOwnedVolumes, type PoolLocation, type VmSpec, type Volume } from '@quorate/core/compute/vm';
+
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { listOpenedVolumes } from '@quorate/core/placement/devices';
+import { getOwnedVolumes, type PoolLocation, type VmSpec, type Volume } from '@quorate/core/vms/vm';
 import type { AgentContext } from '../../context';
 import type { Run } from '../driver';
 import { requireNotFull } from './ceph-status';

@@ -1,8 +1,9 @@
 /** Lists, creates and deletes the RBD images of one pool. An image has a temporary name until it is complete. */
-import type { FoundVolume } from '@quorate/core/compute/pool-calls';
-import type { PoolLocation } from '@quorate/core/compute/vm';
+
 import { AppError } from '@quorate/core/errors/app-error';
+import type { FoundVolume } from '@quorate/core/storage/pool-calls';
 import { formatBytes } from '@quorate/core/text/format';
+import type { PoolLocation } from '@quorate/core/vms/vm';
 import { randomHex } from '@quorate/kit/ids';
 import { z } from 'zod';
 import type { NewDisk } from '../driver';

@@ -1,7 +1,7 @@
 import { writeFile } from 'node:fs/promises';
-import { poolCalls, volumeCalls } from '@quorate/core/compute/pool-calls';
-import { cephDaemonsCall, testRbdPoolCall } from '@quorate/core/compute/rbd';
-import { vmCalls } from '@quorate/core/compute/vm-calls';
+import { poolCalls, volumeCalls } from '@quorate/core/storage/pool-calls';
+import { cephDaemonsCall, testRbdPoolCall } from '@quorate/core/storage/rbd';
+import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { hasCeph, startTestCeph, type TestCeph } from '@quorate/qemu/testing/ceph';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { testImports } from '../../testing/import-suite';

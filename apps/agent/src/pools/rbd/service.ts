@@ -1,6 +1,6 @@
 /** Creates the state that all RBD pools of this node share, and registers the calls that only RBD pools have. */
-import { cephDaemonsCall, testRbdPoolCall } from '@quorate/core/compute/rbd';
-import type { PoolLocation } from '@quorate/core/compute/vm';
+import { cephDaemonsCall, testRbdPoolCall } from '@quorate/core/storage/rbd';
+import type { PoolLocation } from '@quorate/core/vms/vm';
 import type { AgentContext } from '../../context';
 import type { DriverContext, PoolDriver, PoolTypeDriver } from '../driver';
 import type { PoolWatch } from '../watch';

@@ -1,6 +1,6 @@
 /** The two CD drives of a VM. See "Disks and CDs" in ../DESIGN.md. */
-import type { VmIso, VmSpec } from '@quorate/core/compute/vm';
-import { getInsertedIsos } from '@quorate/core/compute/vm-disks';
+import type { VmIso, VmSpec } from '@quorate/core/vms/vm';
+import { getInsertedIsos } from '@quorate/core/vms/vm-disks';
 import { resolveBacking } from '@quorate/qemu/disk-chain';
 import { buildCdArguments } from '@quorate/qemu/hardware/devices';
 import { ejectCd, insertCd } from '@quorate/qemu/live-storage';

@@ -2,7 +2,7 @@
  * The interface between a node's VM operations and the types of devices, which `table.ts` lists. See "Devices" in
  * ../DESIGN.md.
  */
-import type { SnapshotMemory, VmIso, VmSpec, Volume } from '@quorate/core/compute/vm';
+import type { SnapshotMemory, VmIso, VmSpec, Volume } from '@quorate/core/vms/vm';
 import type { NetworkAccess } from '@quorate/qemu/launcher';
 import type { Qmp } from '@quorate/qemu/qmp';
 import type { ActiveRun } from '../active-run';

@@ -2,10 +2,10 @@
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { DeviceType } from '@quorate/core/compute/devices';
-import { firmwareCalls, listMissingFirmwareKinds, nameFirmwareVolumes } from '@quorate/core/compute/firmware';
-import type { VmNic, VmSpec, Volume } from '@quorate/core/compute/vm';
-import { vmCalls } from '@quorate/core/compute/vm-calls';
+import type { DeviceType } from '@quorate/core/placement/devices';
+import { firmwareCalls, listMissingFirmwareKinds, nameFirmwareVolumes } from '@quorate/core/vms/firmware';
+import type { VmNic, VmSpec, Volume } from '@quorate/core/vms/vm';
+import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { FILES } from '@quorate/qemu/arguments';
 import type { Launcher, LaunchOptions } from '@quorate/qemu/launcher';
 import { openQmp } from '@quorate/qemu/qmp';

@@ -1,13 +1,7 @@
 /** The disks of a VM and their limits. See "Disks and CDs" in ../DESIGN.md. */
 import { isDeepStrictEqual } from 'node:util';
-import { MAX_DISKS, type VmSpec } from '@quorate/core/compute/vm';
-import {
-  DISK_BUSES,
-  getAllDisks,
-  getAttachedDisks,
-  getDiskBus,
-  type SlottedDisk,
-} from '@quorate/core/compute/vm-disks';
+import { MAX_DISKS, type VmSpec } from '@quorate/core/vms/vm';
+import { DISK_BUSES, getAllDisks, getAttachedDisks, getDiskBus, type SlottedDisk } from '@quorate/core/vms/vm-disks';
 import { isTimeout, withTimeout } from '@quorate/kit/abort';
 import { diskNode } from '@quorate/qemu/arguments';
 import { getBlockDriver } from '@quorate/qemu/block-drivers/volumes';

@@ -3,9 +3,9 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { VmIso, VmSpec } from '@quorate/core/compute/vm';
-import { vmCalls } from '@quorate/core/compute/vm-calls';
-import { getAllDisks, type SlottedDisk, withChangedDisk, withDisks } from '@quorate/core/compute/vm-disks';
+import type { VmIso, VmSpec } from '@quorate/core/vms/vm';
+import { vmCalls } from '@quorate/core/vms/vm-calls';
+import { getAllDisks, type SlottedDisk, withChangedDisk, withDisks } from '@quorate/core/vms/vm-disks';
 import { FILES } from '@quorate/qemu/arguments';
 import { chooseDiskIo, readMount } from '@quorate/qemu/disk-access';
 import { openQmp } from '@quorate/qemu/qmp';

@@ -1,7 +1,7 @@
 /** What disks and CD drives share: the boot order, and the frame for a change of a running process. */
 import { isDeepStrictEqual } from 'node:util';
-import type { VmIso, VmSpec, Volume } from '@quorate/core/compute/vm';
-import { getVmSettings } from '@quorate/core/compute/vm-settings';
+import type { VmIso, VmSpec, Volume } from '@quorate/core/vms/vm';
+import { getVmSettings } from '@quorate/core/vms/vm-settings';
 import type { LiveProcess } from '@quorate/qemu/block-drivers/block-driver';
 import { getBlockDriver } from '@quorate/qemu/block-drivers/volumes';
 import type { ActiveRun } from '../active-run';

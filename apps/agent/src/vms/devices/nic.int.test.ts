@@ -6,9 +6,9 @@ import { copyFileSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'no
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { Forward } from '@quorate/core/compute/forward';
-import type { NetworkConfig, VmNic, VmSpec } from '@quorate/core/compute/vm';
-import { vmCalls } from '@quorate/core/compute/vm-calls';
+import type { Forward } from '@quorate/core/vms/forward';
+import type { NetworkConfig, VmNic, VmSpec } from '@quorate/core/vms/vm';
+import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { FILES } from '@quorate/qemu/arguments';
 import type { Launcher } from '@quorate/qemu/launcher';
 import { openQmp } from '@quorate/qemu/qmp';

@@ -4,12 +4,12 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import { getDefaultRouteMac } from '@quorate/core/compute/default-route';
-import type { Forward } from '@quorate/core/compute/forward';
-import { findBackendMismatch, hasOverlayNic } from '@quorate/core/compute/network-backend';
-import { getNicModel } from '@quorate/core/compute/nic-options';
-import { getGuestMtu, getGuestNics } from '@quorate/core/compute/overlay';
-import type { VmSpec } from '@quorate/core/compute/vm';
+import { getDefaultRouteMac } from '@quorate/core/networks/default-route';
+import { getNicModel } from '@quorate/core/networks/nic-options';
+import { getGuestMtu, getGuestNics } from '@quorate/core/networks/overlay';
+import type { Forward } from '@quorate/core/vms/forward';
+import { findBackendMismatch, hasOverlayNic } from '@quorate/core/vms/network-backend';
+import type { VmSpec } from '@quorate/core/vms/vm';
 import { buildNicDevice, nicDeviceId } from '@quorate/qemu/hardware/devices';
 import { removeDevice } from '@quorate/qemu/hot-plug';
 import type { Qmp } from '@quorate/qemu/qmp';

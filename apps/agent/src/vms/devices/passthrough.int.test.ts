@@ -1,10 +1,10 @@
 // Tests the agent's part of passthrough with a fake host service. `e2e/src/release/passthrough.e2e.ts` uses hardware.
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { VmDevice } from '@quorate/core/compute/passthrough';
-import type { VmSpec } from '@quorate/core/compute/vm';
-import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
+import type { VmDevice } from '@quorate/core/vms/passthrough';
+import type { VmSpec } from '@quorate/core/vms/vm';
+import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { startFakeHost } from '@quorate/host/testing/fake-host';
 import type { Launcher, LaunchOptions } from '@quorate/qemu/launcher';
 import type { Qmp } from '@quorate/qemu/qmp';

@@ -2,10 +2,11 @@
  * The host's PCI and USB devices that a VM gets. The host service checks them and takes them from the host. See
  * packages/host/src/service/devices/DESIGN.md.
  */
-import { hasPassthrough, nameDevices } from '@quorate/core/compute/passthrough';
-import type { VmSpec } from '@quorate/core/compute/vm';
+
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { type DeviceClaim, deviceCalls } from '@quorate/core/hosts/devices';
+import { hasPassthrough, nameDevices } from '@quorate/core/vms/passthrough';
+import type { VmSpec } from '@quorate/core/vms/vm';
 import { callHostService } from '@quorate/host/service/socket';
 import { withTimeout } from '@quorate/kit/abort';
 import { stat } from '@quorate/kit/isolated-fs';

@@ -3,9 +3,9 @@
 import { execFileSync, spawn } from 'node:child_process';
 import { chmodSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { VmSpec } from '@quorate/core/compute/vm';
-import { vmCalls } from '@quorate/core/compute/vm-calls';
-import { getAllDisks, withDisks } from '@quorate/core/compute/vm-disks';
+import type { VmSpec } from '@quorate/core/vms/vm';
+import { vmCalls } from '@quorate/core/vms/vm-calls';
+import { getAllDisks, withDisks } from '@quorate/core/vms/vm-disks';
 import { cancelOutgoingMigration, mirrorDisks, outgoingSocketName } from '@quorate/qemu/migration';
 import { installedDiskIo } from '@quorate/qemu/testing/disk-io';
 import { withSpareMonitor } from '@quorate/qemu/testing/guest-writes';

@@ -1,6 +1,6 @@
 /** The disk with a VM's cloud-init seed, and its Ignition configuration. See "Cloud-init seeds" in ../DESIGN.md. */
 import { join } from 'node:path';
-import type { VmSpec } from '@quorate/core/compute/vm';
+import type { VmSpec } from '@quorate/core/vms/vm';
 import { rm, writeFile } from '@quorate/kit/isolated-fs';
 import { resolveBacking } from '@quorate/qemu/disk-chain';
 import { buildSeedArguments } from '@quorate/qemu/hardware/devices';

@@ -1,6 +1,6 @@
 /** The table of device types on a node, and the steps that combine the results of all types. */
-import { type DeviceType, listOpenedVolumes } from '@quorate/core/compute/devices';
-import type { VmSpec } from '@quorate/core/compute/vm';
+import { type DeviceType, listOpenedVolumes } from '@quorate/core/placement/devices';
+import type { VmSpec } from '@quorate/core/vms/vm';
 import { runLoop } from '@quorate/kit/loop';
 import { getBlockDriver } from '@quorate/qemu/block-drivers/volumes';
 import { NETWORK_ACCESS_LEVELS, type NetworkAccess } from '@quorate/qemu/launcher';

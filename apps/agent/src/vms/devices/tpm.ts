@@ -1,7 +1,7 @@
 /** The TPM, which the helper process swtpm emulates. See ../../firmware/DESIGN.md. */
 import { existsSync, watch } from 'node:fs';
 import { join } from 'node:path';
-import { getVmSettings } from '@quorate/core/compute/vm-settings';
+import { getVmSettings } from '@quorate/core/vms/vm-settings';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { findSwtpmProcess, TPM_STATE_DIR } from '@quorate/qemu/firmware/swtpm';
 import type { TpmArchive } from '@quorate/qemu/firmware/tpm-archive';

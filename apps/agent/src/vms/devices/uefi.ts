@@ -1,5 +1,5 @@
 /** The UEFI firmware and its variable store. See ../../firmware/DESIGN.md. */
-import { getVmSettings } from '@quorate/core/compute/vm-settings';
+import { getVmSettings } from '@quorate/core/vms/vm-settings';
 import { findSnapshot, requireWritable } from '@quorate/qemu/disks';
 import { flushVariableStore, openOnlineVariableStore } from '@quorate/qemu/firmware/devices';
 import type { Device, DeviceVm } from './device';

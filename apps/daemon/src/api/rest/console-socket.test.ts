@@ -7,7 +7,7 @@ import { CONSOLE_MESSAGE_BYTES, parseCloseError } from '@quorate/client/console-
 import { VmConsoleSchema } from '@quorate/core/api/vm-console';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { WebSocket } from 'ws';
-import { MAX_VIEWERS_PER_VM } from '../../modules/compute/consoles/service';
+import { MAX_VIEWERS_PER_VM } from '../../modules/vms/consoles/service';
 import { LOCAL_ADMINISTRATOR } from '../../platform/rpc/actor';
 import { ACCESS_TOKEN, OPERATOR_TOKEN, SCOPED_TOKEN, VIEWER_TOKEN } from '../testing/fake-access';
 import { fakeConsoles } from '../testing/fake-consoles';

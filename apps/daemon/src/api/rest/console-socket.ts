@@ -28,8 +28,8 @@ import {
   consolePurpose,
   TUNNEL_SOCKET_PATH,
   tunnelPurpose,
-} from '../../modules/compute/consoles/router';
-import type { StreamType } from '../../modules/compute/consoles/service';
+} from '../../modules/vms/consoles/router';
+import type { StreamType } from '../../modules/vms/consoles/service';
 import type { Actor } from '../../platform/rpc/actor';
 import { checkAccess } from '../../platform/rpc/procedures';
 import { checkProjectRole } from '../../platform/rpc/project-access';

@@ -6,7 +6,7 @@
  * request with credentials, the route gets a ticket from the same procedure that the dashboard calls.
  */
 import { type SnapshotDownload, SnapshotNameSchema, type SnapshotUpload } from '@quorate/core/api/backups';
-import { manifestFileName } from '@quorate/core/backup/snapshot-name';
+import { manifestFileName } from '@quorate/core/cluster-backups/snapshots/snapshot-name';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { FastifyInstance, FastifyReply } from 'fastify';
 import { z } from 'zod';

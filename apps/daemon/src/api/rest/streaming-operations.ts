@@ -5,10 +5,10 @@
 import { ImportedSnapshotSchema } from '@quorate/core/api/backups';
 import { StoredFileSchema } from '@quorate/core/api/files';
 import { VmImportStatusSchema } from '@quorate/core/api/vm-import';
-import { ManifestSchema } from '@quorate/core/backup/manifest';
+import { ManifestSchema } from '@quorate/core/cluster-backups/snapshots/manifest';
 import { z } from 'zod';
-import { VM_BACKUP_CONTENT_PATH } from '../../modules/compute/backups/file-restore-router';
-import { CONSOLE_SOCKET_PATH, TUNNEL_SOCKET_PATH } from '../../modules/compute/consoles/router';
+import { VM_BACKUP_CONTENT_PATH } from '../../modules/vm-backups/file-restore-router';
+import { CONSOLE_SOCKET_PATH, TUNNEL_SOCKET_PATH } from '../../modules/vms/consoles/router';
 import { FILE_CONTENT_PATH } from './file-contents';
 import { describeAccess } from './operations';
 import { SNAPSHOT_FILE_PATH, SNAPSHOT_MANIFEST_PATH } from './snapshot-files';

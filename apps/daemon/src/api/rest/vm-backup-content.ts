@@ -6,7 +6,7 @@ import { Readable } from 'node:stream';
 import { toDownloadName, VmBackupDownloadSchema, VmBackupFileSchema } from '@quorate/core/api/vm-backup-files';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { FastifyInstance, FastifyReply } from 'fastify';
-import { downloadPurpose, VM_BACKUP_CONTENT_PATH } from '../../modules/compute/backups/file-restore-router';
+import { downloadPurpose, VM_BACKUP_CONTENT_PATH } from '../../modules/vm-backups/file-restore-router';
 import type { Actor } from '../../platform/rpc/actor';
 import { checkAccess } from '../../platform/rpc/procedures';
 import { checkProjectRole } from '../../platform/rpc/project-access';

@@ -1,7 +1,7 @@
 /** The route that passes the content of a VM import to the VM's node. The replica stores nothing. */
 import { VmImportStatusSchema } from '@quorate/core/api/vm-import';
-import { UploadRangeSchema } from '@quorate/core/compute/vm-import-calls';
 import { AppError } from '@quorate/core/errors/app-error';
+import { UploadRangeSchema } from '@quorate/core/vms/vm-import-calls';
 import type { FastifyInstance } from 'fastify';
 import { z } from 'zod';
 import { callProcedure } from '../call-procedure';

@@ -1,9 +1,9 @@
 /** Fake services that contain no data: lists are empty and lookups fail. `fakeServices` uses them as defaults. */
 import { combineChainReports } from '@quorate/core/audit/chain';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { BrowseService } from '../../modules/backup/browse/browse';
-import type { RecordRestoreService } from '../../modules/backup/record-restore/record-restore';
-import type { PolicyEditor } from '../../modules/backup/snapshots/edit-policy';
+import type { BrowseService } from '../../modules/cluster-backups/browse/browse';
+import type { RecordRestoreService } from '../../modules/cluster-backups/record-restore/record-restore';
+import type { PolicyEditor } from '../../modules/cluster-backups/snapshots/edit-policy';
 import type { ExternalWorkers } from '../../modules/jobs/external-workers/external-workers';
 import type { JobsService } from '../../modules/jobs/queue/jobs-service';
 import type { QueueSettings } from '../../modules/jobs/queue/queue-settings';

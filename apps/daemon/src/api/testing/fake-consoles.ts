@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { Duplex } from 'node:stream';
 import { AppError } from '@quorate/core/errors/app-error';
-import { type Consoles, createConsoles } from '../../modules/compute/consoles/service';
+import { type Consoles, createConsoles } from '../../modules/vms/consoles/service';
 
 export type FakeConsoles = Consoles & {
   /** The guest side of each opened console, oldest first. */

@@ -1,5 +1,5 @@
 /** A fake service for the networks of three hosts. It plans like the real one, and changes nothing. */
-import { exampleHostReport } from '@quorate/core/hosts/example-report';
+import { exampleHostReport } from '@quorate/core/api/example-host-report';
 import type { HostNetworkConfig } from '@quorate/core/hosts/network/config';
 import { planLanBridge } from '@quorate/core/hosts/network/edit';
 import { planNetworkChange } from '@quorate/core/hosts/network/plan';

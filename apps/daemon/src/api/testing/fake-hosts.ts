@@ -1,11 +1,12 @@
 /** Fake services of the hosts module, for a cluster whose hosts, except quorate-2, have pending updates. */
+
+import { exampleHostReport } from '@quorate/core/api/example-host-report';
 import type { HostOperation } from '@quorate/core/api/host-operations';
 import type { Host } from '@quorate/core/api/hosts';
-import { downtimeError, listUnconfirmed } from '@quorate/core/compute/downtime';
 import { AppError } from '@quorate/core/errors/app-error';
-import { exampleHostReport } from '@quorate/core/hosts/example-report';
 import { findHostWarnings } from '@quorate/core/hosts/safety';
 import type { PackageUpdate } from '@quorate/core/hosts/updates';
+import { downtimeError, listUnconfirmed } from '@quorate/core/vms/downtime';
 import type { ApiServices } from '../../platform/rpc/services';
 import { fakeClusterShutdown } from './fake-cluster-shutdown';
 import { fakeDeviceServices } from './fake-devices';

@@ -1,6 +1,6 @@
 import { loadBalancerKind } from '@quorate/core/api/load-balancers';
-import type { LoadBalancerSpec } from '@quorate/core/compute/load-balancer';
-import type { Description } from '../../modules/compute/resources/service';
+import type { LoadBalancerSpec } from '@quorate/core/networks/load-balancer';
+import type { Description } from '../../modules/resources/api/service';
 import type { ApiServices } from '../../platform/rpc/services';
 import { buildResource, createFakeResources } from './fake-resources';
 

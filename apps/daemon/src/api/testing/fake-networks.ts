@@ -1,12 +1,12 @@
 import { type Network, networkKind } from '@quorate/core/api/networks';
-import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
-import { NetworkReportSchema } from '@quorate/core/compute/network-report';
-import { getOverlayNames } from '@quorate/core/compute/overlay';
 import { AppError } from '@quorate/core/errors/app-error';
-import { getNetworkSpec, type NetworkWithRules, omitEmptyRules } from '../../modules/compute/definitions/network';
-import { getAddressing } from '../../modules/compute/networks/describe';
-import { planNetwork, planNetworkSettings } from '../../modules/compute/networks/plan-network';
-import { describeTopology, type ReportingNode } from '../../modules/compute/networks/topology';
+import { DEFAULT_NETWORK } from '@quorate/core/networks/network';
+import { NetworkReportSchema } from '@quorate/core/networks/network-report';
+import { getOverlayNames } from '@quorate/core/networks/overlay';
+import { getAddressing } from '../../modules/networks/describe';
+import { planNetwork, planNetworkSettings } from '../../modules/networks/plan-network';
+import { describeTopology, type ReportingNode } from '../../modules/networks/topology';
+import { getNetworkSpec, type NetworkWithRules, omitEmptyRules } from '../../modules/resources/definitions/network';
 import type { ApiServices } from '../../platform/rpc/services';
 import { buildResource, createFakeResources } from './fake-resources';
 

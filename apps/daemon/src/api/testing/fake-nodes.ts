@@ -1,7 +1,7 @@
 import { type Node, nodeKind } from '@quorate/core/api/nodes';
-import { downtimeError, listDowntime, listUnconfirmed } from '@quorate/core/compute/downtime';
 import { AppError } from '@quorate/core/errors/app-error';
 import { QUORATE_VERSION } from '@quorate/core/version';
+import { downtimeError, listDowntime, listUnconfirmed } from '@quorate/core/vms/downtime';
 import type { ApiServices } from '../../platform/rpc/services';
 import { listFakeVmsOn, planFakeMigration } from './fake-placement';
 import { buildResource, createFakeResources } from './fake-resources';

@@ -1,7 +1,7 @@
 import type { NodeVerdict } from '@quorate/core/api/placement';
 import { ListVmsInputSchema, type Vm } from '@quorate/core/api/vms';
-import type { PlannedMigration } from '@quorate/core/compute/downtime';
 import { toBytes } from '@quorate/core/resources/size';
+import type { PlannedMigration } from '@quorate/core/vms/downtime';
 import type { ApiServices } from '../../platform/rpc/services';
 
 const NODES = ['quorate-0', 'quorate-1', 'quorate-2'];

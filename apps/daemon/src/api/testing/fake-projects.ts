@@ -1,7 +1,7 @@
 import { projectKind } from '@quorate/core/api/projects';
-import { type BudgetOverrides, toBudgetStatus } from '@quorate/core/compute/budgets';
-import { UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/compute/project';
-import { NO_USAGE } from '@quorate/core/compute/project-limits';
+import { type BudgetOverrides, toBudgetStatus } from '@quorate/core/projects/budgets';
+import { UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/projects/project';
+import { NO_USAGE } from '@quorate/core/projects/project-limits';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { createRequestLimiter } from '../../platform/budgets/request-limiter';
 import type { ApiServices } from '../../platform/rpc/services';

@@ -1,5 +1,5 @@
 /** A fake recovery kit service for API tests. */
-import type { RecoveryKit } from '@quorate/core/recovery/kit';
+import type { RecoveryKit } from '@quorate/core/cluster-backups/recovery/kit';
 import type { RecoveryKitService } from '../../modules/cluster/certificates/recovery-kit';
 
 /** Builds a recovery kit with placeholder ciphertext. */

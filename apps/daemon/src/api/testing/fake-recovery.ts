@@ -1,6 +1,6 @@
 /** Fake quorum recovery services and fixtures, for a cluster of three in which only n1 survives. */
 import type { RecoveryPlanOutput, RecoveryReport, RecoveryStatus } from '@quorate/core/api/recovery';
-import type { SurvivorReport } from '@quorate/core/recovery/survivor-report';
+import type { SurvivorReport } from '@quorate/core/cluster-backups/recovery/survivor-report';
 import type { ApiServices } from '../../platform/rpc/services';
 import type { RecoveryReplicaPort } from '../ports';
 

@@ -1,9 +1,10 @@
 /** A fake service for the replicated storage of three hosts. Its jobs finish immediately, and its removals never do. */
-import type { CandidateDisk, StorageDisk, StoragePlan, StorageStatus } from '@quorate/core/api/storage';
+import type { StoragePlan } from '@quorate/core/api/storage';
 import { AppError } from '@quorate/core/errors/app-error';
 import { computeCapacity } from '@quorate/core/storage/capacity';
 import { describeRelease } from '@quorate/core/storage/release';
-import { DISABLED_STORAGE } from '../../modules/hosts/storage/status';
+import type { CandidateDisk, StorageDisk, StorageStatus } from '@quorate/core/storage/schemas';
+import { DISABLED_STORAGE } from '../../modules/storage/replicated/status';
 import type { ApiServices } from '../../platform/rpc/services';
 import type { FakeJob } from './fake-storage';
 

@@ -9,13 +9,13 @@ import {
 } from '@quorate/core/api/resources';
 import { DEFAULT_PROJECT, type Labels, type Metadata } from '@quorate/core/resources/metadata';
 import { getLocalName } from '@quorate/core/resources/names';
-import type { Description, ResourceService } from '../../modules/compute/resources/service';
+import type { Description, ResourceService } from '../../modules/resources/api/service';
 import {
   alreadyExistsError,
   getBuiltInFields,
   notFoundError,
   requireUnchanged,
-} from '../../modules/compute/resources/writer';
+} from '../../modules/resources/api/writer';
 
 type Parts<Kind extends ResourceKind> = Required<Description<Kind>>;
 

@@ -1,7 +1,7 @@
 /** Fake cluster restore services and fixtures for API tests. */
 import type { RestorePlan, RestorePreview, RestoreStatus } from '@quorate/core/api/restore';
-import type { RestoreProgress, RestoreReadiness } from '@quorate/core/restore/wire';
-import { restoreReview } from '../../modules/backup/review/testing/reviews';
+import type { RestoreProgress, RestoreReadiness } from '@quorate/core/cluster-backups/restore/wire';
+import { restoreReview } from '../../modules/cluster-backups/review/testing/reviews';
 import type { ApiServices } from '../../platform/rpc/services';
 import type { RestoreReplicaPort } from '../ports';
 

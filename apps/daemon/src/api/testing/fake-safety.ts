@@ -1,6 +1,6 @@
 import { ListVmsInputSchema } from '@quorate/core/api/vms';
 import { findOutage } from '@quorate/core/safety/outage';
-import { createSafetyService } from '../../modules/compute/safety/service';
+import { createSafetyService } from '../../modules/vms/safety/service';
 import { ALL_PROJECTS } from '../../platform/rpc/project-scope';
 import type { ApiServices } from '../../platform/rpc/services';
 import { fakeNodes } from './fake-nodes';

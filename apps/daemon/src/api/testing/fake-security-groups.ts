@@ -1,9 +1,9 @@
 import { securityGroupKind } from '@quorate/core/api/security-groups';
-import { explainConnection } from '@quorate/core/compute/explain-connection';
-import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
-import { compileFilter } from '@quorate/core/compute/network-rules';
-import { selectVms } from '@quorate/core/compute/security-groups';
-import { parseSecurityRule, type SecurityGroupSpec } from '@quorate/core/compute/security-rules';
+import { explainConnection } from '@quorate/core/networks/explain-connection';
+import { DEFAULT_NETWORK } from '@quorate/core/networks/network';
+import { compileFilter } from '@quorate/core/networks/network-rules';
+import { selectVms } from '@quorate/core/networks/security-groups';
+import { parseSecurityRule, type SecurityGroupSpec } from '@quorate/core/networks/security-rules';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import type { ApiServices } from '../../platform/rpc/services';
 import { buildResource, createFakeResources } from './fake-resources';

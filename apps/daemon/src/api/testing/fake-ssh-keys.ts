@@ -1,5 +1,5 @@
 import type { SshKey } from '@quorate/core/api/cloud-init';
-import { toSshKey } from '../../modules/compute/ssh-keys/service';
+import { toSshKey } from '../../modules/vms/ssh-keys/service';
 import type { ApiServices } from '../../platform/rpc/services';
 
 /** Creates an in-memory service for saved SSH keys, in which all callers share one list. */

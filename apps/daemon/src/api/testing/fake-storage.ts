@@ -3,10 +3,10 @@
 import { type Image, imageKind, toImageDefaults } from '@quorate/core/api/images';
 import { type Pool, type PoolVolume, type PoolVolumes, poolKind } from '@quorate/core/api/pools';
 import type { VmBackup } from '@quorate/core/api/vm-backups';
-import { getPoolCapabilities } from '@quorate/core/compute/pool-types';
+import { splitSpace } from '@quorate/core/descriptions/pool-usage';
 import { AppError } from '@quorate/core/errors/app-error';
-import { splitSpace } from '@quorate/core/pools/pool-usage';
 import { parseFullName } from '@quorate/core/resources/names';
+import { getPoolCapabilities } from '@quorate/core/storage/pool-types';
 import type { ApiServices } from '../../platform/rpc/services';
 import { buildResource, createFakeResources } from './fake-resources';
 import { fakeVmBackupFiles } from './fake-vm-backup-files';

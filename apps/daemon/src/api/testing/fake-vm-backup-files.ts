@@ -1,7 +1,7 @@
 /** Fake files in VM backups. Every backup has an ext4 file system with a few files, and an encrypted volume. */
 import { Readable } from 'node:stream';
-import type { GuestFile, GuestListing } from '@quorate/core/compute/guest-files';
 import { AppError } from '@quorate/core/errors/app-error';
+import type { GuestFile, GuestListing } from '@quorate/core/vm-backups/guest-files';
 import type { ApiServices } from '../../platform/rpc/services';
 
 const CONTENT = Buffer.from('127.0.0.1 localhost\n');

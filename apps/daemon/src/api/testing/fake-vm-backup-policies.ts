@@ -6,7 +6,7 @@ import {
 } from '@quorate/core/api/vm-backup-policies';
 import { AppError } from '@quorate/core/errors/app-error';
 import { compileSelector } from '@quorate/core/resources/label-selector';
-import { toCoveragePage } from '../../modules/compute/backup-policies/coverage';
+import { toCoveragePage } from '../../modules/vm-backups/policies/coverage';
 import type { ApiServices } from '../../platform/rpc/services';
 import { buildResource, createFakeResources } from './fake-resources';
 

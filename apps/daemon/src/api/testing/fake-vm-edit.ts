@@ -2,13 +2,13 @@
 import { randomBytes } from 'node:crypto';
 import type { Network } from '@quorate/core/api/networks';
 import type { UpdateVmInput, Vm } from '@quorate/core/api/vms';
-import { findDefaultRouteNic } from '@quorate/core/compute/default-route';
-import { createAddressIndex, type NetworkPlan, planNics } from '@quorate/core/compute/network';
-import { getSlot } from '@quorate/core/compute/vm';
-import { pickVmSettings } from '@quorate/core/compute/vm-settings';
+import { findDefaultRouteNic } from '@quorate/core/networks/default-route';
+import { createAddressIndex, type NetworkPlan, planNics } from '@quorate/core/networks/network';
 import { toBytes, toSize } from '@quorate/core/resources/size';
-import { toNicRequests } from '../../modules/compute/vms/lifecycle/edit-nics';
-import { omitEmptyLists } from '../../modules/compute/vms/state/describe';
+import { getSlot } from '@quorate/core/vms/vm';
+import { pickVmSettings } from '@quorate/core/vms/vm-settings';
+import { toNicRequests } from '../../modules/vms/lifecycle/edit-nics';
+import { omitEmptyLists } from '../../modules/vms/state/describe';
 
 type GetNetwork = (name: string) => Promise<Network>;
 export type VmChanges = { readonly spec?: Partial<Vm['spec']>; readonly status?: Partial<Vm['status']> };

@@ -1,11 +1,11 @@
 /** Renames and moves the VMs of the fake VM service. Only a VM that is not stopped blocks a move. */
 import type { PlanVmMoveInput, VmMovePlan } from '@quorate/core/api/vm-move';
 import { type Vm, type VmChange, vmKind } from '@quorate/core/api/vms';
-import { addUsage, NO_USAGE } from '@quorate/core/compute/project-limits';
 import { AppError } from '@quorate/core/errors/app-error';
+import { addUsage, NO_USAGE } from '@quorate/core/projects/project-limits';
 import { getLocalName, toFullName } from '@quorate/core/resources/names';
 import { toBytes } from '@quorate/core/resources/size';
-import { alreadyExistsError, requireUnchanged } from '../../modules/compute/resources/writer';
+import { alreadyExistsError, requireUnchanged } from '../../modules/resources/api/writer';
 import type { ApiServices } from '../../platform/rpc/services';
 import { withChanges } from './fake-vm-edit';
 

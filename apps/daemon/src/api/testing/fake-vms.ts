@@ -9,15 +9,15 @@ import {
   type VmTask,
   vmKind,
 } from '@quorate/core/api/vms';
-import { downtimeError, getAcceptedDowntime, isMethodAccepted } from '@quorate/core/compute/downtime';
 import { AppError } from '@quorate/core/errors/app-error';
 import { compileSelector } from '@quorate/core/resources/label-selector';
 import { DEFAULT_PROJECT, getLabelFields } from '@quorate/core/resources/metadata';
 import { toBytes } from '@quorate/core/resources/size';
+import { downtimeError, getAcceptedDowntime, isMethodAccepted } from '@quorate/core/vms/downtime';
 import { createFeed } from '@quorate/kit/feed';
-import { alreadyExistsError, requireUnchanged } from '../../modules/compute/resources/writer';
-import { omitEmptyLists, toAuditSubject } from '../../modules/compute/vms/state/describe';
-import { getSortedPage, type SortableVm } from '../../modules/compute/vms/state/sort-vms';
+import { alreadyExistsError, requireUnchanged } from '../../modules/resources/api/writer';
+import { omitEmptyLists, toAuditSubject } from '../../modules/vms/state/describe';
+import { getSortedPage, type SortableVm } from '../../modules/vms/state/sort-vms';
 import type { ApiServices } from '../../platform/rpc/services';
 import { fakeNetworks } from './fake-networks';
 import { fakePlacement, planFakeMigration } from './fake-placement';

@@ -41,7 +41,7 @@ const NEUTRAL_FIELDS = [
   ...['userDataBase64', 'networkConfig', 'httpPath'],
   // Identifiers that only the guest sees.
   ...['serial', 'smbiosUuid'],
-  // Addresses. The rules in `modules/compute/projects` restrict the dangerous ones.
+  // Addresses. The rules in `modules/projects` restrict the dangerous ones.
   ...['address', 'allowedSources', 'bridge', 'cidr', 'dns', 'gateway', 'mac', 'ports', 'range.first', 'range.last'],
   ...['searchDomains', 'images.create.spec.url', 'rules.allow', 'rules.deny', 'allowedAddresses'],
 ];

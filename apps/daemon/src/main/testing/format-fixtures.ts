@@ -3,7 +3,7 @@
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { RETIRED_BUDGETS } from '@quorate/core/compute/budgets';
+import { RETIRED_BUDGETS } from '@quorate/core/projects/budgets';
 import { compareNatural } from '@quorate/core/text/natural-order';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { readEnvironment } from '@quorate/kit/environment';

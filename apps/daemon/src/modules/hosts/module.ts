@@ -1,43 +1,39 @@
 /** The entry point of the hosts module, which manages the operating systems of replicas and nodes. See DESIGN.md. */
-import type { HostRelayRequest } from '@quorate/core/hosts/protocol';
+import type { HostRelayRequest } from '@quorate/core/api/host-service';
 import type { ContextOf } from '../../platform/context';
 import type { ClusterModule } from '../cluster/module';
-import type { ComputeModule } from '../compute/module';
-import type { JobsModule } from '../jobs/module';
-import { createHostCalls, relayHostCall } from './definitions/calls';
-import { joinHosts, type ListClusterHosts } from './definitions/cluster-hosts';
-import { createHostLock } from './definitions/lock';
-import { createStorageGuards, type StorageGuards } from './definitions/storage-guards';
+import { createHostCalls, relayHostCall } from '../nodes/host-service/calls';
+import { joinHosts, type ListClusterHosts } from '../nodes/host-service/cluster-hosts';
+import { createHostLock } from '../nodes/host-service/lock';
+import type { PublishProblems } from '../resources/definitions/problems';
+import { startDiskServices } from '../storage/module';
 import { startDeviceHealth } from './devices/health';
 import { withReservations } from './devices/reservations';
 import { createDevicesServices } from './devices/service';
-import { startHostDisks } from './disks/service';
 import { startInventory } from './inventory/service';
 import { createHostNetworksService } from './network/service';
+import { type NodeOperationsContext, type NodeOperationsDeps, startNodeOperations } from './nodes/service';
 import type { OperationsContext, OperationsDeps } from './operations/deps';
 import { startHostOperations } from './operations/service';
 import type { ReplacementContext } from './replacement/deps';
 import { startHostReplacements } from './replacement/service';
 import type { ShutdownContext } from './shutdown/deps';
 import { startShutdownService } from './shutdown/service';
-import type { StorageContext } from './storage/deps';
-import { type HostStorage, startHostStorage } from './storage/service';
 
 type HostsContext = ContextOf<
   | typeof createHostCalls
   | typeof createHostLock
   | typeof startDeviceHealth
-  | typeof startHostDisks
+  | typeof startDiskServices
   | typeof startInventory
 > &
   OperationsContext &
   ShutdownContext &
   ReplacementContext &
-  StorageContext;
-type HostsDeps = {
+  NodeOperationsContext;
+type HostsDeps = NodeOperationsDeps & {
   readonly cluster: ClusterModule;
-  readonly compute: ComputeModule;
-  readonly queue: JobsModule['queue'];
+  readonly publishProblems: PublishProblems;
   readonly snapshots: OperationsDeps['snapshots'];
 };
 
@@ -48,12 +44,11 @@ export const createHostsReplicaApi = (context: HostsContext) => ({
 });
 export type HostsReplicaApi = ReturnType<typeof createHostsReplicaApi>;
 
-/** What lower modules need to know about replicated storage. */
-export type StoragePort = Pick<StorageGuards, 'findBlockers' | 'requireNoStorage'> & Pick<HostStorage, 'readPool'>;
-
 /** Starts the module's background loops, and returns its API services. */
-export const startHostsModule = (context: HostsContext, { cluster, compute, queue, snapshots }: HostsDeps) => {
-  const { links, listNodes, pools, publishProblems } = compute.forHosts;
+export const startHostsModule = (context: HostsContext, deps: HostsDeps) => {
+  const { cluster, publishProblems, queue, snapshots, vms } = deps;
+  const { links, all: listNodes } = deps.nodes;
+  const { pools } = deps.storage;
   const calls = withReservations(createHostCalls(context, links), context.resources);
   const lock = createHostLock(context, queue);
   const listHosts: ListClusterHosts = async (signal) => {
@@ -63,35 +58,46 @@ export const startHostsModule = (context: HostsContext, { cluster, compute, queu
   const inventory = startInventory(context, { calls, listHosts, lock, publishProblems });
   const { readRecords, refresh } = inventory;
   const disksDeps = { calls, listHosts, pools, publishProblems, readRecords, refresh };
-  const storage = startHostStorage(context, { ...disksDeps, links, lock, queue });
-  const storageGuards = createStorageGuards({ listHosts, readRecords, storage });
-  const disks = startHostDisks(context, { ...disksDeps, storageGuards });
+  const { disks, storage, storageGuards } = startDiskServices(context, { ...disksDeps, links, lock, queue });
   startDeviceHealth(context, disksDeps);
-  const shared = { calls, compute, inventory, listHosts, storageGuards };
+  const nodes = startNodeOperations(context, deps, storageGuards);
+  const { ha } = vms.services;
+  const shared = { calls, ha, inventory, listHosts, nodes: nodes.api, publishProblems, storageGuards };
   const operationsDeps = {
     ...context,
     ...shared,
     duties: cluster.duties,
+    findMigrationSource: vms.drains.findMigrationSource,
+    isVmBusy: vms.drains.isBusy,
+    links,
+    listNodes,
+    listPools: pools.known,
     lock,
     storage,
     snapshots,
     upgrades: cluster.upgrades,
+    vms: vms.services.vms,
   };
   const networks = createHostNetworksService({
     ...operationsDeps,
-    ha: compute.haSuspension,
-    networks: compute.services.networks,
-    links,
+    networks: deps.networks.services.networks,
     planStorageMove: (host, signal) => storage.planMove({ host, guards: storageGuards }, signal),
     queue,
     readRecords,
     refresh,
   });
-  const replacementDeps = { ...shared, cluster, networks: networks.api, queue };
-  const replacements = startHostReplacements(context, replacementDeps);
+  const replacements = startHostReplacements(context, {
+    ...shared,
+    cluster,
+    networks: networks.api,
+    nodeReplacement: nodes.replacement,
+    pools: pools.pools,
+    queue,
+  });
   return {
     jobKinds: [networks.kind, replacements.kind, storage.kind],
     metricsText: async () => (await disks.metricsText()) + (await storage.metricsText()),
+    removeLostNode: nodes.removeLostNode,
     storageGuards: { ...storageGuards, readPool: storage.readPool },
     services: {
       ...createDevicesServices(context, disksDeps),
@@ -99,6 +105,7 @@ export const startHostsModule = (context: HostsContext, { cluster, compute, queu
       hostNetworks: networks.api,
       hostReplacements: replacements.api,
       hosts: inventory.api,
+      nodes: nodes.api,
       storage: storage.api,
       hostOperations: startHostOperations(operationsDeps),
       clusterShutdown: startShutdownService(context, {
@@ -106,9 +113,10 @@ export const startHostsModule = (context: HostsContext, { cluster, compute, queu
         listHosts,
         lock,
         publishProblems,
-        guests: compute.guestShutdown,
+        guests: vms.guestShutdown,
         readReports: inventory.readRecords,
       }),
     },
   };
 };
+export type HostsModule = ReturnType<typeof startHostsModule>;

@@ -1,8 +1,8 @@
 import { createDecoder, type RecordDecoders } from '../../platform/store/record-decoders';
-import { HostLockRecordSchema } from './definitions/lock';
-import { HostRecordSchema } from './definitions/reports';
-import { StorageRecordSchema } from './definitions/storage';
-import { OperationRecordSchema } from './operations/store';
+import { HostLockRecordSchema } from '../nodes/host-service/lock';
+import { OperationRecordSchema } from '../nodes/host-service/operation';
+import { HostRecordSchema } from '../nodes/host-service/reports';
+import { StorageRecordSchema } from '../storage/replicated/store';
 import { ReplacementRecordSchema } from './replacement/store';
 
 /** The decoders of the records that the hosts module stores, by record kind. */

@@ -1,20 +1,20 @@
+import { devicesRouter } from './devices/resource-router';
 import { hostDevicesRouter } from './devices/router';
-import { hostDisksRouter } from './disks/router';
 import { hostsRouter } from './inventory/router';
 import { hostNetworksRouter } from './network/router';
+import { nodesRouter } from './nodes/router';
 import { hostOperationsRouter } from './operations/router';
 import { hostReplacementsRouter } from './replacement/router';
 import { clusterShutdownRouter } from './shutdown/router';
-import { storageRouter } from './storage/router';
 
-/** The hosts module's tRPC routers, keyed by their name in the API. */
+/** The tRPC routers of the hosts module, by the name under which the API serves them. */
 export const hostsRoutes = {
+  hosts: hostsRouter,
+  nodes: nodesRouter,
+  devices: devicesRouter,
   hostDevices: hostDevicesRouter,
-  hostDisks: hostDisksRouter,
   hostNetworks: hostNetworksRouter,
   hostReplacements: hostReplacementsRouter,
-  hosts: hostsRouter,
   hostOperations: hostOperationsRouter,
   clusterShutdown: clusterShutdownRouter,
-  storage: storageRouter,
 };

@@ -12,8 +12,13 @@ import type { ProjectScope } from '../../platform/rpc/project-scope';
 import type { ApiServices } from '../../platform/rpc/services';
 import { fromTrpcError } from '../../platform/rpc/trpc-error';
 import { clusterRoutes } from '../cluster/routes';
-import { computeRoutes } from '../compute/routes';
+import { hostsRoutes } from '../hosts/routes';
 import { jobsRoutes } from '../jobs/routes';
+import { networksRoutes } from '../networks/routes';
+import { projectsRoutes } from '../projects/routes';
+import { storageRoutes } from '../storage/routes';
+import { vmBackupsRoutes } from '../vm-backups/routes';
+import { vmsRoutes } from '../vms/routes';
 import type { Step } from './kind-handler';
 
 /** The context of a request to one of the manifest routes. */
@@ -24,7 +29,18 @@ export type ManifestRequest = ApiContext & {
   readonly signal: AbortSignal;
 };
 
-const getRouter = lazy(() => t.router({ ...jobsRoutes, ...clusterRoutes, ...computeRoutes }));
+const getRouter = lazy(() =>
+  t.router({
+    ...jobsRoutes,
+    ...clusterRoutes,
+    ...storageRoutes,
+    ...projectsRoutes,
+    ...networksRoutes,
+    ...vmBackupsRoutes,
+    ...vmsRoutes,
+    ...hostsRoutes,
+  }),
+);
 const getDeclarations = lazy(() => new Map(listProcedures(getRouter()).map((entry) => [entry.procedure, entry])));
 
 const getDeclaration = (procedure: string) => {

@@ -1,5 +1,5 @@
 import type { ManifestKind } from '@quorate/core/api/manifest-kinds';
-import { RESOURCE_DEFINITIONS } from '../compute/definitions/resources';
+import { RESOURCE_DEFINITIONS } from '../resources/definitions/resources';
 import type { KindHandler } from './kind-handler';
 import { acmeCertificateHandler } from './kinds/acme-certificate';
 import { alertChannelHandler } from './kinds/alert-channel';

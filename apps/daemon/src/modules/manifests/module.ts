@@ -2,7 +2,7 @@
 import { isAppError } from '@quorate/core/errors/app-error';
 import type { ServiceContext } from '../../platform/context';
 import type { Parsing } from '../../platform/parsing/service';
-import type { VmsDeps } from '../compute/vms/state/deps';
+import type { VmsDeps } from '../vms/state/deps';
 import { applyRound } from './apply';
 import { createCaller, type ManifestRequest } from './caller';
 import { exportManifest } from './export';

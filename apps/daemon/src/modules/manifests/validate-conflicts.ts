@@ -1,6 +1,6 @@
 /** Checks that the VMs and load balancers of a plan do not request an address, a DNS name or a node port twice. */
 import type { FieldPath, ManifestProblem } from '@quorate/core/api/manifests';
-import { listFloatingAddresses } from '@quorate/core/compute/allowed-addresses';
+import { listFloatingAddresses } from '@quorate/core/vms/allowed-addresses';
 import type { Described, PlanContext } from './kind-handler';
 import { findSpec } from './kinds/references';
 import { listChanged, type PlanItem } from './plan-resource';

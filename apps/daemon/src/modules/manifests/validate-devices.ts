@@ -1,8 +1,8 @@
 /** Checks that the change of a device takes no hardware and no grant from a VM. */
 import type { ManifestProblem } from '@quorate/core/api/manifests';
-import { isSameHardware } from '@quorate/core/compute/device-assignment';
 import { AppError } from '@quorate/core/errors/app-error';
-import { createVmsStore } from '../compute/definitions/vm';
+import { isSameHardware } from '@quorate/core/placement/device-assignment';
+import { createVmsStore } from '../resources/definitions/vm';
 import { toProblem } from './documents';
 import type { PlanContext } from './kind-handler';
 import { listChanged, type PlanItem } from './plan-resource';

@@ -3,7 +3,7 @@
 import type { ManifestKind } from '@quorate/core/api/manifest-kinds';
 import type { FieldPath, ManifestProblem } from '@quorate/core/api/manifests';
 import { RESOURCE_KINDS } from '@quorate/core/api/resource-kinds';
-import { createBudgetError, getBudget, isCountedKind } from '@quorate/core/compute/budgets';
+import { createBudgetError, getBudget, isCountedKind } from '@quorate/core/projects/budgets';
 import {
   addUsage,
   findProjectViolations,
@@ -14,16 +14,16 @@ import {
   type ProjectDemand,
   QUOTA_FIELDS,
   QUOTA_LABELS,
-} from '@quorate/core/compute/project-limits';
-import type { VmSpec } from '@quorate/core/compute/vm';
-import { getDefaultSize } from '@quorate/core/compute/vm-defaults';
-import { getAllDisks } from '@quorate/core/compute/vm-disks';
+} from '@quorate/core/projects/project-limits';
 import { toBytes } from '@quorate/core/resources/size';
-import { getRecordTotals } from '../compute/admission/record-budgets';
-import { getCountedUsage, readUsage } from '../compute/admission/usage';
-import { getQuota, getUsedAmounts } from '../compute/admission/vm-quota';
-import { createVmsStore } from '../compute/definitions/vm';
-import { getMinDiskBytes } from '../compute/vms/lifecycle/new-vm-image';
+import type { VmSpec } from '@quorate/core/vms/vm';
+import { getDefaultSize } from '@quorate/core/vms/vm-defaults';
+import { getAllDisks } from '@quorate/core/vms/vm-disks';
+import { getRecordTotals } from '../resources/admission/record-budgets';
+import { getCountedUsage, readUsage } from '../resources/admission/usage';
+import { getQuota, getUsedAmounts } from '../resources/admission/vm-quota';
+import { createVmsStore } from '../resources/definitions/vm';
+import { getMinDiskBytes } from '../vms/lifecycle/new-vm-image';
 import { findProject } from './documents';
 import type { Described, PlanContext } from './kind-handler';
 import { findSpec } from './kinds/references';

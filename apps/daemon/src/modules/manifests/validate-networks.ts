@@ -1,13 +1,13 @@
 /** Checks a plan against the budget `networkEntries` of each project, in the order in which it is applied. */
 
 import type { ManifestProblem } from '@quorate/core/api/manifests';
-import { getBudget } from '@quorate/core/compute/budgets';
+import { getBudget } from '@quorate/core/projects/budgets';
 import {
   applyChanges,
   findExceededBudget,
   type ProjectState,
   readNetworkStates,
-} from '../compute/admission/network-budgets';
+} from '../resources/admission/network-budgets';
 import { toProblem } from './documents';
 import type { PlanContext } from './kind-handler';
 import { findSpec } from './kinds/references';

@@ -1,7 +1,7 @@
 /** Charges callers for the time that they use on one replica, and delays or rejects them. See "CPU time" in DESIGN.md. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { BUDGETS, type BudgetedProject, createBudgetError, getBudget } from '@quorate/core/compute/budgets';
 import { AppError } from '@quorate/core/errors/app-error';
+import { BUDGETS, type BudgetedProject, createBudgetError, getBudget } from '@quorate/core/projects/budgets';
 import { toClientNetworkKey } from '@quorate/kit/client-network';
 import type { Clock } from '@quorate/kit/clock';
 import { createMutex } from '@quorate/kit/mutex';

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
-import { BUDGET_NAMES, type BudgetOverrides } from '@quorate/core/compute/budgets';
 import { toAppError } from '@quorate/core/errors/app-error';
+import { BUDGET_NAMES, type BudgetOverrides } from '@quorate/core/projects/budgets';
 import { describe, expect, it } from 'vitest';
 import { createRequestLimiter, type Slot } from './request-limiter';
 

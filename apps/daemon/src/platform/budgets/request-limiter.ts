@@ -2,8 +2,9 @@
  * Limits the request rate and the open requests of project members on one replica. Each request counts for its user and
  * for one project. A user may use half of the largest budget among their projects. See DESIGN.md.
  */
-import { type BudgetedProject, type BudgetName, createBudgetError, getBudget } from '@quorate/core/compute/budgets';
+
 import { AppError } from '@quorate/core/errors/app-error';
+import { type BudgetedProject, type BudgetName, createBudgetError, getBudget } from '@quorate/core/projects/budgets';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import type { Clock } from '@quorate/kit/clock';
 

@@ -1,6 +1,7 @@
 /** The budgets on requests, which the RPC middleware and the routes for consoles and uploads apply. See DESIGN.md. */
-import type { BudgetedProject, BudgetName } from '@quorate/core/compute/budgets';
+
 import { isAppError } from '@quorate/core/errors/app-error';
+import type { BudgetedProject, BudgetName } from '@quorate/core/projects/budgets';
 import type { Clock } from '@quorate/kit/clock';
 import { createSharedLease } from '../store/records';
 import { commit } from '../store/txn';
@@ -36,7 +37,7 @@ const HOUR_SECONDS = 3_600;
  */
 const USER_SHARES = { user: 1 / 16, reserve: 1 / 8 };
 
-/** Creates the service of one replica. The compute module supplies the projects. */
+/** Creates the service of one replica. The projects module supplies the limits. */
 export const createBudgetsService = (deps: BudgetsDeps) => {
   const { clock, etcd, getProject, sync } = deps;
   const { countOpen, ...limiter } = createRequestLimiter(deps);

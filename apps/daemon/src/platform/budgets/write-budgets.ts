@@ -1,5 +1,5 @@
 /** Limits what the recent changes of project members occupy in etcd, in the whole cluster. See DESIGN.md. */
-import { type BudgetedProject, createBudgetError, getBudget } from '@quorate/core/compute/budgets';
+import { type BudgetedProject, createBudgetError, getBudget } from '@quorate/core/projects/budgets';
 import type { Clock } from '@quorate/kit/clock';
 import type { Resources } from '../resources/resource-store';
 import { type Charge, readCharges } from './charges';

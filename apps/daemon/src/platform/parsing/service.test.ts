@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import type { BudgetOverrides } from '@quorate/core/compute/budgets';
+import type { BudgetOverrides } from '@quorate/core/projects/budgets';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { createCpuLimiter } from '../budgets/cpu-limiter';
 import { createParsing } from './service';

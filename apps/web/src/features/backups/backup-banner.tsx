@@ -2,7 +2,7 @@
 
 // The status messages of the Cluster backups page, with buttons that fix the reported problems.
 
-import type { BackupStatus } from '@quorate/core/backup/reports';
+import type { BackupStatus } from '@quorate/core/cluster-backups/snapshots/reports';
 import type { HealthCheck } from '@quorate/core/health/health-check';
 import { HardDriveUpload, LifeBuoy, Power } from 'lucide-react';
 import type { ReactNode } from 'react';

@@ -1,5 +1,5 @@
 /** Computes the four summary metrics that the Backups page and the overview page display. */
-import type { BackupStatus } from '@quorate/core/backup/reports';
+import type { BackupStatus } from '@quorate/core/cluster-backups/snapshots/reports';
 import { formatList, formatRelative, formatSpan } from '../../lib/format';
 import type { Tone } from '../../ui/tone';
 import { formatElapsed } from './format-elapsed';

@@ -1,6 +1,6 @@
 'use client';
 
-import type { BackupStatus } from '@quorate/core/backup/reports';
+import type { BackupStatus } from '@quorate/core/cluster-backups/snapshots/reports';
 import { CalendarClock, Copy, type LucideIcon, ShieldCheck, Timer } from 'lucide-react';
 import type { ReactNode } from 'react';
 import { useNow } from '../../components/clock';

@@ -1,5 +1,5 @@
 /** Evaluates the overall health of cluster backups for the banner on the Backups page. */
-import type { BackupStatus, Snapshot } from '@quorate/core/backup/reports';
+import type { BackupStatus, Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
 import { formatList, formatSpan } from '../../lib/format';
 import type { Tone } from '../../ui/tone';
 

@@ -1,6 +1,6 @@
 'use client';
 
-import type { BackupStatus, Snapshot } from '@quorate/core/backup/reports';
+import type { BackupStatus, Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
 import { useQuery } from '@tanstack/react-query';
 import { Suspense, useState } from 'react';
 import { ReadFailure } from '../../components/failure-notice';

@@ -1,6 +1,6 @@
 'use client';
 
-import type { Snapshot } from '@quorate/core/backup/reports';
+import type { Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
 import { type KeyboardEvent, useId, useMemo, useRef, useState } from 'react';
 import { useNow } from '../../components/clock';
 import { Panel } from '../../ui/panel';

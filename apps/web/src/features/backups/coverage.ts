@@ -2,7 +2,7 @@
  * Computes the data of the coverage calendar, which shows the days of the last 12 weeks that have a backup. Days are in
  * UTC and weeks start on Monday, as in the retention rules.
  */
-import type { Snapshot } from '@quorate/core/backup/reports';
+import type { Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
 import { formatPlural } from '../../lib/format';
 
 export const COVERAGE_WEEKS = 12;

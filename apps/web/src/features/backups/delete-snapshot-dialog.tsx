@@ -1,6 +1,6 @@
 'use client';
 
-import type { Snapshot } from '@quorate/core/backup/reports';
+import type { Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
 import { Trash2 } from 'lucide-react';
 import { useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';

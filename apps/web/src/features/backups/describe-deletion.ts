@@ -1,7 +1,7 @@
 /** Builds the content of the confirmation dialog for deleting a backup. */
 
-import { planDeletion } from '@quorate/core/backup/plan-deletion';
-import type { Snapshot } from '@quorate/core/backup/reports';
+import { planDeletion } from '@quorate/core/cluster-backups/snapshots/plan-deletion';
+import type { Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
 import { formatList, formatPlural } from '../../lib/format';
 
 export type DeletionDescription = {

@@ -1,4 +1,4 @@
-import type { BackupStatus } from '@quorate/core/backup/reports';
+import type { BackupStatus } from '@quorate/core/cluster-backups/snapshots/reports';
 import { formatList } from '../../lib/format';
 
 /** Describes retention rules, for example "the last 7 backups, plus 7 daily and 4 weekly". */

@@ -1,5 +1,5 @@
-import { isOffSite } from '@quorate/core/backup/off-site-location';
-import type { Snapshot } from '@quorate/core/backup/reports';
+import { isOffSite } from '@quorate/core/cluster-backups/snapshots/off-site-location';
+import type { Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
 
 /**
  * Returns the reason why a backup cannot be downloaded now, or null if it can. One reachable copy is enough, because

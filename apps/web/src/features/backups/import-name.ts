@@ -1,4 +1,4 @@
-import { formatSnapshotName, parseSnapshotTime } from '@quorate/core/backup/snapshot-name';
+import { formatSnapshotName, parseSnapshotTime } from '@quorate/core/cluster-backups/snapshots/snapshot-name';
 
 /**
  * Returns the name under which an uploaded file is stored. A valid Quorate backup name is kept. Any other name is

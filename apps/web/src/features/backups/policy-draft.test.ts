@@ -1,5 +1,5 @@
 import { SetBackupPolicyInputSchema } from '@quorate/core/api/backup-policy';
-import { toRulesText } from '@quorate/core/backup/rules-text';
+import { toRulesText } from '@quorate/core/cluster-backups/snapshots/rules-text';
 import { BackupRulesSchema } from '@quorate/core/config/backup-schema';
 import { describe, expect, it } from 'vitest';
 import {

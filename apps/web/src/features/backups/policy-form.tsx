@@ -4,7 +4,7 @@ import { toClientError } from '@quorate/client/client-error';
 import { roleAllows } from '@quorate/core/access/role-allows';
 import type { BackupPolicy } from '@quorate/core/api/backup-policy';
 import { SetBackupPolicyInputSchema } from '@quorate/core/api/backup-policy';
-import { isNewBucket } from '@quorate/core/backup/off-site-location';
+import { isNewBucket } from '@quorate/core/cluster-backups/snapshots/off-site-location';
 import { useQuery } from '@tanstack/react-query';
 import { Save } from 'lucide-react';
 import { useEffect, useEffectEvent, useState } from 'react';

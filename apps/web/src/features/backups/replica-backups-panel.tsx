@@ -1,6 +1,6 @@
 // The side panels of the Backups page that show the status of each replica, continuous backup and Object Lock.
 
-import type { BackupStatus } from '@quorate/core/backup/reports';
+import type { BackupStatus } from '@quorate/core/cluster-backups/snapshots/reports';
 import { describeObjectLock } from '@quorate/core/descriptions/object-lock';
 import type { ReactNode } from 'react';
 import { TimeText } from '../../components/time-text';

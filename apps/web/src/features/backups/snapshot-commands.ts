@@ -1,5 +1,5 @@
 /** Builds the CLI commands that the backup drawer offers for copying. */
-import type { BackupStatus, Snapshot } from '@quorate/core/backup/reports';
+import type { BackupStatus, Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
 
 export type SnapshotCommand = { readonly label: string; readonly hint: string; readonly text: string };
 

@@ -1,5 +1,5 @@
-import { isOffSite } from '@quorate/core/backup/off-site-location';
-import type { Snapshot } from '@quorate/core/backup/reports';
+import { isOffSite } from '@quorate/core/cluster-backups/snapshots/off-site-location';
+import type { Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
 import { TimeText } from '../../components/time-text';
 import { StatusLabel } from '../../ui/status-label';
 import { TONE_STYLES } from '../../ui/tone';

@@ -1,8 +1,8 @@
 'use client';
 
 import { roleAllows } from '@quorate/core/access/role-allows';
-import { isOffSite } from '@quorate/core/backup/off-site-location';
-import type { Snapshot } from '@quorate/core/backup/reports';
+import { isOffSite } from '@quorate/core/cluster-backups/snapshots/off-site-location';
+import type { Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { CloudDownload, Download, FolderSearch, GitCompare, ShieldCheck, TimerReset, Trash2 } from 'lucide-react';
 import { type ReactNode, useState } from 'react';

@@ -1,6 +1,6 @@
 'use client';
 
-import type { Snapshot } from '@quorate/core/backup/reports';
+import type { Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
 import { useQuery } from '@tanstack/react-query';
 import { ReadFailure } from '../../components/failure-notice';
 import { useTRPC } from '../../lib/api-context';

@@ -1,5 +1,5 @@
-import { formatEncoding } from '@quorate/core/backup/format-encoding';
-import type { Snapshot } from '@quorate/core/backup/reports';
+import { formatEncoding } from '@quorate/core/cluster-backups/snapshots/format-encoding';
+import type { Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
 import { capitalize, formatBytes, formatCount } from '../../lib/format';
 import { CopyButton } from '../../ui/copy-button';
 import { Fact } from '../../ui/fact';

@@ -1,6 +1,6 @@
 // The filter of the backup list, which is stored in the `state` and `day` URL parameters.
 
-import type { Snapshot } from '@quorate/core/backup/reports';
+import type { Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
 import type { QueryChanges } from '../../lib/use-query-params';
 import { SNAPSHOT_STATES, type SnapshotState } from './snapshot-labels';
 

@@ -1,5 +1,5 @@
 /** The labels and colors for a backup's state, origin and verification checks. */
-import type { Snapshot } from '@quorate/core/backup/reports';
+import type { Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
 import type { Tone } from '../../ui/tone';
 
 export type SnapshotState = Snapshot['state'];

@@ -1,6 +1,6 @@
 'use client';
 
-import type { Snapshot } from '@quorate/core/backup/reports';
+import type { Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
 import { useQueryClient } from '@tanstack/react-query';
 import { Archive, FilterX, Trash2 } from 'lucide-react';
 import { BulkBar } from '../../components/bulk/bulk-bar';

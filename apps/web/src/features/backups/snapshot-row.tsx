@@ -1,4 +1,4 @@
-import type { Snapshot } from '@quorate/core/backup/reports';
+import type { Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
 import { formatBytes, formatCount, formatList } from '../../lib/format';
 import { StatusLabel } from '../../ui/status-label';
 import { formatElapsed } from './format-elapsed';

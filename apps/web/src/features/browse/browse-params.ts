@@ -1,6 +1,6 @@
 /** Reads and writes the state of the backup browser, which is stored in the URL: `/backups?browse=NAME&…`. */
 import type { RecordChange } from '@quorate/core/api/browse';
-import { parseSnapshotTime } from '@quorate/core/backup/snapshot-name';
+import { parseSnapshotTime } from '@quorate/core/cluster-backups/snapshots/snapshot-name';
 import type { QueryChanges } from '../../lib/use-query-params';
 
 /** The default comparison target: the cluster's current data. */

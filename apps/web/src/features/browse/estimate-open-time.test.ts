@@ -1,4 +1,4 @@
-import type { Snapshot } from '@quorate/core/backup/reports';
+import type { Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
 import { describe, expect, it } from 'vitest';
 import { estimateOpenTimeMs } from './estimate-open-time';
 

@@ -1,4 +1,4 @@
-import type { Snapshot } from '@quorate/core/backup/reports';
+import type { Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
 
 /**
  * Estimates how long a backup takes to open, from the duration of its latest test restore. Returns null if there has

@@ -1,6 +1,7 @@
 /** Finds another replica on which to browse a backup, if the replica that serves the dashboard has no usable copy. */
-import type { Snapshot } from '@quorate/core/backup/reports';
+
 import type { Member } from '@quorate/core/cluster/member';
+import type { Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
 
 export type ReplicaLink = { readonly replica: string; readonly publicUrl: string };
 

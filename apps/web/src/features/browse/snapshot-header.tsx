@@ -1,7 +1,7 @@
 'use client';
 
-import type { Snapshot } from '@quorate/core/backup/reports';
-import { parseSnapshotTime } from '@quorate/core/backup/snapshot-name';
+import type { Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
+import { parseSnapshotTime } from '@quorate/core/cluster-backups/snapshots/snapshot-name';
 import { useQuery } from '@tanstack/react-query';
 import { ArrowLeft } from 'lucide-react';
 import { PageLink } from '../../components/page-link';

@@ -3,8 +3,8 @@
 // The dialogs that name a host's PCI or USB hardware, and that change a named device.
 
 import { type Device, deviceKind } from '@quorate/core/api/devices';
-import { formatSelector } from '@quorate/core/compute/passthrough';
 import type { HostDevice } from '@quorate/core/hosts/devices';
+import { formatSelector } from '@quorate/core/vms/passthrough';
 import { Save, Tag } from 'lucide-react';
 import type { Control, FieldValues, Path } from 'react-hook-form';
 import { z } from 'zod';

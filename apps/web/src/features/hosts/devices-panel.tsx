@@ -1,7 +1,7 @@
 'use client';
 
 import type { Device } from '@quorate/core/api/devices';
-import { formatSelector } from '@quorate/core/compute/passthrough';
+import { formatSelector } from '@quorate/core/vms/passthrough';
 import { Cable, Trash2 } from 'lucide-react';
 import { useState } from 'react';
 import { ClusterLink, VmLinks } from '../../components/compute-components';

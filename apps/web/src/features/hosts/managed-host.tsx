@@ -1,6 +1,6 @@
 'use client';
 
-import type { HostReport } from '@quorate/core/hosts/protocol';
+import type { HostReport } from '@quorate/core/api/host-service';
 import { useQuery } from '@tanstack/react-query';
 import { ServerOff } from 'lucide-react';
 import type { ReactNode } from 'react';

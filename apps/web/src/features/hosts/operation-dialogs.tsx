@@ -8,8 +8,8 @@ import {
   nameHostOperation,
   type PlannedHost,
 } from '@quorate/core/api/host-operations';
-import { type DowntimeConsent, listDowntime, listUnconfirmed } from '@quorate/core/compute/downtime';
 import { describeUpdates } from '@quorate/core/hosts/updates';
+import { type DowntimeConsent, listDowntime, listUnconfirmed } from '@quorate/core/vms/downtime';
 import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';

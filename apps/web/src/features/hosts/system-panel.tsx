@@ -1,7 +1,7 @@
 'use client';
 
+import type { HostReport } from '@quorate/core/api/host-service';
 import type { Host } from '@quorate/core/api/hosts';
-import type { HostReport } from '@quorate/core/hosts/protocol';
 import { describeUpdates, type PackageUpdate } from '@quorate/core/hosts/updates';
 import { useQuery } from '@tanstack/react-query';
 import { ReadFailure } from '../../components/failure-notice';

@@ -5,7 +5,7 @@ import {
   ExplainConnectionInputSchema,
   type ExplainStep,
   PROXY_SOURCE,
-} from '@quorate/core/compute/connection-explanation';
+} from '@quorate/core/networks/connection-explanation';
 import { useQuery } from '@tanstack/react-query';
 import { Route } from 'lucide-react';
 import { useId } from 'react';

@@ -1,5 +1,5 @@
 import type { AnyResource } from '@quorate/core/api/resources';
-import { getEnforcementWarning } from '@quorate/core/compute/enforcement';
+import { getEnforcementWarning } from '@quorate/core/networks/enforcement';
 import { WarningText } from '../../ui/warning-text';
 
 /** Names the nodes that do not enforce a resource's current rules. It renders nothing if all nodes enforce them. */

@@ -3,8 +3,8 @@
 // The list of load balancers, and the drawer with the addresses and backends of one load balancer.
 
 import { countBackends, describeHealthCheck, type LoadBalancer } from '@quorate/core/api/load-balancers';
-import { PROXY_SOURCE } from '@quorate/core/compute/connection-explanation';
-import { getNetworkDomain } from '@quorate/core/compute/overlay';
+import { PROXY_SOURCE } from '@quorate/core/networks/connection-explanation';
+import { getNetworkDomain } from '@quorate/core/networks/overlay';
 import { Monitor, Split } from 'lucide-react';
 import { LINK_CLASSES, VmLink } from '../../components/compute-components';
 import { HostLink } from '../../components/host-link';

@@ -1,8 +1,8 @@
 'use client';
 
 import type { Network, NetworkTopology } from '@quorate/core/api/networks';
-import { formatForward } from '@quorate/core/compute/forward';
-import { NO_RULES } from '@quorate/core/compute/network-rules';
+import { NO_RULES } from '@quorate/core/networks/network-rules';
+import { formatForward } from '@quorate/core/vms/forward';
 import { useQuery } from '@tanstack/react-query';
 import { VmLink } from '../../components/compute-components';
 import { ReadFailure } from '../../components/failure-notice';

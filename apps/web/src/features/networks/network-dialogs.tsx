@@ -3,8 +3,8 @@
 // The dialogs that create a network and edit its traffic rules.
 
 import { type Network, networkKind, type UpdateNetworkInput } from '@quorate/core/api/networks';
-import { NO_RULES } from '@quorate/core/compute/network-rules';
-import { OVERLAY_MTU } from '@quorate/core/compute/network-state';
+import { NO_RULES } from '@quorate/core/networks/network-rules';
+import { OVERLAY_MTU } from '@quorate/core/networks/network-state';
 import { Network as NetworkIcon, Shield } from 'lucide-react';
 import { FormSelect, FormText, FormTextArea } from '../../components/form/fields';
 import { FormDialog, NameField } from '../../components/form/form-dialog';

@@ -3,7 +3,7 @@
 // The dialog that changes the settings of an existing network.
 
 import { type Network, networkKind, type UpdateNetworkInput } from '@quorate/core/api/networks';
-import { OVERLAY_MTU } from '@quorate/core/compute/network-state';
+import { OVERLAY_MTU } from '@quorate/core/networks/network-state';
 import { Network as NetworkIcon } from 'lucide-react';
 import { FormText } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';

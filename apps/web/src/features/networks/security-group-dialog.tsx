@@ -1,7 +1,7 @@
 'use client';
 
 import { type SecurityGroup, securityGroupKind } from '@quorate/core/api/security-groups';
-import { DIRECTIONS, type Direction, type RulePeer } from '@quorate/core/compute/security-rules';
+import { DIRECTIONS, type Direction, type RulePeer } from '@quorate/core/networks/security-rules';
 import { Plus, Shield, X } from 'lucide-react';
 import { useFieldArray, useFormContext } from 'react-hook-form';
 import { AdvancedOptions } from '../../components/form/advanced-options';

@@ -1,7 +1,7 @@
 /** The values of the security group form, and their conversion from and to the API's format. */
 
 import type { SecurityGroup } from '@quorate/core/api/security-groups';
-import type { RulePeer, SecurityRule } from '@quorate/core/compute/security-rules';
+import type { RulePeer, SecurityRule } from '@quorate/core/networks/security-rules';
 import { toList, toOptional } from '../../components/form/form-rules';
 import { toLabels, toMetadataDraft } from '../../components/form/label-draft';
 

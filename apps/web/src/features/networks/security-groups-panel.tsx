@@ -1,7 +1,7 @@
 'use client';
 
 import type { SecurityGroup } from '@quorate/core/api/security-groups';
-import { type Direction, formatSecurityRule, type SecurityRule } from '@quorate/core/compute/security-rules';
+import { type Direction, formatSecurityRule, type SecurityRule } from '@quorate/core/networks/security-rules';
 import { Shield } from 'lucide-react';
 import { VmLinks } from '../../components/compute-components';
 import { ListSearch, NothingFound, useSearch } from '../../components/list-search';

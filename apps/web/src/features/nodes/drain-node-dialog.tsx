@@ -1,7 +1,7 @@
 'use client';
 
 import type { DrainedVm, Node } from '@quorate/core/api/nodes';
-import { type DowntimeConsent, listDowntime, listUnconfirmed } from '@quorate/core/compute/downtime';
+import { type DowntimeConsent, listDowntime, listUnconfirmed } from '@quorate/core/vms/downtime';
 import { useQuery } from '@tanstack/react-query';
 import { Wrench } from 'lucide-react';
 import { useState } from 'react';

@@ -2,7 +2,7 @@
 
 import type { Node } from '@quorate/core/api/nodes';
 import type { Member } from '@quorate/core/cluster/member';
-import { getUsableMemoryBytes } from '@quorate/core/compute/node';
+import { getUsableMemoryBytes } from '@quorate/core/nodes/node';
 import { Code, ENABLE_NODE_COMMAND, Meter } from '../../components/compute-components';
 import { MemberPhaseLabel } from '../../components/member-phase-label';
 import { NETWORK_MODES } from '../../components/network-display';

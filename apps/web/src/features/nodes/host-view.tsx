@@ -2,7 +2,7 @@
 
 import type { Node } from '@quorate/core/api/nodes';
 import type { Member } from '@quorate/core/cluster/member';
-import { describeNodeDiskIo } from '@quorate/core/compute/node';
+import { describeNodeDiskIo } from '@quorate/core/nodes/node';
 import { SearchX } from 'lucide-react';
 import { useSearchParams } from 'next/navigation';
 import type { ReactNode } from 'react';

@@ -3,7 +3,7 @@
 // The dialogs of the Storage page, which create, edit and delete a storage pool.
 
 import { type Pool, poolKind } from '@quorate/core/api/pools';
-import { POOL_TYPES, type PoolType } from '@quorate/core/compute/pool-types';
+import { POOL_TYPES, type PoolType } from '@quorate/core/storage/pool-types';
 import { HardDrive, Trash2 } from 'lucide-react';
 import type { z } from 'zod';
 import { ConfirmDialog } from '../../components/confirm-dialog';

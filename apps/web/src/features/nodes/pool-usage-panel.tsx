@@ -1,8 +1,8 @@
 'use client';
 
 import type { PoolUsage, PoolVolumes } from '@quorate/core/api/pools';
+import { sortFullestFirst, USAGE_PARTS } from '@quorate/core/descriptions/pool-usage';
 import { describeForecast, FORECAST_RANGE, forecastFull } from '@quorate/core/history/forecast';
-import { sortFullestFirst, USAGE_PARTS } from '@quorate/core/pools/pool-usage';
 import { type UseQueryResult, useQuery } from '@tanstack/react-query';
 import { useMemo, useState } from 'react';
 import { HostLink } from '../../components/host-link';

@@ -1,6 +1,6 @@
 'use client';
 
-import { listPoolItems, type PoolItem } from '@quorate/core/pools/pool-usage';
+import { listPoolItems, type PoolItem } from '@quorate/core/descriptions/pool-usage';
 import { useQuery } from '@tanstack/react-query';
 import { HardDrive } from 'lucide-react';
 import { type ReactNode, useMemo, useState } from 'react';

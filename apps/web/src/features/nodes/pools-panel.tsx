@@ -1,8 +1,8 @@
 'use client';
 
 import type { Pool, PoolScanResult, PoolTask } from '@quorate/core/api/pools';
-import { formatDiskIo, formatFileSystem } from '@quorate/core/compute/pool-file-system';
-import { POOL_TYPES } from '@quorate/core/compute/pool-types';
+import { formatDiskIo, formatFileSystem } from '@quorate/core/nodes/pool-file-system';
+import { POOL_TYPES } from '@quorate/core/storage/pool-types';
 import { Plus } from 'lucide-react';
 import { useState } from 'react';
 import { ClusterLink, ComputeFailure, JobNotice, Meter, VmLinks } from '../../components/compute-components';

@@ -1,7 +1,7 @@
 'use client';
 
 import type { PlanRebalanceOutput } from '@quorate/core/api/placement';
-import { isDowntime, toDowntime } from '@quorate/core/compute/downtime';
+import { isDowntime, toDowntime } from '@quorate/core/vms/downtime';
 import { useQuery } from '@tanstack/react-query';
 import { Scale } from 'lucide-react';
 import { useState } from 'react';

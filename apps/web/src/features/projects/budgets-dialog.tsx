@@ -3,7 +3,7 @@
 // Shows how much of its budgets a project uses, and lets an administrator change them.
 
 import { type Project, projectKind } from '@quorate/core/api/projects';
-import { BUDGET_NAMES, BUDGETS, type BudgetName, describeBudgetUse } from '@quorate/core/compute/budgets';
+import { BUDGET_NAMES, BUDGETS, type BudgetName, describeBudgetUse } from '@quorate/core/projects/budgets';
 import { Gauge } from 'lucide-react';
 import { FormText } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';

@@ -3,7 +3,7 @@
 // The dialogs that create, edit and delete a project.
 
 import { type Project, projectKind } from '@quorate/core/api/projects';
-import { ALLOW_ALL } from '@quorate/core/compute/project';
+import { ALLOW_ALL } from '@quorate/core/projects/project';
 import { toBytes, toSize } from '@quorate/core/resources/size';
 import { useQuery } from '@tanstack/react-query';
 import { FolderKanban, Trash2 } from 'lucide-react';

@@ -1,7 +1,7 @@
 'use client';
 
 import { getGrantedRole } from '@quorate/core/access/project-access';
-import { ALLOW_ALL, type ProjectSpec } from '@quorate/core/compute/project';
+import { ALLOW_ALL, type ProjectSpec } from '@quorate/core/projects/project';
 import { ReadFailure } from '../../components/failure-notice';
 import { QuotaUse } from '../../components/project-components';
 import { YamlButton } from '../../components/yaml-view';

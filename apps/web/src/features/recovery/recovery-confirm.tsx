@@ -2,7 +2,7 @@
 
 import type { RecoveryPlanOutput, RecoveryStatus } from '@quorate/core/api/recovery';
 import { ApplyRecoveryInputSchema } from '@quorate/core/api/recovery';
-import { describeDisarmedHostRisk, describeOldQuorumRisk } from '@quorate/core/recovery/generation';
+import { describeDisarmedHostRisk, describeOldQuorumRisk } from '@quorate/core/cluster-backups/recovery/generation';
 import { LifeBuoy } from 'lucide-react';
 import { FailureNotice } from '../../components/failure-notice';
 import { FormCheckbox, FormText } from '../../components/form/fields';

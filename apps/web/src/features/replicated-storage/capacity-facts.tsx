@@ -1,4 +1,4 @@
-import type { StorageCapacity } from '@quorate/core/api/storage';
+import type { StorageCapacity } from '@quorate/core/storage/schemas';
 import type { ReactNode } from 'react';
 import { formatBytes } from '../../lib/format';
 import { Fact } from '../../ui/fact';

@@ -4,15 +4,13 @@
 // the plan and confirms the erase. The Storage page shows the progress of the resulting job.
 
 import {
-  type CandidateDisk,
   DEFAULT_STORAGE_POOL,
   EnableStorageInputSchema,
   type PlanStorageInput,
   PlanStorageInputSchema,
-  type StorageCheck,
   type StoragePlan,
-  type StorageStatus,
 } from '@quorate/core/api/storage';
+import type { CandidateDisk, StorageCheck, StorageStatus } from '@quorate/core/storage/schemas';
 import { useQuery } from '@tanstack/react-query';
 import { Eraser } from 'lucide-react';
 import { useState } from 'react';

@@ -3,7 +3,7 @@
 // Migrates existing VMs to the replicated pool. The user selects VMs, and then confirms the plan of each VM.
 
 import type { Vm } from '@quorate/core/api/vms';
-import { isDowntime, type PlannedMigration } from '@quorate/core/compute/downtime';
+import { isDowntime, type PlannedMigration } from '@quorate/core/vms/downtime';
 import { useQuery } from '@tanstack/react-query';
 import { ArrowRightLeft } from 'lucide-react';
 import { useState } from 'react';

@@ -2,12 +2,8 @@
 
 // Selects the dialog for each action on replicated storage, and contains the plain confirmations.
 
-import {
-  type CephRelease,
-  DEFAULT_STORAGE_POOL,
-  type StorageDisk,
-  type StorageStatus,
-} from '@quorate/core/api/storage';
+import { DEFAULT_STORAGE_POOL } from '@quorate/core/api/storage';
+import type { CephRelease, StorageDisk, StorageStatus } from '@quorate/core/storage/schemas';
 import { Trash2 } from 'lucide-react';
 import { useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';

@@ -2,7 +2,7 @@
 
 // The health, the capacity and the problems of replicated storage.
 
-import type { StorageCapacity, StorageStatus } from '@quorate/core/api/storage';
+import type { StorageCapacity, StorageStatus } from '@quorate/core/storage/schemas';
 import { ClusterLink } from '../../components/compute-components';
 import { usePageContext } from '../../components/page-context';
 import { formatBytes, formatSpan } from '../../lib/format';

@@ -4,8 +4,8 @@
 // on the cluster's state, so they also appear after a reload and in other browsers.
 
 import type { Job } from '@quorate/core/api/jobs';
-import type { StorageStatus } from '@quorate/core/api/storage';
 import { isJobSettled } from '@quorate/core/jobs/phase';
+import type { StorageStatus } from '@quorate/core/storage/schemas';
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { LifeBuoy } from 'lucide-react';
 import { useEffect, useState } from 'react';

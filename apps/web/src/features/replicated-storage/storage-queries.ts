@@ -1,6 +1,6 @@
 'use client';
 
-import type { StorageStatus } from '@quorate/core/api/storage';
+import type { StorageStatus } from '@quorate/core/storage/schemas';
 import { useQuery } from '@tanstack/react-query';
 import { type Trpc, useTRPC } from '../../lib/api-context';
 

@@ -2,7 +2,7 @@
 
 // The "Replicated storage" section of the Storage page, in each state from disabled to enabled.
 
-import type { StorageStatus } from '@quorate/core/api/storage';
+import type { StorageStatus } from '@quorate/core/storage/schemas';
 import { ArrowRightLeft, DatabaseZap, Plus } from 'lucide-react';
 import { useState } from 'react';
 import { DocumentLink } from '../../components/document-link';

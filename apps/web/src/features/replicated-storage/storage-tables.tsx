@@ -2,7 +2,7 @@
 
 // The hosts and the disks of replicated storage, with their actions.
 
-import type { StorageDisk, StorageStatus } from '@quorate/core/api/storage';
+import type { StorageDisk, StorageStatus } from '@quorate/core/storage/schemas';
 import { Replace, Trash2, Undo2 } from 'lucide-react';
 import { Meter } from '../../components/compute-components';
 import { HostLink } from '../../components/host-link';

@@ -1,8 +1,12 @@
 'use client';
 
 import type { RestoreChangesPage, RestoreChangesQuery } from '@quorate/core/api/restore';
-import type { ChangeSummary, RestoreChange } from '@quorate/core/restore/review';
-import { describeChangeCounts, listReviewWarnings, needsAcceptance } from '@quorate/core/restore/review-text';
+import type { ChangeSummary, RestoreChange } from '@quorate/core/cluster-backups/restore/review';
+import {
+  describeChangeCounts,
+  listReviewWarnings,
+  needsAcceptance,
+} from '@quorate/core/cluster-backups/restore/review-text';
 import { useInfiniteQuery } from '@tanstack/react-query';
 import { FailureNotice } from '../../components/failure-notice';
 import { useTRPC } from '../../lib/api-context';

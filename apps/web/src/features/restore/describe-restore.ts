@@ -1,6 +1,6 @@
 /** Derives the stage and the display text of a full cluster restore from its status and its plan. */
 import type { RestorePlan, RestoreStatus } from '@quorate/core/api/restore';
-import type { RestorePhase } from '@quorate/core/restore/operation';
+import type { RestorePhase } from '@quorate/core/cluster-backups/restore/operation';
 import { formatPlural, formatSpan } from '../../lib/format';
 import type { Tone } from '../../ui/tone';
 

@@ -1,7 +1,7 @@
 'use client';
 
-import type { RestoreReview } from '@quorate/core/restore/review';
-import { describeChangeCounts, describeReviewState } from '@quorate/core/restore/review-text';
+import type { RestoreReview } from '@quorate/core/cluster-backups/restore/review';
+import { describeChangeCounts, describeReviewState } from '@quorate/core/cluster-backups/restore/review-text';
 import { Check } from 'lucide-react';
 import { useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';

@@ -3,7 +3,7 @@
 // Browses the files in a VM backup. The backup's ID and the path are in the URL.
 
 import { toDownloadName } from '@quorate/core/api/vm-backup-files';
-import type { GuestFile, GuestFileSystem, GuestListing } from '@quorate/core/compute/guest-files';
+import type { GuestFile, GuestFileSystem, GuestListing } from '@quorate/core/vm-backups/guest-files';
 import { useInfiniteQuery, useQuery } from '@tanstack/react-query';
 import { Folder } from 'lucide-react';
 import type { ReactNode } from 'react';

@@ -5,8 +5,8 @@ import {
   type VmBackupPolicy,
   type VmBackupPolicySpec,
 } from '@quorate/core/api/vm-backup-policies';
-import { getPoolCapabilities } from '@quorate/core/compute/pool-types';
 import { describeDestination } from '@quorate/core/descriptions/vm-backup-policy';
+import { getPoolCapabilities } from '@quorate/core/storage/pool-types';
 import { toNumber } from '../../components/form/form-rules';
 import { capitalizeSentence } from '../../lib/format';
 

@@ -1,8 +1,8 @@
 'use client';
 
 import type { VmSummary } from '@quorate/core/api/vm-summary';
-import type { VmState } from '@quorate/core/compute/vm';
 import { toHostUsage } from '@quorate/core/safety/describe-safety';
+import type { VmState } from '@quorate/core/vms/vm';
 import { useQuery } from '@tanstack/react-query';
 import { Cpu, HardDrive, type LucideIcon, MemoryStick, Monitor, Server } from 'lucide-react';
 import type { ReactNode } from 'react';

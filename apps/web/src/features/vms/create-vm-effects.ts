@@ -3,7 +3,7 @@ import type { LoadBalancer } from '@quorate/core/api/load-balancers';
 import type { Pool } from '@quorate/core/api/pools';
 import type { SecurityGroup } from '@quorate/core/api/security-groups';
 import type { VmBackupPolicy } from '@quorate/core/api/vm-backup-policies';
-import { findVmGroups, selectVms, usesSecurityGroups } from '@quorate/core/compute/security-groups';
+import { findVmGroups, selectVms, usesSecurityGroups } from '@quorate/core/networks/security-groups';
 import type { Labels } from '@quorate/core/resources/metadata';
 import { formatList } from '../../lib/format';
 import type { VmDraft } from './vm-draft';

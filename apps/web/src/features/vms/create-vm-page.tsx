@@ -5,8 +5,8 @@
 import { canManageProject } from '@quorate/core/access/project-access';
 import type { CloudInit } from '@quorate/core/api/cloud-init';
 import { type CreateVmInput, vmKind } from '@quorate/core/api/vms';
-import { MAX_DISKS } from '@quorate/core/compute/vm';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
+import { MAX_DISKS } from '@quorate/core/vms/vm';
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { Plus } from 'lucide-react';
 import { type ReactNode, useState } from 'react';

@@ -2,8 +2,8 @@
 
 // The sections of the Create VM page that follow the operating system and the size.
 
-import { PASSTHROUGH_LIMITS } from '@quorate/core/compute/device-assignment';
-import { MAX_DISKS } from '@quorate/core/compute/vm';
+import { PASSTHROUGH_LIMITS } from '@quorate/core/placement/device-assignment';
+import { MAX_DISKS } from '@quorate/core/vms/vm';
 import { Plus, X } from 'lucide-react';
 import type { ReactNode } from 'react';
 import { useFieldArray, useFormContext } from 'react-hook-form';

@@ -2,7 +2,7 @@
 
 // The summary next to the Create VM form: what will be created, and what will apply to it.
 
-import { toQuotaLimits } from '@quorate/core/compute/project';
+import { toQuotaLimits } from '@quorate/core/projects/project';
 import type { UseQueryResult } from '@tanstack/react-query';
 import type { ReactNode } from 'react';
 import { toLabels } from '../../components/form/label-draft';

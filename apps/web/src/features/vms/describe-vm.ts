@@ -4,10 +4,10 @@
  */
 import type { Pool } from '@quorate/core/api/pools';
 import type { Vm } from '@quorate/core/api/vms';
-import { POOL_TYPES } from '@quorate/core/compute/pool-types';
-import type { TaskKindName } from '@quorate/core/compute/task-kinds';
-import { findLockReason, findUnmetSpec } from '@quorate/core/compute/unmet-spec';
-import { isProcessState, type VmState } from '@quorate/core/compute/vm';
+import { POOL_TYPES } from '@quorate/core/storage/pool-types';
+import type { TaskKindName } from '@quorate/core/vms/task-kinds';
+import { findLockReason, findUnmetSpec } from '@quorate/core/vms/unmet-spec';
+import { isProcessState, type VmState } from '@quorate/core/vms/vm';
 import type { Tone } from '../../ui/tone';
 
 type StateDisplay = {

@@ -2,7 +2,7 @@
 import type { Catalog } from '@quorate/core/api/image-catalogs';
 import type { Image } from '@quorate/core/api/images';
 import { isBuildName } from '@quorate/core/catalog/catalogs';
-import type { ImageDefaults } from '@quorate/core/compute/image';
+import type { ImageDefaults } from '@quorate/core/vms/image';
 
 /** An image that a VM can be created from. A catalog image has no size. */
 export type ImageChoice = Pick<Image['status'], 'format'> & {

@@ -1,7 +1,7 @@
 'use client';
 
 import type { Vm } from '@quorate/core/api/vms';
-import { describeImportResult, type VmImportState } from '@quorate/core/compute/import-confirmation';
+import { describeImportResult, type VmImportState } from '@quorate/core/vms/import-confirmation';
 import { Check } from 'lucide-react';
 import { useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';

@@ -3,10 +3,10 @@
 // The last two steps of the import wizard: the progress of the job, and the confirmation that the source is off.
 
 import type { VmTask } from '@quorate/core/api/vms';
-import { describeImportResult } from '@quorate/core/compute/import-confirmation';
-import { IMPORT_IDLE_TIMEOUT_MS } from '@quorate/core/compute/vm-import-calls';
 import { isJobSettled } from '@quorate/core/jobs/phase';
 import { formatDuration } from '@quorate/core/text/duration';
+import { describeImportResult } from '@quorate/core/vms/import-confirmation';
+import { IMPORT_IDLE_TIMEOUT_MS } from '@quorate/core/vms/vm-import-calls';
 import { Check } from 'lucide-react';
 import { useState } from 'react';
 import { JobNotice, vmPagePath } from '../../components/compute-components';

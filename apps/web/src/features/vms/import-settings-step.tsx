@@ -7,8 +7,8 @@ import {
   suggestVmName,
   type VmImportPlan,
 } from '@quorate/core/api/vm-import';
-import { DiskBusSchema, NicModelSchema } from '@quorate/core/compute/vm';
 import { getSourceLan } from '@quorate/core/vm-import/plan-nics';
+import { DiskBusSchema, NicModelSchema } from '@quorate/core/vms/vm';
 import { useMutation } from '@tanstack/react-query';
 import type { z } from 'zod';
 import { AdvancedOptions } from '../../components/form/advanced-options';

@@ -1,7 +1,7 @@
 'use client';
 
 import { MigrateVmInputSchema, type Vm } from '@quorate/core/api/vms';
-import { type Downtime, isDowntime, isMethodAccepted } from '@quorate/core/compute/downtime';
+import { type Downtime, isDowntime, isMethodAccepted } from '@quorate/core/vms/downtime';
 import { useQuery } from '@tanstack/react-query';
 import { ArrowRightLeft } from 'lucide-react';
 import { useState } from 'react';

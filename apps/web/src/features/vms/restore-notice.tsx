@@ -2,7 +2,7 @@
 
 import type { VmRestoreStatus } from '@quorate/core/api/vm-instant-restore';
 import type { Vm } from '@quorate/core/api/vms';
-import { describeRestore } from '@quorate/core/compute/instant-restore';
+import { describeRestore } from '@quorate/core/vm-backups/instant-restore';
 import { Undo2 } from 'lucide-react';
 import { useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';

@@ -1,6 +1,6 @@
 'use client';
 
-import { getPoolCapabilities } from '@quorate/core/compute/pool-types';
+import { getPoolCapabilities } from '@quorate/core/storage/pool-types';
 import { useQuery } from '@tanstack/react-query';
 import { useController } from 'react-hook-form';
 import { useTRPC } from '../../lib/api-context';

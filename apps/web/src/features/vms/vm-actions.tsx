@@ -2,7 +2,7 @@
 
 /** The actions on a VM, shared by the list of VMs and the page of one VM. */
 import type { Vm } from '@quorate/core/api/vms';
-import { findLockReason } from '@quorate/core/compute/unmet-spec';
+import { findLockReason } from '@quorate/core/vms/unmet-spec';
 import {
   Archive,
   ArrowRightLeft,

@@ -1,7 +1,7 @@
 'use client';
 
 import { UpdateVmInputSchema, type Vm } from '@quorate/core/api/vms';
-import { PASSTHROUGH_LIMITS } from '@quorate/core/compute/device-assignment';
+import { PASSTHROUGH_LIMITS } from '@quorate/core/placement/device-assignment';
 import { Plus, Unplug } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
 import type { z } from 'zod';

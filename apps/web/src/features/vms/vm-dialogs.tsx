@@ -4,10 +4,10 @@
 
 import type { Vm } from '@quorate/core/api/vms';
 import { CloneVmInputSchema, ResizeVmInputSchema, UpdateVmInputSchema } from '@quorate/core/api/vms';
-import { ComputeNameSchema } from '@quorate/core/compute/vm';
 import { listVmDisks } from '@quorate/core/descriptions/vm-disks';
 import { toFullName } from '@quorate/core/resources/names';
 import { toBytes, toSize } from '@quorate/core/resources/size';
+import { ComputeNameSchema } from '@quorate/core/vms/vm';
 import { Camera, Copy, HardDrive, Save, Trash2 } from 'lucide-react';
 import { useState } from 'react';
 import { z } from 'zod';

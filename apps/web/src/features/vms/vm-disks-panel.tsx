@@ -2,13 +2,13 @@
 
 /** The panels for disks and CD drives on the Hardware tab of a VM. */
 import type { Vm } from '@quorate/core/api/vms';
-import { DISK_BUSES, FIRST_DISK_SLOT } from '@quorate/core/compute/vm-disks';
 import {
   describeDiskLimits,
   describeDiskState,
   type ListedDisk,
   listVmDisks,
 } from '@quorate/core/descriptions/vm-disks';
+import { DISK_BUSES, FIRST_DISK_SLOT } from '@quorate/core/vms/vm-disks';
 import { Disc3, Plus } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
 import { ClusterLink, RowButton } from '../../components/compute-components';

@@ -5,10 +5,13 @@
 
 import type { NicRequest } from '@quorate/core/api/vm-spec';
 import type { CreateVmInput, Vm } from '@quorate/core/api/vms';
-import { AllowedAddressesSchema } from '@quorate/core/compute/allowed-addresses';
-import { type Forward, formatForward, parseForward } from '@quorate/core/compute/forward';
-import type { PlacementRulesInput } from '@quorate/core/compute/placement-rules';
-import { FALLBACK_USER, getDefaultSize } from '@quorate/core/compute/vm-defaults';
+import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
+import { toFullName } from '@quorate/core/resources/names';
+import { toSize } from '@quorate/core/resources/size';
+import { AllowedAddressesSchema } from '@quorate/core/vms/allowed-addresses';
+import { type Forward, formatForward, parseForward } from '@quorate/core/vms/forward';
+import type { PlacementRulesInput } from '@quorate/core/vms/placement-rules';
+import { FALLBACK_USER, getDefaultSize } from '@quorate/core/vms/vm-defaults';
 import {
   formatVmSetting,
   getVmSettings,
@@ -16,10 +19,7 @@ import {
   type SomeVmSettings,
   VM_SETTING_ENTRIES,
   type VmSettingName,
-} from '@quorate/core/compute/vm-settings';
-import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
-import { toFullName } from '@quorate/core/resources/names';
-import { toSize } from '@quorate/core/resources/size';
+} from '@quorate/core/vms/vm-settings';
 import { toList, toNumber, toOptional } from '../../components/form/form-rules';
 import { toLabels } from '../../components/form/label-draft';
 import { formatBytes, formatPlural } from '../../lib/format';

@@ -7,7 +7,7 @@ import { roleAllows } from '@quorate/core/access/role-allows';
 import type { Network } from '@quorate/core/api/networks';
 import type { Node } from '@quorate/core/api/nodes';
 import type { Pool } from '@quorate/core/api/pools';
-import { MAX_NICS, NicModelSchema } from '@quorate/core/compute/vm';
+import { MAX_NICS, NicModelSchema } from '@quorate/core/vms/vm';
 import { Plus, X } from 'lucide-react';
 import { useFieldArray, useFormContext } from 'react-hook-form';
 import { DocumentLink } from '../../components/document-link';

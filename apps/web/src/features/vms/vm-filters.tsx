@@ -3,8 +3,8 @@
 // The filters and the order of the VM list. They are stored in the URL, so that a filtered list can be shared.
 
 import { type VmSort, VmSortSchema } from '@quorate/core/api/vms';
-import { type VmState, VmStateSchema } from '@quorate/core/compute/vm';
 import { LabelSelectorSchema } from '@quorate/core/resources/label-selector';
+import { type VmState, VmStateSchema } from '@quorate/core/vms/vm';
 import { SlidersHorizontal } from 'lucide-react';
 import { useId, useState } from 'react';
 import { ListSearch, searchInput, useSearch } from '../../components/list-search';

@@ -10,8 +10,8 @@ import {
   type VmMovePlan,
 } from '@quorate/core/api/vm-move';
 import type { Vm } from '@quorate/core/api/vms';
-import { findLockReason } from '@quorate/core/compute/unmet-spec';
 import { describeVmMove } from '@quorate/core/descriptions/vm-move';
+import { findLockReason } from '@quorate/core/vms/unmet-spec';
 import { keepPreviousData, skipToken, useQuery } from '@tanstack/react-query';
 import { FolderInput, TextCursorInput } from 'lucide-react';
 import type { Control } from 'react-hook-form';

@@ -1,7 +1,7 @@
 'use client';
 
 import { type UpdateVmInput, UpdateVmInputSchema, type Vm } from '@quorate/core/api/vms';
-import { formatForward } from '@quorate/core/compute/forward';
+import { formatForward } from '@quorate/core/vms/forward';
 import { Pencil, Save } from 'lucide-react';
 import { useState } from 'react';
 import { LINK_CLASSES } from '../../components/compute-components';

@@ -2,7 +2,7 @@
 
 import type { NodeVerdict } from '@quorate/core/api/placement';
 import { type UpdateVmInput, UpdateVmInputSchema, type Vm } from '@quorate/core/api/vms';
-import { listPlacementRules, mergePlacementRules } from '@quorate/core/compute/placement-rules';
+import { listPlacementRules, mergePlacementRules } from '@quorate/core/vms/placement-rules';
 import { useQuery } from '@tanstack/react-query';
 import { Pencil, Save } from 'lucide-react';
 import { useState } from 'react';

@@ -1,6 +1,6 @@
 'use client';
 
-import { describeVmSetting, listVmSettingChoices, VM_SETTING_ENTRIES } from '@quorate/core/compute/vm-settings';
+import { describeVmSetting, listVmSettingChoices, VM_SETTING_ENTRIES } from '@quorate/core/vms/vm-settings';
 import { useFormContext } from 'react-hook-form';
 import { Code } from '../../components/compute-components';
 import { FormSelect, FormText } from '../../components/form/fields';

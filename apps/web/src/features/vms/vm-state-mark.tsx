@@ -1,5 +1,5 @@
 import type { Vm } from '@quorate/core/api/vms';
-import { findUnmetSpec } from '@quorate/core/compute/unmet-spec';
+import { findUnmetSpec } from '@quorate/core/vms/unmet-spec';
 import { CirclePause, LoaderCircle } from 'lucide-react';
 import { useNow } from '../../components/clock';
 import { capitalizeSentence, formatPast } from '../../lib/format';

@@ -1,9 +1,9 @@
 'use client';
 
 import type { Vm } from '@quorate/core/api/vms';
-import { listNicAddresses } from '@quorate/core/compute/guest-addresses';
-import { describeMigration, describeRelay } from '@quorate/core/compute/migration-report';
-import { formatVmSetting, getVmSettings, VM_SETTING_ENTRIES } from '@quorate/core/compute/vm-settings';
+import { listNicAddresses } from '@quorate/core/vms/guest-addresses';
+import { describeMigration, describeRelay } from '@quorate/core/vms/migration-report';
+import { formatVmSetting, getVmSettings, VM_SETTING_ENTRIES } from '@quorate/core/vms/vm-settings';
 import { Pencil } from 'lucide-react';
 import type { ReactNode } from 'react';
 import { Code, LINK_CLASSES, vmPagePath } from '../../components/compute-components';

@@ -1,7 +1,7 @@
 'use client';
 
 import type { ListVmsOutput, Vm } from '@quorate/core/api/vms';
-import { listNicAddresses } from '@quorate/core/compute/guest-addresses';
+import { listNicAddresses } from '@quorate/core/vms/guest-addresses';
 import { SquareTerminal } from 'lucide-react';
 import { memo } from 'react';
 import { type Selection, SelectionCheckbox } from '../../components/bulk/selection';

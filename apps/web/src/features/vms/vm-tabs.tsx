@@ -3,9 +3,9 @@
 // The Hardware and Snapshots tabs on the page of a VM.
 
 import type { Vm } from '@quorate/core/api/vms';
-import { listNicAddresses } from '@quorate/core/compute/guest-addresses';
-import { describeDataPath } from '@quorate/core/compute/nic-queues';
-import { MAX_NICS, type VmSnapshot } from '@quorate/core/compute/vm';
+import { listNicAddresses } from '@quorate/core/vms/guest-addresses';
+import { describeDataPath } from '@quorate/core/vms/nic-queues';
+import { MAX_NICS, type VmSnapshot } from '@quorate/core/vms/vm';
 import { Camera, Network, Plus, Trash2, Undo2 } from 'lucide-react';
 import { useState } from 'react';
 import { LINK_CLASSES } from '../../components/compute-components';

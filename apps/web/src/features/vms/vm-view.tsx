@@ -1,8 +1,8 @@
 'use client';
 
 import type { Vm } from '@quorate/core/api/vms';
-import { findLockReason, findRestartProblem, findUnmetSpec } from '@quorate/core/compute/unmet-spec';
-import { hasProcess, isProcessState } from '@quorate/core/compute/vm';
+import { findLockReason, findRestartProblem, findUnmetSpec } from '@quorate/core/vms/unmet-spec';
+import { hasProcess, isProcessState } from '@quorate/core/vms/vm';
 import { LoaderCircle, Lock, Monitor, Play } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
 import { JobFailure, JobNotice, LINK_CLASSES, vmPagePath } from '../../components/compute-components';

@@ -4,8 +4,8 @@
  */
 
 import { z } from 'zod';
-import { isIpv6, isNetworkCidr } from '../../compute/ip-ranges';
 import { canonicalAddress } from '../../text/address';
+import { isIpv6, isNetworkCidr } from '../../text/ip-ranges';
 import { UnicastMacSchema } from '../../text/mac-address';
 
 export const DEFAULT_MTU = 1500;

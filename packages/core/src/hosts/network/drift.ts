@@ -1,5 +1,5 @@
 /** Compares a network configuration with the kernel's state, after a change and in a health check. */
-import { isIpv6 } from '../../compute/ip-ranges';
+import { isIpv6 } from '../../text/ip-ranges';
 import { findMaster, getEffectiveMtu, type HostInterface, type HostNetworkConfig } from './config';
 import { getNetworkFileName } from './render';
 import { type HostLink, type HostNetworkReport, isTrialOpen } from './report';

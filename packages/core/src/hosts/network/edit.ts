@@ -1,6 +1,7 @@
 /** The edits of a host's network configuration that the CLI, the dashboard and "Connect VMs to the LAN" share. */
-import { isIpv6 } from '../../compute/ip-ranges';
+
 import { AppError } from '../../errors/app-error';
+import { isIpv6 } from '../../text/ip-ranges';
 import { describeIssue } from '../../text/validation';
 import {
   DEFAULT_MTU,

@@ -1,7 +1,7 @@
 /** Plans a network change of one host: its preview, and the probes that must pass. */
 import { z } from 'zod';
-import { cidrContains, LINK_LOCAL_CIDR } from '../../compute/ip-ranges';
 import { AppError } from '../../errors/app-error';
+import { cidrContains, LINK_LOCAL_CIDR } from '../../text/ip-ranges';
 import {
   DEFAULT_MTU,
   findInterface,

@@ -1,5 +1,5 @@
 /** Converts a host's network configuration to the files of systemd-networkd. See systemd.network(5). */
-import { cidrContains, isIpv6 } from '../../compute/ip-ranges';
+import { cidrContains, isIpv6 } from '../../text/ip-ranges';
 import {
   findInterface,
   findMaster,

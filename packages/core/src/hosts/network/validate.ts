@@ -1,8 +1,9 @@
 /** Finds the mistakes in a network configuration that can be seen without trying it. */
-import { cidrContains, isIpv6, LINK_LOCAL_CIDR } from '../../compute/ip-ranges';
-import { isHostAddress } from '../../compute/network';
+
 import { AppError } from '../../errors/app-error';
+import { isHostAddress } from '../../networks/network';
 import { isLoopbackHost, isWildcardHost } from '../../text/address';
+import { cidrContains, isIpv6, LINK_LOCAL_CIDR } from '../../text/ip-ranges';
 import {
   findInterface,
   findMaster,

@@ -9,7 +9,7 @@ import {
   COPIES,
   DEFAULT_RATIOS,
   RELEASED_RATIOS,
-} from '@quorate/core/hosts/ceph';
+} from '@quorate/core/storage/ceph';
 import { run } from '../disks/programs';
 import { type Command, ensureUser, requireSuccess, runCommands, sendCommands } from './commands';
 import { BUCKET_PREFIX, type CephRuntime, getConfigPath } from './local';

@@ -2,9 +2,9 @@
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
-import { CEPH_MONITOR_PORT, type CephPreflight, MoveStateSchema } from '@quorate/core/hosts/ceph';
 import type { DeviceReservation } from '@quorate/core/hosts/devices';
 import type { DiskSelection } from '@quorate/core/hosts/disks';
+import { CEPH_MONITOR_PORT, type CephPreflight, MoveStateSchema } from '@quorate/core/storage/ceph';
 import { MONITOR_MEMORY_BYTES } from '@quorate/core/storage/memory';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { z } from 'zod';

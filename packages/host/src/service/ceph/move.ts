@@ -3,7 +3,7 @@ import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { AppError } from '@quorate/core/errors/app-error';
-import { type CephCallInput, type MonitorMap, MonitorMapSchema } from '@quorate/core/hosts/ceph';
+import { type CephCallInput, type MonitorMap, MonitorMapSchema } from '@quorate/core/storage/ceph';
 import { exists, run } from '../disks/programs';
 import { giveToCeph, runCommands } from './commands';
 import {

@@ -1,7 +1,7 @@
 /** The host service's operations on the Ceph cluster of the replicated storage. See DESIGN.md. */
 import { mkdir, readFile, rm } from 'node:fs/promises';
 import { AppError } from '@quorate/core/errors/app-error';
-import { CEPH_PORTS, type CephCallInput, type CephMembership, type cephCalls } from '@quorate/core/hosts/ceph';
+import { CEPH_PORTS, type CephCallInput, type CephMembership, type cephCalls } from '@quorate/core/storage/ceph';
 import { getReservedMemory } from '@quorate/core/storage/memory';
 import { removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { createMutex, shareNextRun } from '@quorate/kit/mutex';

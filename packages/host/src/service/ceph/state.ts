@@ -1,6 +1,6 @@
 /** Reads the state of the Ceph cluster. Each schema lists the fields that Quorate uses of a command's output. */
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
-import { CEPH_POOL, type CephState, type Osd } from '@quorate/core/hosts/ceph';
+import { CEPH_POOL, type CephState, type Osd } from '@quorate/core/storage/ceph';
 import { z } from 'zod';
 import { type Command, parseOutput, requireSuccess, runCommands, sendCommands } from './commands';
 import { BUCKET_PREFIX, type CephRuntime } from './local';

@@ -1,7 +1,7 @@
 import { readFileSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import type { DeviceSelector } from '@quorate/core/compute/passthrough';
 import type { DeviceReservation } from '@quorate/core/hosts/devices';
+import type { DeviceSelector } from '@quorate/core/vms/passthrough';
 import { silentLogger } from '@quorate/kit/logger';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { createFakeKernel, type FakeKernel } from '../../testing/fake-kernel';

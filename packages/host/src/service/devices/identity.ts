@@ -1,7 +1,7 @@
 /** Reads what distinguishes identical hardware without its disks: where it is plugged in, and its serial number. */
 import { open } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { PCI_ADDRESS, USB_PORT } from '@quorate/core/compute/passthrough';
+import { PCI_ADDRESS, USB_PORT } from '@quorate/core/vms/passthrough';
 import { isWithin, readText, type SysfsDevice } from './sysfs';
 
 /** These values are in the kernel's pci_regs.h: PCI_CFG_SPACE_SIZE, PCI_CFG_SPACE_EXP_SIZE and PCI_EXT_CAP_ID_DSN. */

@@ -1,7 +1,7 @@
 import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { DeviceSelector } from '@quorate/core/compute/passthrough';
 import { matchSelector } from '@quorate/core/hosts/devices';
+import type { DeviceSelector } from '@quorate/core/vms/passthrough';
 import { silentLogger } from '@quorate/kit/logger';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { createFakeKernel } from '../../testing/fake-kernel';

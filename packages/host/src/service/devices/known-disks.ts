@@ -1,10 +1,10 @@
 /** Distinguishes identical hardware by the disks, serial number and location that each mapping had. See DESIGN.md. */
 import { mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { isSameHardware } from '@quorate/core/compute/device-assignment';
-import { type DeviceSelector, DeviceSelectorSchema, formatSelector } from '@quorate/core/compute/passthrough';
 import { AppError } from '@quorate/core/errors/app-error';
 import { matchSelector } from '@quorate/core/hosts/devices';
+import { isSameHardware } from '@quorate/core/placement/device-assignment';
+import { type DeviceSelector, DeviceSelectorSchema, formatSelector } from '@quorate/core/vms/passthrough';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { z } from 'zod';
 import { VFIO_DRIVER } from './claims';

@@ -1,9 +1,9 @@
 /** Reads the host's PCI and USB devices from sysfs. See the kernel's ABI notes sysfs-bus-pci and sysfs-bus-usb. */
 import { readdir, readFile, readlink, realpath } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { PCI_ADDRESS, USB_PORT } from '@quorate/core/compute/passthrough';
 import type { HostDevice } from '@quorate/core/hosts/devices';
 import { compareNatural } from '@quorate/core/text/natural-order';
+import { PCI_ADDRESS, USB_PORT } from '@quorate/core/vms/passthrough';
 
 export type SysfsDevice = Omit<HostDevice, 'problem' | 'vm'> & {
   /** The device's directory, without links. Everything that is connected to the device is below it. */

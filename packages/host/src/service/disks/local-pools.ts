@@ -1,10 +1,10 @@
 /** Creates and deletes the file systems of local pools, and replaces the disks of their mirrors. */
 import { randomUUID } from 'node:crypto';
 import { readdir } from 'node:fs/promises';
-import { BASE_NAME } from '@quorate/core/compute/image-header';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type DiskCallInput, getMountPoint } from '@quorate/core/hosts/disks';
 import { formatBytes } from '@quorate/core/text/format';
+import { BASE_NAME } from '@quorate/core/vms/image-header';
 import { requireNoBackupsIn } from './backups';
 import { type BlockDisk, listBlockDisks } from './block-devices';
 import { withErasedDisks } from './erase';

@@ -2,10 +2,11 @@
  * Plans the `ip` commands that accompany a reload of systemd-networkd. A reload creates devices and configures links,
  * but it deletes no device, changes no VLAN or bond, and does not undo anything on a link that it no longer manages.
  */
-import { cidrContains } from '@quorate/core/compute/ip-ranges';
+
 import { findInterface, findMaster, getLowerNames, type HostNetworkConfig } from '@quorate/core/hosts/network/config';
 import type { HostLink } from '@quorate/core/hosts/network/report';
 import { needsRecreation } from '@quorate/core/hosts/network/validate';
+import { cidrContains } from '@quorate/core/text/ip-ranges';
 
 export type Transition = {
   readonly from: HostNetworkConfig;

@@ -1,9 +1,9 @@
 /** Reads the host's interfaces from iproute2, sysfs and systemd-networkd. */
 import { readFile, readlink } from 'node:fs/promises';
 import { basename } from 'node:path';
-import { isIpv6, toHostCidr } from '@quorate/core/compute/ip-ranges';
 import { type HostLink, MAX_LINKS, MAX_LIST_LENGTH } from '@quorate/core/hosts/network/report';
 import { ipv6FromHex } from '@quorate/core/text/address';
+import { isIpv6, toHostCidr } from '@quorate/core/text/ip-ranges';
 import { compareNatural } from '@quorate/core/text/natural-order';
 import { z } from 'zod';
 import { runTool } from './tools';

@@ -1,7 +1,8 @@
 /** Tests whether this host reaches another one. Each probe uses new connections and the current routes. */
-import { isIpv6 } from '@quorate/core/compute/ip-ranges';
+
 import type { NetworkProbe } from '@quorate/core/hosts/network/report';
 import { canonicalAddress, formatAddress } from '@quorate/core/text/address';
+import { isIpv6 } from '@quorate/core/text/ip-ranges';
 import { exec } from '@quorate/kit/exec';
 import { z } from 'zod';
 import { probeTcp } from '../../tcp';

@@ -1,7 +1,6 @@
 /** Applies a network change as a trial, which is reverted unless it is committed in time. See DESIGN.md. */
 import { createHash } from 'node:crypto';
 import { AppError, errorChain } from '@quorate/core/errors/app-error';
-import { CEPH_MONITOR_PORT } from '@quorate/core/hosts/ceph';
 import { withoutPrefixLength } from '@quorate/core/hosts/network/config';
 import { findDrift } from '@quorate/core/hosts/network/drift';
 import { listChangedInterfaces } from '@quorate/core/hosts/network/plan';
@@ -16,6 +15,7 @@ import {
   type networkCalls,
 } from '@quorate/core/hosts/network/report';
 import { rejectProblems, requireValidNetwork } from '@quorate/core/hosts/network/validate';
+import { CEPH_MONITOR_PORT } from '@quorate/core/storage/ceph';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import { createMutex } from '@quorate/kit/mutex';

@@ -1,8 +1,8 @@
 /** The checks of the firewall on a host bridge. */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
-import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
-import type { GroupDefinition } from '@quorate/core/compute/security-groups';
+import { DEFAULT_NETWORK } from '@quorate/core/networks/network';
+import type { GroupDefinition } from '@quorate/core/networks/security-groups';
 import { setTestGroups, type TestNetwork } from '../../testing/test-network';
 import {
   defineGroup,

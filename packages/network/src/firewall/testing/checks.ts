@@ -1,9 +1,9 @@
 /** The checks of the firewall with real packets. They do not use Vitest, so that they can also run in a QEMU guest. */
 import assert from 'node:assert/strict';
-import { PROXY_SOURCE } from '@quorate/core/compute/connection-explanation';
-import { explainConnection } from '@quorate/core/compute/explain-connection';
-import { compileFilter } from '@quorate/core/compute/network-rules';
-import { getProxyAddress } from '@quorate/core/compute/overlay-addresses';
+import { PROXY_SOURCE } from '@quorate/core/networks/connection-explanation';
+import { explainConnection } from '@quorate/core/networks/explain-connection';
+import { compileFilter } from '@quorate/core/networks/network-rules';
+import { getProxyAddress } from '@quorate/core/networks/overlay-addresses';
 import { getUplinkAddress, HOST_ADDRESS } from '../../layout';
 import { ROUTER_ADDRESS, setTestGroups } from '../../testing/test-network';
 import { checkBridgeConnections, checkHostBridge } from './bridge-checks';

@@ -1,11 +1,11 @@
 /** The guests and the assertions that the checks of the firewall share. */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
-import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
-import { getIpv6Cidr } from '@quorate/core/compute/overlay';
-import { getProxyAddress } from '@quorate/core/compute/overlay-addresses';
-import type { GroupDefinition } from '@quorate/core/compute/security-groups';
-import { type Direction, parseSecurityRule } from '@quorate/core/compute/security-rules';
+import { DEFAULT_NETWORK } from '@quorate/core/networks/network';
+import { getIpv6Cidr } from '@quorate/core/networks/overlay';
+import { getProxyAddress } from '@quorate/core/networks/overlay-addresses';
+import type { GroupDefinition } from '@quorate/core/networks/security-groups';
+import { type Direction, parseSecurityRule } from '@quorate/core/networks/security-rules';
 import { HOST_ADDRESS } from '../../layout';
 import { ROUTER_ADDRESS, setTestGroups, type TestNetwork } from '../../testing/test-network';
 import { buildFrames } from './frames';

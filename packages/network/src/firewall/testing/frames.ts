@@ -1,6 +1,7 @@
 /** Builds valid and forged Ethernet broadcasts, as hexadecimal text, for the tests of anti-spoofing. */
-import { getInterfaceId } from '@quorate/core/compute/ip-ranges';
-import { ipv4ToNumber } from '@quorate/core/compute/network';
+
+import { ipv4ToNumber } from '@quorate/core/networks/network';
+import { getInterfaceId } from '@quorate/core/text/ip-ranges';
 
 type Nic = { readonly mac: string; readonly address: string };
 /** Returns the EtherType and the packet around a payload. */

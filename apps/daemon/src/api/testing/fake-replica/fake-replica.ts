@@ -5,7 +5,7 @@
  * Responses are validated against the procedures' schemas. A mismatch is reported by `faults()`, and tests should fail
  * on it.
  */
-import type { Snapshot } from '@quorate/core/backup/reports';
+import type { Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
 import type { RecordEvent } from '@quorate/core/events/event';
 import { type LogFields, type Logger, silentLogger } from '@quorate/kit/logger';
 import type { ApiServices } from '../../../platform/rpc/services';

@@ -4,7 +4,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { toRulesText } from '@quorate/core/backup/rules-text';
+import { toRulesText } from '@quorate/core/cluster-backups/snapshots/rules-text';
 import { BackupRulesSchema } from '@quorate/core/config/backup-schema';
 import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { silentLogger } from '@quorate/kit/logger';

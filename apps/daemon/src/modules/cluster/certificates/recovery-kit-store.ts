@@ -1,6 +1,6 @@
 // Stores metadata about the latest recovery kit in etcd, so that the cluster can report a missing or outdated kit.
 
-import { pastOrZero } from '@quorate/core/backup/order';
+import { pastOrZero } from '@quorate/core/cluster-backups/snapshots/order';
 import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { createRecords, type ReadOptions, type RecordsEtcd } from '../../../platform/store/records';

@@ -5,8 +5,13 @@
 import { readFile } from 'node:fs/promises';
 import { checkPassword } from '@quorate/core/access/password';
 import type { RecoveryKitState } from '@quorate/core/api/recovery-kit';
+import {
+  findKitProblem,
+  type KitStorage,
+  type RecoveryKit,
+  type RecoveryKitContent,
+} from '@quorate/core/cluster-backups/recovery/kit';
 import { AppError } from '@quorate/core/errors/app-error';
-import { findKitProblem, type KitStorage, type RecoveryKit, type RecoveryKitContent } from '@quorate/core/recovery/kit';
 import type { Clock } from '@quorate/kit/clock';
 import { type CaFiles, readClusterCa } from '@quorate/pki/ca-files';
 import { readFormerCas } from '@quorate/pki/ca-trust';

@@ -2,10 +2,10 @@
  * Lists the records in etcd that contain long-lived secrets, which a cluster key rotation re-encrypts. A new field that
  * is encrypted with the cluster key must be added here, unless it expires. See DESIGN.md in this directory.
  */
-import { BackupPolicyRecordSchema, policySecretContext } from '@quorate/core/backup/catalog';
-import { cephSecretContext } from '@quorate/core/compute/rbd';
-import { repositoryPasswordContext, retainedBucketContext } from '@quorate/core/compute/repository-calls';
+import { BackupPolicyRecordSchema, policySecretContext } from '@quorate/core/cluster-backups/snapshots/catalog';
 import { settingSecretContext } from '@quorate/core/config/cluster-settings';
+import { cephSecretContext } from '@quorate/core/storage/rbd';
+import { repositoryPasswordContext, retainedBucketContext } from '@quorate/core/vm-backups/repository-calls';
 import type { KeyValue } from '@quorate/etcd/api';
 import { z } from 'zod';
 import { keys, keysForKind } from '../../../platform/store/keys';
@@ -28,7 +28,7 @@ export type SecretKind = {
   readonly rewrite: (kv: KeyValue, reencrypt: Reencrypt) => Uint8Array | null;
 };
 
-/** The part of a storage pool's record that a rotation needs. The compute module, a higher layer, defines the rest. */
+/** The part of a storage pool's record that a rotation needs. The resources module, a higher layer, defines the rest. */
 const poolCodec = createCodec(
   z.looseObject({
     v: z.literal(1),

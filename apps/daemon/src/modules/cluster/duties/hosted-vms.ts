@@ -13,7 +13,7 @@ import type { DutiesService } from './service';
 export type HostChecksDeps = {
   /** Lists the VMs that may be running on the node with this name. Requires quorum. */
   readonly listHostedVms: (host: string, signal: AbortSignal) => Promise<readonly HostedVm[]>;
-  /** The checks of replicated storage, from the hosts module. They require quorum. */
+  /** The checks of replicated storage, from the storage module. They require quorum. */
   readonly storageGuards: {
     readonly findBlockers: (host: string, signal: AbortSignal) => Promise<readonly string[]>;
     readonly requireNoStorage: (host: string, signal: AbortSignal) => Promise<void>;

@@ -1,6 +1,6 @@
 /**
  * The metrics history of this replica. It records the replica and its host, collects the other replicas, and stores
- * what the compute module collects from the nodes. It needs neither etcd nor a quorum. See DESIGN.md.
+ * what the monitoring module collects from the nodes. It needs neither etcd nor a quorum. See DESIGN.md.
  */
 import { join } from 'node:path';
 import { getAgentDir } from '@quorate/agent/agent-dir';

@@ -143,7 +143,7 @@ it("reports write window and job metrics, with the specification's names in the 
     expect(text).toMatch(new RegExp(`^# HELP quorate_write_\\w+ .*\\(${name}\\)`, 'm'));
 });
 
-// The compute module tests the metrics of VMs, hosts and pools in history/grafana.test.ts.
+// The monitoring module tests the metrics of VMs, hosts and pools in history/grafana.test.ts.
 it('exposes every metric that the alert rules and the dashboard in deploy/monitoring use', async () => {
   const text = await createExposition(() => clusterStatus(), deps).text();
   const exposed = new Set([...text.matchAll(/^# TYPE (\w+)/gm)].map(([, name]) => name));

@@ -3,7 +3,6 @@
  * reports what the replica has applied. See DESIGN.md.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { type LeaseLimits, planLeaseLimits } from '@quorate/core/compute/lease-limits';
 import {
   formatSettingValue,
   getSettingUnit,
@@ -14,6 +13,7 @@ import {
 import type { Config } from '@quorate/core/config/schema';
 import { toAppError } from '@quorate/core/errors/app-error';
 import type { SettingsProblems } from '@quorate/core/health/settings-messages';
+import { type LeaseLimits, planLeaseLimits } from '@quorate/core/vms/lease-limits';
 import { runLoop } from '@quorate/kit/loop';
 import type { ClusterKey } from '@quorate/pki/secret-cipher';
 import { applySettings, findOverrides, type SettingProblem } from '../../../config/apply-settings';

@@ -3,9 +3,9 @@
  * replace the replica's empty cluster. See DESIGN.md.
  */
 import type { SetupJoinInput, SetupJoinOutput, SetupRecoverInput, SetupStatus } from '@quorate/core/api/setup';
+import type { RecoveryKitContent } from '@quorate/core/cluster-backups/recovery/kit';
 import { AppError, errorChain, toAppError } from '@quorate/core/errors/app-error';
 import { type Invitation, parseInvitation } from '@quorate/core/join/invitation';
-import type { RecoveryKitContent } from '@quorate/core/recovery/kit';
 import type { Logger } from '@quorate/kit/logger';
 import { createMutex } from '@quorate/kit/mutex';
 import { decryptKit, parseKit } from '@quorate/pki/recovery-kit';

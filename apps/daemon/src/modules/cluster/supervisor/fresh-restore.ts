@@ -5,8 +5,8 @@
  */
 import { mkdir, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { maxRevision, revisionBump } from '@quorate/core/cluster-backups/restore/revision-bump';
 import { AppError } from '@quorate/core/errors/app-error';
-import { maxRevision, revisionBump } from '@quorate/core/restore/revision-bump';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { readRevision } from '@quorate/etcd/database-file';
 import { databaseFilePath } from '@quorate/etcd/etcd-data';

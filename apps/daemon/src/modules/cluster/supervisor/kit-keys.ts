@@ -6,8 +6,8 @@
  */
 import { mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import type { RecoveryKitContent } from '@quorate/core/cluster-backups/recovery/kit';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
-import type { RecoveryKitContent } from '@quorate/core/recovery/kit';
 import { formatTime } from '@quorate/core/text/format';
 import { readFileIfExists, syncDirectory, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { addFormerCas, readFormerCas } from '@quorate/pki/ca-trust';

@@ -2,14 +2,15 @@
  * Detects, before etcd starts, that this member's data was reverted to an older state, for example by a host snapshot.
  * While the replica runs, it also tracks the log positions of the other members so that they can run the same check.
  */
-import { AppError } from '@quorate/core/errors/app-error';
-import type { KnownMember } from '@quorate/core/join/known-member';
+
 import {
   decideStart,
   highestKnownIndex,
   type KnownMemberResponse,
   KnownMemberResponseSchema,
-} from '@quorate/core/recovery/stale-data';
+} from '@quorate/core/cluster-backups/recovery/stale-data';
+import { AppError } from '@quorate/core/errors/app-error';
+import type { KnownMember } from '@quorate/core/join/known-member';
 import { DATA_CORRUPT_REASON } from '@quorate/etcd/start-failure';
 import { skimWal } from '@quorate/etcd/wal';
 import { systemClock } from '@quorate/kit/clock';

@@ -4,13 +4,13 @@
  */
 import { type NetworkInterfaceInfo, networkInterfaces } from 'node:os';
 import { join } from 'node:path';
-import { cidrContains } from '@quorate/core/compute/ip-ranges';
 import {
   AUTO_INTERFACE,
   getVirtualIpAddresses,
   type VirtualIpConfig,
   VirtualIpConfigSchema,
 } from '@quorate/core/config/virtual-ip';
+import { cidrContains } from '@quorate/core/text/ip-ranges';
 import { tryParseJson } from '@quorate/core/text/json';
 import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { z } from 'zod';

@@ -11,8 +11,8 @@ import type {
   ListFilesOutput,
   StoredFile,
 } from '@quorate/core/api/files';
-import type { BudgetedProject } from '@quorate/core/compute/budgets';
 import { AppError } from '@quorate/core/errors/app-error';
+import type { BudgetedProject } from '@quorate/core/projects/budgets';
 import { formatBytes } from '@quorate/core/text/format';
 import { raceAbort } from '@quorate/kit/abort';
 import type { ByteRange, TransferDirection, TransferTickets } from '@quorate/kit/transfer-tickets';

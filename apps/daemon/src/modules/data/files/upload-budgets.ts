@@ -1,6 +1,7 @@
 /** Checks the upload of a project's image against the project's budgets. */
-import { type BudgetedProject, createBudgetError, getBudget } from '@quorate/core/compute/budgets';
+
 import { AppError } from '@quorate/core/errors/app-error';
+import { type BudgetedProject, createBudgetError, getBudget } from '@quorate/core/projects/budgets';
 import { formatBytes } from '@quorate/core/text/format';
 import type { FilesSnapshot } from './store';
 

@@ -1,9 +1,9 @@
 import type { HostFacts } from '@quorate/core/health/compute-messages';
 import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../../platform/context';
-import { readDeviceDefinitions } from '../../compute/definitions/device';
-import type { ListClusterHosts } from '../definitions/cluster-hosts';
-import type { HostRecord } from '../definitions/reports';
+import type { ListClusterHosts } from '../../nodes/host-service/cluster-hosts';
+import type { HostRecord } from '../../nodes/host-service/reports';
+import { readDeviceDefinitions } from '../../resources/definitions/device';
 import { findMissingDevices } from './mappings';
 
 type HealthContext = Pick<ServiceContext, 'logger' | 'observer' | 'resources' | 'signal' | 'untilServing'>;

@@ -1,6 +1,5 @@
 /** Compares the mappings of named devices with the hardware that hosts report. The functions are pure. */
-import { type DeviceDefinitions, isSameHardware } from '@quorate/core/compute/device-assignment';
-import { formatSelector } from '@quorate/core/compute/passthrough';
+
 import { AppError } from '@quorate/core/errors/app-error';
 import type { HostFacts } from '@quorate/core/health/compute-messages';
 import {
@@ -10,6 +9,8 @@ import {
   type HostDevices,
   matchSelector,
 } from '@quorate/core/hosts/devices';
+import { type DeviceDefinitions, isSameHardware } from '@quorate/core/placement/device-assignment';
+import { formatSelector } from '@quorate/core/vms/passthrough';
 
 /** Lists the mappings of all devices on one node, each with the name and the type of its device. */
 export const listMappings = (definitions: DeviceDefinitions, node: string) =>

@@ -1,14 +1,15 @@
 /** Sends the hardware of VMs and mappings to its host, which does not know the devices of a stopped VM. */
-import { isSameHardware } from '@quorate/core/compute/device-assignment';
-import { DeviceSelectorSchema } from '@quorate/core/compute/passthrough';
+
+import { HOST_CALLS } from '@quorate/core/api/host-service';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { DeviceReservation } from '@quorate/core/hosts/devices';
-import { HOST_CALLS } from '@quorate/core/hosts/protocol';
+import { isSameHardware } from '@quorate/core/placement/device-assignment';
+import { DeviceSelectorSchema } from '@quorate/core/vms/passthrough';
 import { z } from 'zod';
 import type { Resources } from '../../../platform/resources/resource-store';
-import { deviceResource, readDeviceDefinitions } from '../../compute/definitions/device';
-import { createVmsStore } from '../../compute/definitions/vm';
-import type { HostCalls } from '../definitions/calls';
+import type { HostCalls } from '../../nodes/host-service/calls';
+import { deviceResource, readDeviceDefinitions } from '../../resources/definitions/device';
+import { createVmsStore } from '../../resources/definitions/vm';
 import { listMappings } from './mappings';
 
 /**

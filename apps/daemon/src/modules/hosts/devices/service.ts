@@ -1,18 +1,18 @@
 /** Manages the named PCI and USB devices, and lists the hardware of hosts. See DESIGN.md. */
 import { deviceKind, MAX_DEVICES } from '@quorate/core/api/devices';
 import type { ListHostDevicesOutput } from '@quorate/core/api/host-devices';
-import { type DeviceDefinition, type DeviceMapping, isSameHardware } from '@quorate/core/compute/device-assignment';
-import { formatSelector } from '@quorate/core/compute/passthrough';
 import { AppError } from '@quorate/core/errors/app-error';
+import { type DeviceDefinition, type DeviceMapping, isSameHardware } from '@quorate/core/placement/device-assignment';
+import { formatSelector } from '@quorate/core/vms/passthrough';
 import type { Compare } from '@quorate/etcd/api';
-import { deviceResource, readDeviceDefinitions } from '../../compute/definitions/device';
-import { requireProject } from '../../compute/definitions/project';
-import { createVmsStore, type VmInventory, type VmRecord } from '../../compute/definitions/vm';
-import { formatNames } from '../../compute/pools/deps';
-import { createResourceService } from '../../compute/resources/service';
-import type { WriterContext } from '../../compute/resources/writer';
-import type { HostCalls } from '../definitions/calls';
-import { findHost, type ListClusterHosts } from '../definitions/cluster-hosts';
+import type { HostCalls } from '../../nodes/host-service/calls';
+import { findHost, type ListClusterHosts } from '../../nodes/host-service/cluster-hosts';
+import { createResourceService } from '../../resources/api/service';
+import type { WriterContext } from '../../resources/api/writer';
+import { deviceResource, readDeviceDefinitions } from '../../resources/definitions/device';
+import { requireProject } from '../../resources/definitions/project';
+import { createVmsStore, type VmInventory, type VmRecord } from '../../resources/definitions/vm';
+import { formatNames } from '../../storage/pools/deps';
 import { findHardware, listMappings, requireUsableMappings } from './mappings';
 
 type DevicesDeps = {

@@ -1,7 +1,7 @@
 import type { HostFacts } from '@quorate/core/health/compute-messages';
 import { listMirrors } from '@quorate/core/hosts/disks';
 import { findNetworkProblems } from '@quorate/core/hosts/network/drift';
-import type { HostRecord } from '../definitions/reports';
+import type { HostRecord } from '../../nodes/host-service/reports';
 
 /** Derives the facts of the health checks from the records of the hosts that are online. */
 export const findHostProblems = (records: readonly HostRecord[]): Partial<HostFacts> => ({

@@ -10,10 +10,15 @@ import { keysForKind } from '../../../platform/store/keys';
 import { createMirror } from '../../../platform/store/mirror';
 import { type Stored, tryDecode } from '../../../platform/store/records';
 import { commit } from '../../../platform/store/txn';
-import type { HostCalls } from '../definitions/calls';
-import { type ClusterHost, findHost, getRunningVersion, type ListClusterHosts } from '../definitions/cluster-hosts';
-import type { HostLockStore } from '../definitions/lock';
-import { createReportsStore, type HostRecord } from '../definitions/reports';
+import type { HostCalls } from '../../nodes/host-service/calls';
+import {
+  type ClusterHost,
+  findHost,
+  getRunningVersion,
+  type ListClusterHosts,
+} from '../../nodes/host-service/cluster-hosts';
+import type { HostLockStore } from '../../nodes/host-service/lock';
+import { createReportsStore, type HostRecord } from '../../nodes/host-service/reports';
 import { findHostProblems } from './problems';
 
 type InventoryContext = Pick<ServiceContext, 'clock' | 'etcd' | 'logger' | 'observer' | 'signal' | 'untilServing'>;

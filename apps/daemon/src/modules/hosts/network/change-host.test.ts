@@ -1,8 +1,8 @@
 // Tests the decision to commit against simulated host services. The drills `host-network` use real hosts.
 
+import { exampleHostReport } from '@quorate/core/api/example-host-report';
 import type { Member } from '@quorate/core/cluster/member';
 import { AppError } from '@quorate/core/errors/app-error';
-import { exampleHostReport } from '@quorate/core/hosts/example-report';
 import { HostNetworkConfigSchema } from '@quorate/core/hosts/network/config';
 import type { NetworkProbe, NetworkTrial } from '@quorate/core/hosts/network/report';
 import { expect, it } from 'vitest';

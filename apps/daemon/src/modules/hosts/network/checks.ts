@@ -8,7 +8,7 @@ import {
   type NetworkPeer,
 } from '@quorate/core/hosts/network/plan';
 import { MAX_PROBES, type NetworkProbe } from '@quorate/core/hosts/network/report';
-import type { HostCalls } from '../definitions/calls';
+import type { HostCalls } from '../../nodes/host-service/calls';
 import type { Neighborhood } from './peers';
 
 /** `key` stays the same if a host's address changes. `probe` is null if the target's address is unknown. */

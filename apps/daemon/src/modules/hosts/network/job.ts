@@ -6,14 +6,14 @@ import { HostNetworkConfigSchema } from '@quorate/core/hosts/network/config';
 import { isShuttingDown } from '@quorate/core/hosts/shutdown';
 import { z } from 'zod';
 import type { ServiceContext } from '../../../platform/context';
-import { createShutdownStore } from '../../compute/definitions/shutdown';
-import type { HaSuspension } from '../../compute/ha-suspension/operations';
-import type { ResourceService } from '../../compute/resources/service';
-import { toJobMutation } from '../../compute/resources/writer';
-import { defineVmJobKind, isRetryableVmJobError } from '../../compute/vm-job';
 import type { CommittingRun } from '../../jobs/job-kind';
 import type { JobsModule } from '../../jobs/module';
-import type { HostLockStore } from '../definitions/lock';
+import type { HostLockStore } from '../../nodes/host-service/lock';
+import type { ResourceService } from '../../resources/api/service';
+import { toJobMutation } from '../../resources/api/writer';
+import { createShutdownStore } from '../../resources/definitions/shutdown';
+import { defineVmJobKind, isRetryableVmJobError } from '../../resources/vm-job';
+import type { HaSuspension } from '../../vms/ha-suspension/operations';
 import { type ChangeDeps, changeHost, revertHost } from './change-host';
 
 export type JobDeps = ChangeDeps &

@@ -1,5 +1,4 @@
 /** Finds the addresses of the cluster's hosts, and plans network changes with them. */
-import { lookup } from 'node:dns/promises';
 import type { NodeLinks } from '@quorate/agent/client/links';
 import { getVirtualIpAddresses } from '@quorate/core/config/virtual-ip';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -11,14 +10,13 @@ import {
   type NetworkPlan,
   planNetworkChange,
 } from '@quorate/core/hosts/network/plan';
-import { type HostNetworkReport, nodeAddressCall } from '@quorate/core/hosts/network/report';
-import { canonicalAddress, withoutBrackets } from '@quorate/core/text/address';
-import { raceAbort, withTimeout } from '@quorate/kit/abort';
+import type { HostNetworkReport } from '@quorate/core/hosts/network/report';
 import { z } from 'zod';
 import type { ServiceContext } from '../../../platform/context';
-import type { HostCalls } from '../definitions/calls';
-import { type ClusterHost, findHost, type ListClusterHosts } from '../definitions/cluster-hosts';
-import type { HostRecord } from '../definitions/reports';
+import type { HostCalls } from '../../nodes/host-service/calls';
+import { type ClusterHost, findHost, type ListClusterHosts } from '../../nodes/host-service/cluster-hosts';
+import { findAddress } from '../../nodes/host-service/host-address';
+import type { HostRecord } from '../../nodes/host-service/reports';
 
 export type PeersDeps = Pick<ServiceContext, 'config'> & {
   readonly calls: HostCalls;
@@ -41,7 +39,6 @@ export type Neighborhood = {
 
 /** The replicas are always witnesses. A few nodes are enough to test the paths between nodes. */
 const MAX_NODE_WITNESSES = 4;
-const LOOKUP_TIMEOUT_MS = 5_000;
 const CidrSchema = z.union([z.cidrv4(), z.cidrv6()]);
 
 /**
@@ -128,22 +125,4 @@ const planLanConfig = (bridge: string, report: HostNetworkReport, self: NetworkP
   throw new AppError('HOST_NETWORK_INVALID', {
     message: report.readOnly.network ?? "no interface has the host's cluster address or a default route",
   });
-};
-
-/** Returns the address at which the cluster reaches a host, or null if it is unknown. `url` is that of its replica. */
-export const findAddress = async (
-  { links }: Pick<PeersDeps, 'links'>,
-  { host, url }: { readonly host: ClusterHost; readonly url: URL | null },
-  callerSignal: AbortSignal,
-): Promise<string | null> => {
-  const signal = withTimeout(callerSignal, LOOKUP_TIMEOUT_MS);
-  try {
-    const text =
-      url?.hostname ?? (await links.call({ node: host.name, call: nodeAddressCall }, {}, { signal })).address;
-    if (text === null) return null;
-    return canonicalAddress(text) ?? (await raceAbort(lookup(withoutBrackets(text)), signal)).address;
-  } catch {
-    callerSignal.throwIfAborted();
-    return null;
-  }
 };

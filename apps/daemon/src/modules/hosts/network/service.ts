@@ -10,9 +10,9 @@ import type {
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import type { NetworkPlan } from '@quorate/core/hosts/network/plan';
 import type { MutationContext } from '../../../platform/store/txn';
-import { buildVmJob } from '../../compute/vm-job';
 import { findRetriedJob, toEnqueueOptions } from '../../jobs/queue/job-factory';
-import { findHost } from '../definitions/cluster-hosts';
+import { findHost } from '../../nodes/host-service/cluster-hosts';
+import { buildVmJob } from '../../resources/vm-job';
 import {
   createNetworkJobKind,
   hasLanNetwork,

@@ -1,9 +1,9 @@
 // Advances an upgrade of one replica against a fake host and a clock that the test sets.
 import type { HostStep } from '@quorate/core/api/host-operations';
 import { describe, expect, it, vi } from 'vitest';
+import { describeOperation, type OperationRecord } from '../../nodes/host-service/operation';
 import { advance } from './coordinator';
 import type { OperationsDeps } from './deps';
-import { describeOperation, type OperationRecord } from './store';
 import { restartIfSelected } from './upgrade';
 
 const { signal } = new AbortController();
@@ -33,7 +33,8 @@ const createUpgrade = (step: HostStep, { isCanceled = false } = {}) => {
   const deps = {
     calls: () => ({ call }),
     clock: { now: () => world.nowMs, sleep: async () => undefined },
-    compute: { forHosts: { listPools: async () => [] }, haSuspension: { resume: async () => undefined } },
+    ha: { resume: async () => undefined },
+    listPools: async () => [],
     etcd: { txn, status: async () => ({}) },
     events: { toPut: async () => ({}) },
     inventory: { refresh: async () => undefined },

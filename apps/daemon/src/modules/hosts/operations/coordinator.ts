@@ -9,10 +9,6 @@ import { keys } from '../../../platform/store/keys';
 import type { Stored } from '../../../platform/store/records';
 import { commit, type Txn } from '../../../platform/store/txn';
 import { watchForWakeUps } from '../../../platform/store/wake-watch';
-import { createShutdownStore } from '../../compute/definitions/shutdown';
-import type { OperationsDeps } from './deps';
-import type { StepInput, StepOutcome } from './step';
-import { APT_GRACE_MS, getHaHolder, STEPS } from './steps';
 import {
   createOperationStore,
   describeOperation,
@@ -21,7 +17,11 @@ import {
   type OperationRecord,
   toNextHost,
   type Visit,
-} from './store';
+} from '../../nodes/host-service/operation';
+import { createShutdownStore } from '../../resources/definitions/shutdown';
+import type { OperationsDeps } from './deps';
+import type { StepInput, StepOutcome } from './step';
+import { APT_GRACE_MS, getHaHolder, STEPS } from './steps';
 import { restartIfSelected } from './upgrade';
 
 const ACTIVE_INTERVAL_MS = 1_000;
@@ -105,7 +105,7 @@ export const advance = async (
   const visit = { ...record.visit, stepAtMs: Math.max(record.visit.stepAtMs, resumedAtMs) };
   const name = getCurrentHost(record);
   const host = (await deps.listHosts(signal)).find((candidate) => candidate.name === name);
-  if (host === undefined) await deps.compute.haSuspension.resume({ holder: getHaHolder(record) }, { signal });
+  if (host === undefined) await deps.ha.resume({ holder: getHaHolder(record) }, { signal });
   const outcome = host ? await runStep(deps, { record, visit, host, signal }) : decideWithoutHost(record);
   const change = applyOutcome(record, { visit, outcome, nowMs: deps.clock.now() });
   if (isDeepStrictEqual(change.record, record)) return;

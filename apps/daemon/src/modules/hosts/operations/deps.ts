@@ -3,16 +3,20 @@ import { randomBytes } from 'node:crypto';
 import type { HealthView } from '@quorate/core/health/health-view';
 import type { ServiceContext } from '../../../platform/context';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
-import type { createSnapshotBeforeUpgrade } from '../../backup/snapshots/safety-snapshots';
 import type { DutiesService } from '../../cluster/duties/service';
 import type { UpgradeService } from '../../cluster/upgrade/service';
-import type { ComputeModule } from '../../compute/module';
-import type { HostCalls } from '../definitions/calls';
-import type { ListClusterHosts } from '../definitions/cluster-hosts';
-import type { HostLockStore } from '../definitions/lock';
-import type { StorageReader } from '../definitions/storage';
-import type { StorageGuards } from '../definitions/storage-guards';
+import type { createSnapshotBeforeUpgrade } from '../../cluster-backups/snapshots/safety-snapshots';
+import type { HostCalls } from '../../nodes/host-service/calls';
+import type { ListClusterHosts } from '../../nodes/host-service/cluster-hosts';
+import type { HostLockStore } from '../../nodes/host-service/lock';
+import type { NodesModule } from '../../nodes/module';
+import type { PublishProblems } from '../../resources/definitions/problems';
+import type { StorageModule } from '../../storage/module';
+import type { StorageGuards } from '../../storage/replicated/guards';
+import type { StorageReader } from '../../storage/replicated/store';
+import type { VmsModule } from '../../vms/module';
 import type { Inventory } from '../inventory/service';
+import type { NodeOperations } from '../nodes/service';
 
 export type OperationsContext = Pick<
   ServiceContext,
@@ -31,7 +35,15 @@ export type OperationsContext = Pick<
 
 export type OperationsDeps = OperationsContext & {
   readonly calls: HostCalls;
-  readonly compute: ComputeModule;
+  readonly ha: VmsModule['services']['ha'];
+  readonly nodes: NodeOperations['api'];
+  readonly publishProblems: PublishProblems;
+  readonly findMigrationSource: VmsModule['drains']['findMigrationSource'];
+  readonly isVmBusy: VmsModule['drains']['isBusy'];
+  readonly links: NodesModule['links'];
+  readonly listNodes: NodesModule['all'];
+  readonly listPools: StorageModule['pools']['known'];
+  readonly vms: VmsModule['services']['vms'];
   readonly duties: Pick<DutiesService, 'beginMaintenance' | 'checkRestart' | 'endMaintenance'>;
   readonly inventory: Pick<Inventory, 'readRecords' | 'refresh'>;
   readonly listHosts: ListClusterHosts;

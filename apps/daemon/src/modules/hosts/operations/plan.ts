@@ -1,26 +1,24 @@
 /** Collects what the safety check needs, and plans an operation. */
 import type { HostOperationPlan, PlanHostOperationInput, PlannedHost } from '@quorate/core/api/host-operations';
 import type { DrainedVm } from '@quorate/core/api/nodes';
-import { getAllDisks } from '@quorate/core/compute/vm-disks';
 import { AppError } from '@quorate/core/errors/app-error';
 import { evaluateHostSafety, findHostWarnings, type HostSafety, listHostAddresses } from '@quorate/core/hosts/safety';
-import { poolResource } from '../../compute/definitions/pool';
-import { createVmsStore } from '../../compute/definitions/vm';
-import { hasMountedPool, planPoolEndpoints } from '../../compute/networks/protected-endpoints';
-import { type ClusterHost, findHost } from '../definitions/cluster-hosts';
-import type { HostRecord } from '../definitions/reports';
+import { getAllDisks } from '@quorate/core/vms/vm-disks';
+import { hasMountedPool, planPoolEndpoints } from '../../networks/protected-endpoints';
+import { type ClusterHost, findHost } from '../../nodes/host-service/cluster-hosts';
+import type { HostRecord } from '../../nodes/host-service/reports';
+import { poolResource } from '../../resources/definitions/pool';
+import { createVmsStore } from '../../resources/definitions/vm';
 import type { OperationsDeps } from './deps';
 import { planUpgrade } from './upgrade';
 
 /** Lists the VMs that keep a host in use. A drain leaves stopped VMs where they are, because a copy would gain nothing. */
 export const planDrain = async (
-  { compute }: OperationsDeps,
+  deps: OperationsDeps,
   { name, node }: ClusterHost,
   signal: AbortSignal,
 ): Promise<DrainedVm[]> =>
-  node === null
-    ? []
-    : (await compute.services.nodes.planDrain(name, signal)).vms.filter((vm) => vm.isRunning || vm.isBusy);
+  node === null ? [] : (await deps.nodes.planDrain(name, signal)).vms.filter((vm) => vm.isRunning || vm.isBusy);
 
 /** Checks whether a host can be taken out of service now. Throws the errors of etcd reads. */
 export const checkHost = async (
@@ -28,13 +26,13 @@ export const checkHost = async (
   host: ClusterHost,
   signal: AbortSignal,
 ): Promise<HostSafety & { readonly drain: DrainedVm[] }> => {
-  const { compute, duties, observer } = deps;
+  const { duties, observer } = deps;
   const [quorum, nodes, drain, vms, pools] = await Promise.all([
     host.member && duties.checkRestart({ id: host.member.id, wait: 2_000 }, signal),
-    compute.forHosts.listNodes(signal),
+    deps.listNodes(signal),
     planDrain(deps, host, signal),
     createVmsStore(deps.resources).read(signal),
-    compute.forHosts.listPools(signal),
+    deps.listPools(signal),
   ]);
   const shared = new Set(pools.filter(({ isShared }) => isShared).map(({ place }) => place.name));
   const inCeph = new Set(pools.filter(({ ceph }) => ceph !== undefined).map(({ place }) => place.name));

@@ -9,14 +9,11 @@ import {
   type ResumeHostOperationInput,
   type StartHostOperationInput,
 } from '@quorate/core/api/host-operations';
-import { downtimeError, listUnconfirmed } from '@quorate/core/compute/downtime';
 import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error';
+import { downtimeError, listUnconfirmed } from '@quorate/core/vms/downtime';
 import { withTimeout } from '@quorate/kit/abort';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
-import { findHost } from '../definitions/cluster-hosts';
-import { startCoordinator, writeOperation } from './coordinator';
-import type { OperationsDeps } from './deps';
-import { planOperation } from './plan';
+import { findHost } from '../../nodes/host-service/cluster-hosts';
 import {
   createOperationStore,
   describeOperation,
@@ -25,7 +22,10 @@ import {
   type OperationRecord,
   toNextHost,
   type Visit,
-} from './store';
+} from '../../nodes/host-service/operation';
+import { startCoordinator, writeOperation } from './coordinator';
+import type { OperationsDeps } from './deps';
+import { planOperation } from './plan';
 import { needsApt } from './upgrade-plan';
 
 type Output = Promise<{ readonly operation: HostOperation }>;
@@ -43,7 +43,7 @@ export const startHostOperations = (deps: OperationsDeps) => {
       record && visit && failure
         ? [{ host: getCurrentHost(record), step: HOST_STEPS[visit.step], reason: failure.message }]
         : [];
-    deps.compute.forHosts.publishProblems({ HOST_OPERATION_FAILED: facts });
+    deps.publishProblems({ HOST_OPERATION_FAILED: facts });
     deps.setUpgrade(isRunningUpgrade(record) ? { version: record?.version ?? '' } : null);
   });
 

@@ -1,8 +1,8 @@
 /** The interface between the coordinator and the steps of a host operation. */
 import type { HostStep } from '@quorate/core/api/host-operations';
-import type { ClusterHost } from '../definitions/cluster-hosts';
+import type { ClusterHost } from '../../nodes/host-service/cluster-hosts';
+import type { OperationRecord, Visit } from '../../nodes/host-service/operation';
 import type { OperationsDeps } from './deps';
-import type { OperationRecord, Visit } from './store';
 
 export type StepInput = {
   readonly record: OperationRecord;

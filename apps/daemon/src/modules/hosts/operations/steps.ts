@@ -1,17 +1,17 @@
 /** The steps that take one host out of service and back. See "Operations" in ../DESIGN.md. */
 import type { HostStep } from '@quorate/core/api/host-operations';
 import { isUp } from '@quorate/core/cluster/member';
-import { downtimeError, listUnconfirmed } from '@quorate/core/compute/downtime';
-import { poolCalls } from '@quorate/core/compute/pool-calls';
 import { toAppError } from '@quorate/core/errors/app-error';
 import { hasPendingRelease } from '@quorate/core/hosts/updates';
+import { poolCalls } from '@quorate/core/storage/pool-calls';
+import { downtimeError, listUnconfirmed } from '@quorate/core/vms/downtime';
 import { withTimeout } from '@quorate/kit/abort';
-import { type ClusterHost, getRunningVersion } from '../definitions/cluster-hosts';
+import { type ClusterHost, getRunningVersion } from '../../nodes/host-service/cluster-hosts';
+import { isAtLastHost, type OperationRecord } from '../../nodes/host-service/operation';
 import { actAs, type OperationsDeps } from './deps';
 import { checkHost } from './plan';
 import type { Step, StepInput, StepOutcome } from './step';
 import { extendDuringRecovery, findMissingDaemons, observeCeph, recover } from './storage-steps';
-import { isAtLastHost, type OperationRecord } from './store';
 import { backUp, restartReplicas } from './upgrade';
 import { drain, returnVms } from './vm-steps';
 
@@ -74,15 +74,13 @@ const findObstacle = (record: OperationRecord, safety: Awaited<ReturnType<typeof
 };
 
 /** Tests each storage pool of a node on that node. `problem` is null for a pool that works. */
-const probePools = async ({ compute }: OperationsDeps, { name: node }: ClusterHost, signal: AbortSignal) => {
-  const pools = (await compute.forHosts.listPools(signal)).filter(({ nodes }) => nodes.includes(node));
+const probePools = async (deps: OperationsDeps, { name: node }: ClusterHost, signal: AbortSignal) => {
+  const pools = (await deps.listPools(signal)).filter(({ nodes }) => nodes.includes(node));
   const probe = ({ place: pool }: (typeof pools)[number]) =>
-    compute.forHosts.links
-      .call({ node, call: poolCalls.health }, { pool }, { signal: withTimeout(signal, PROBE_TIMEOUT_MS) })
-      .then(
-        () => ({ name: pool.name, problem: null }),
-        (error: unknown) => ({ name: pool.name, problem: toAppError(error).message }),
-      );
+    deps.links.call({ node, call: poolCalls.health }, { pool }, { signal: withTimeout(signal, PROBE_TIMEOUT_MS) }).then(
+      () => ({ name: pool.name, problem: null }),
+      (error: unknown) => ({ name: pool.name, problem: toAppError(error).message }),
+    );
   return Promise.all(pools.map(probe));
 };
 
@@ -116,11 +114,11 @@ const markReplica = async (deps: OperationsDeps, { record, host, signal }: StepI
 
 /** Without quorum, the other nodes would power off their HA VMs. Throws `TIMEOUT` until all of them have disarmed. */
 const suspendHa = async (deps: OperationsDeps, { record, host, signal }: StepInput): Promise<void> => {
-  if ((await deps.compute.forHosts.listNodes(signal)).every(({ name }) => name === host.name)) return;
-  const { haSuspension } = deps.compute;
+  if ((await deps.listNodes(signal)).every(({ name }) => name === host.name)) return;
+  const { ha } = deps;
   const request = { holder: getHaHolder(record), reason: `the cluster has no quorum without ${host.name}` };
-  await haSuspension.suspend(request, { signal, actor: { name: record.startedBy } });
-  await haSuspension.waitUntilActive({ signal, timeoutMs: 5_000, ignoresLostNodes: true });
+  await ha.suspend(request, { signal, actor: { name: record.startedBy } });
+  await ha.waitUntilActive({ signal, timeoutMs: 5_000, ignoresLostNodes: true });
 };
 
 /** Only a maintenance accepts an offline host, whose VMs cannot be moved. */
@@ -196,7 +194,7 @@ const findMissingState = (
 ): string | null => {
   if (member !== null && !isUp(member)) return `the replica is ${member.phase}`;
   if (node === null) return null;
-  if (!node.isAlive || !deps.compute.forHosts.links.connectedNodes().includes(name)) return 'the node is not connected';
+  if (!node.isAlive || !deps.links.connectedNodes().includes(name)) return 'the node is not connected';
   // The package restarts the agent of a node. The agent of a replica restarts with the replica.
   if (record.kind === 'upgrade' && member === null && node.quorateVersion !== record.version)
     return `the agent runs Quorate ${node.quorateVersion}`;
@@ -251,9 +249,9 @@ const returnHost: Step = async (deps, input) => {
       : ({ kind: 'finish', state: 'done' } as const);
   if (await isStillInstalling(deps, input)) return APT_IS_RUNNING;
   if (before === null) return done;
-  const { nodes } = deps.compute.services;
+  const { nodes } = deps;
   const context = actAs(record.startedBy, signal);
-  await deps.compute.haSuspension.resume({ holder: getHaHolder(record) }, context);
+  await deps.ha.resume({ holder: getHaHolder(record) }, context);
   await unmarkReplica(deps, input);
   if (host.node === null) return done;
   const names = visit.vms.map(({ name }) => name).join(', ');

@@ -1,18 +1,19 @@
 // Runs the steps and the plan of an operation against a simulated Ceph, on hosts that have no VMs.
+
+import { exampleHostReport } from '@quorate/core/api/example-host-report';
 import type { HostStep } from '@quorate/core/api/host-operations';
-import type { CephState } from '@quorate/core/hosts/ceph';
-import { exampleHostReport } from '@quorate/core/hosts/example-report';
+import type { CephState } from '@quorate/core/storage/ceph';
 import { exampleCephState } from '@quorate/core/storage/example-state';
 import { expect, it } from 'vitest';
-import { poolResource } from '../../compute/definitions/pool';
-import type { ClusterHost } from '../definitions/cluster-hosts';
-import type { StorageRecord } from '../definitions/storage';
-import { createStorageGuards } from '../definitions/storage-guards';
+import type { ClusterHost } from '../../nodes/host-service/cluster-hosts';
+import type { Visit } from '../../nodes/host-service/operation';
+import { poolResource } from '../../resources/definitions/pool';
+import { createStorageGuards } from '../../storage/replicated/guards';
+import type { StorageRecord } from '../../storage/replicated/store';
 import type { OperationsDeps } from './deps';
 import { planOperation } from './plan';
 import type { StepInput } from './step';
 import { STEPS } from './steps';
-import type { Visit } from './store';
 
 const { signal } = new AbortController();
 const NAMES = ['n1', 'n2', 'n3'];
@@ -39,11 +40,10 @@ const createDeps = (state: CephState | null, fsid = healthy.fsid) => {
   return {
     ...{ storage, listHosts, storageGuards: createStorageGuards({ storage, listHosts, readRecords }) },
     clock: { now: () => 0, sleep: async () => undefined },
-    compute: {
-      forHosts: { listNodes: async () => [], listPools: async () => [] },
-      haSuspension: { resume: async () => undefined },
-      services: { nodes: { planDrain: async () => ({ vms: [] }) } },
-    },
+    ha: { resume: async () => undefined },
+    listNodes: async () => [],
+    listPools: async () => [],
+    nodes: { planDrain: async () => ({ vms: [] }) },
     inventory: { readRecords, refresh: async () => undefined },
     observer: { feed: { get: () => ({ members: [], healthChecks: [], quorum: { voters: 3 } }) } },
     resources: { of: (kind: unknown) => ({ read: async () => ({ all: () => (kind === poolResource ? pools : []) }) }) },

@@ -1,4 +1,4 @@
-import { exampleHostReport } from '@quorate/core/hosts/example-report';
+import { exampleHostReport } from '@quorate/core/api/example-host-report';
 import type { OfferedRelease } from '@quorate/core/hosts/updates';
 import { describe, expect, it } from 'vitest';
 import { decideRestart, planHostUpgrade, type UpgradeCandidate, type UpgradeReplica } from './upgrade-plan';

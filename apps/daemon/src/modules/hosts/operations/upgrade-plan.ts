@@ -5,7 +5,7 @@ import type { Member } from '@quorate/core/cluster/member';
 import { needsRestart, type Programs } from '@quorate/core/cluster/programs';
 import type { HostUpdates } from '@quorate/core/hosts/updates';
 import { compareNatural } from '@quorate/core/text/natural-order';
-import { getRunningVersion } from '../definitions/cluster-hosts';
+import { getRunningVersion } from '../../nodes/host-service/cluster-hosts';
 
 export type UpgradeReplica = Pick<Member, 'isLeader' | 'lagEntries' | 'name' | 'phase' | 'role'> & {
   readonly programs: Programs;

@@ -5,9 +5,9 @@
 import { isUp, type Member } from '@quorate/core/cluster/member';
 import { isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { HealthCheckCode } from '@quorate/core/health/codes';
+import type { OperationRecord } from '../../nodes/host-service/operation';
 import type { OperationsDeps } from './deps';
 import type { Step } from './step';
-import type { OperationRecord } from './store';
 import {
   decideRestart,
   planHostUpgrade,

@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
-import * as definitions from '../../compute/definitions/vm';
+import * as definitions from '../../resources/definitions/vm';
 import type { OperationsDeps } from './deps';
 import type { StepInput, StepOutcome } from './step';
 import { drain, returnVms } from './vm-steps';
@@ -18,8 +18,7 @@ it("starts a project's VMs in order before it fails for the earlier VMs of anoth
     get: async (name: string) => ({ status: { state: running.includes(name) ? 'running' : 'powered-off' } }),
     start: async ({ name }: { name: string }) => name.startsWith('a') || running.push(name),
   };
-  const compute = { services: { vms }, forHosts: { isVmBusy: async () => false } };
-  const deps = { clock: { now: () => 600_000 }, compute } as unknown as OperationsDeps;
+  const deps = { clock: { now: () => 600_000 }, vms, isVmBusy: async () => false } as unknown as OperationsDeps;
   const visit = { stepAtMs: 0, vms: specs.map(({ id }) => ({ id, name: id, wasStopped: true, attempts: 0 })) };
   const input = { visit, record: { startedBy: 'ada' }, host: { name: 'n1' } } as unknown as StepInput;
   let outcome: StepOutcome | null = null;
@@ -36,12 +35,16 @@ const runWithBusyVm = (step: typeof returnVms, task: object, { attempts = 0, fro
   const all = () => [{ name: 'web', value: { spec: { id: 'web' }, node: 'n2', task: { isDone: false, ...task } } }];
   const store = vi.spyOn(definitions, 'createVmsStore').mockReturnValue({ read: async () => ({ all }) } as never);
   onTestFinished(() => store.mockRestore());
-  const forHosts = { isVmBusy: async () => true, findMigrationSource: async () => from };
-  const compute = { services: { nodes: { planDrain: async () => ({ vms: [] }) } }, forHosts };
+  const deps = {
+    clock: { now: () => 600_000 },
+    nodes: { planDrain: async () => ({ vms: [] }) },
+    isVmBusy: async () => true,
+    findMigrationSource: async () => from,
+  };
   const visit = { stepAtMs: 0, vms: [{ id: 'web', name: 'web', wasStopped: false, attempts }] };
   const host = { name: 'n1', isOnline: true, node: { state: 'maintenance' } };
   const input = { visit, record: { startedBy: 'ada', confirmed: [] }, host } as unknown as StepInput;
-  return step({ clock: { now: () => 600_000 }, compute } as unknown as OperationsDeps, input);
+  return step(deps as unknown as OperationsDeps, input);
 };
 
 it.each([

@@ -1,13 +1,14 @@
 /** The steps that move the VMs off a host, and that return them. */
-import { downtimeError, listDowntime, listUnconfirmed } from '@quorate/core/compute/downtime';
-import { createStartBarrier } from '@quorate/core/compute/start-order';
+
 import { isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { pluralize } from '@quorate/core/text/format';
-import { createVmsStore, type VmResource } from '../../compute/definitions/vm';
+import { downtimeError, listDowntime, listUnconfirmed } from '@quorate/core/vms/downtime';
+import { createStartBarrier } from '@quorate/core/vms/start-order';
+import type { DisplacedVm } from '../../nodes/host-service/operation';
+import { createVmsStore, type VmResource } from '../../resources/definitions/vm';
 import { actAs, type OperationsDeps } from './deps';
 import { planDrain } from './plan';
 import type { Step, StepInput, StepOutcome } from './step';
-import type { DisplacedVm } from './store';
 
 /** A migration that fails is tried again, because another target may work. */
 const MAX_DRAIN_ROUNDS = 3;
@@ -31,7 +32,7 @@ const listVms = async ({ resources }: OperationsDeps, signal: AbortSignal): Prom
 /** After a VM's record names its new node, the migration still needs the source, which the record no longer names. */
 const isMigrationFinishing = async (deps: OperationsDeps, source: string, signal: AbortSignal): Promise<boolean> => {
   const moved = (await listVms(deps, signal)).filter((vm) => isMigratingTo(vm, vm.value.node));
-  const { findMigrationSource } = deps.compute.forHosts;
+  const { findMigrationSource } = deps;
   return (await Promise.all(moved.map(({ value }) => findMigrationSource(value, signal)))).includes(source);
 };
 
@@ -64,7 +65,7 @@ export const drain: Step = async (deps, { record, visit, host, signal }) => {
       : { kind: 'continue', step: 'prepare' };
   const busy = planned.find(({ isBusy }) => isBusy);
   if (isMarked && busy) return { kind: 'wait', detail: `${detail} (${busy.name} is busy)` };
-  if (planned.length > 0 && !deps.compute.forHosts.links.connectedNodes().includes(host.name))
+  if (planned.length > 0 && !deps.links.connectedNodes().includes(host.name))
     return deps.clock.now() - visit.stepAtMs < RECONNECT_MS
       ? { kind: 'wait', detail: 'waiting for the node to connect' }
       : { kind: 'fail', message: 'the node is not connected, so its VMs cannot leave' };
@@ -76,7 +77,7 @@ export const drain: Step = async (deps, { record, visit, host, signal }) => {
   }
   // Only a VM that was recorded as stopped may be stopped, because the others would not be started again.
   const request = { name: host.name, confirmed: listDowntime(idle), liveOnly: true, runningOnly: true };
-  await deps.compute.services.nodes.drain(request, actAs(record.startedBy, signal));
+  await deps.nodes.drain(request, actAs(record.startedBy, signal));
   return { kind: 'wait', detail, changes: { drainRounds: visit.drainRounds + 1 } };
 };
 
@@ -128,7 +129,7 @@ const isMigratingTo = ({ value: { task, node } }: VmResource, target: string): b
   task?.kind === 'vm.migrate' && !task.isDone && (task.targetNode ?? node) === target;
 
 const returnVm = async (
-  { clock, compute }: OperationsDeps,
+  deps: OperationsDeps,
   {
     record,
     visit,
@@ -138,7 +139,7 @@ const returnVm = async (
     signal,
   }: StepInput & { readonly displaced: DisplacedVm; readonly vm: VmResource },
 ): Promise<ReturnResult> => {
-  const { vms } = compute.services;
+  const { clock, vms } = deps;
   const { attempts, wasStopped } = displaced;
   const context = { ...actAs(record.startedBy, signal), isClusterRequest: true } as const;
   const giveUp = (reason: string): ReturnResult => {
@@ -150,7 +151,7 @@ const returnVm = async (
     record.isCanceled && !wasStopped ? giveUp(reason) : { kind: 'pending', attempts };
   // The VM's project could keep it busy until the step's deadline.
   const onBusy = wasStopped || isMigratingTo(vm, host.name) ? keepWaiting : giveUp;
-  if (await compute.forHosts.isVmBusy(vm.value, signal)) return onBusy('it is busy with another operation');
+  if (await deps.isVmBusy(vm.value, signal)) return onBusy('it is busy with another operation');
   try {
     if (wasStopped) {
       const { state } = (await vms.get(vm.name, signal)).status;

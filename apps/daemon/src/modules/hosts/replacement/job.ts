@@ -3,10 +3,10 @@ import { FinishHostReplacementInputSchema, type HostReplacementResult } from '@q
 import { AppError } from '@quorate/core/errors/app-error';
 import { pluralize } from '@quorate/core/text/format';
 import { z } from 'zod';
-import { formatNames } from '../../compute/pools/deps';
-import { toJobMutation } from '../../compute/resources/writer';
-import { defineVmJobKind, waitForJob } from '../../compute/vm-job';
 import type { JobRun } from '../../jobs/job-kind';
+import { toJobMutation } from '../../resources/api/writer';
+import { defineVmJobKind, waitForJob } from '../../resources/vm-job';
+import { formatNames } from '../../storage/pools/deps';
 import type { ReplacementDeps } from './deps';
 import type { ReplacementRecord } from './store';
 
@@ -36,7 +36,7 @@ const requireSame = (record: ReplacementRecord | null, { name, startedAtMs }: Pa
 };
 
 const runJob = async (deps: ReplacementDeps, payload: Payload, run: JobRun): Promise<HostReplacementResult> => {
-  const { compute, events, store } = deps;
+  const { events, store } = deps;
   const { name, by } = payload;
   const { signal } = run;
   const warnings: string[] = [];
@@ -56,14 +56,14 @@ const runJob = async (deps: ReplacementDeps, payload: Payload, run: JobRun): Pro
   let restoredVms = 0;
   if (record.isNode) {
     run.progress({ percent: null, message: 'connecting the storage pools' });
-    for (const message of await compute.nodeReplacement.reattachPools(name, signal)) warn(message);
+    for (const message of await deps.nodeReplacement.reattachPools(name, signal)) warn(message);
     run.progress({ percent: null, message: 'scanning for VM backups' });
-    if (record.hadBackups) for (const message of await compute.nodeReplacement.scanBackups(by, run)) warn(message);
+    if (record.hadBackups) for (const message of await deps.nodeReplacement.scanBackups(by, run)) warn(message);
     // A later run only restores VMs, and must not end a maintenance.
-    if (record.phase !== 'finished') await compute.services.nodes.uncordon(name, toJobMutation(by, signal));
+    if (record.phase !== 'finished') await deps.nodes.uncordon(name, toJobMutation(by, signal));
   }
   if (record.isNode && payload.restoreVms) {
-    const { failures, ...result } = await compute.nodeReplacement.restoreVms({ ...payload, warn }, run);
+    const { failures, ...result } = await deps.nodeReplacement.restoreVms({ ...payload, warn }, run);
     restoredVms = result.restoredVms;
     if (failures.length > 0)
       throw new AppError('HOST_REPLACEMENT_INCOMPLETE', {

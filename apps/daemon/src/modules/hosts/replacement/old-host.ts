@@ -6,8 +6,8 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { type OldNetwork, toOldNetwork } from '@quorate/core/hosts/network/takeover';
 import { nodeSerial } from '@quorate/pki/names';
 import { toRejoinTokenName } from '../../cluster/membership/rejoins';
-import { toJobMutation } from '../../compute/resources/writer';
-import { findHost } from '../definitions/cluster-hosts';
+import { findHost } from '../../nodes/host-service/cluster-hosts';
+import { toJobMutation } from '../../resources/api/writer';
 import type { ReplacementDeps } from './deps';
 import { isOpen, type ReplacementRecord } from './store';
 
@@ -26,7 +26,7 @@ export const findOldHost = async (
 ): Promise<OldHost> => {
   const hosts = await deps.listHosts(signal);
   const { member = null, node = null, isOnline = false } = hosts.find((host) => host.name === name) ?? {};
-  const isNodeTaken = node !== null && !(await deps.compute.nodeReplacement.isVacant(name, signal));
+  const isNodeTaken = node !== null && !(await deps.nodeReplacement.isVacant(name, signal));
   const isMemberTaken = member !== null && member.id !== earlier?.memberId;
   if (earlier !== null && isOpen(earlier) && (isMemberTaken || (isNodeTaken && earlier.phase === 'invited')))
     throw new AppError('CONFLICT', {
@@ -69,7 +69,7 @@ export const planReplacement = async (
   name: string,
   signal: AbortSignal,
 ): Promise<HostReplacementPlan> => {
-  const { nodeReplacement } = deps.compute;
+  const { nodeReplacement } = deps;
   const earlier = await deps.store.get(name, signal);
   const { replica, isNode } = await findOldHost(deps, { name, earlier }, signal);
   const down = deps.observer.feed
@@ -98,11 +98,11 @@ export const removeOldHost = async (
   record: ReplacementRecord,
   signal: AbortSignal,
 ): Promise<void> => {
-  const { clock, cluster, compute, stores } = deps;
+  const { clock, cluster, stores } = deps;
   const { name, memberId, by } = record;
-  if (record.isNode) await compute.nodeReplacement.vacate(name, signal);
+  if (record.isNode) await deps.nodeReplacement.vacate(name, signal);
   // The user has confirmed that the host is off, so a suspension of HA no longer has to keep its VMs from failing over.
-  if (record.isNode) await compute.haSuspension.confirmOff({ name, confirm: name }, { actor: { name: by }, signal });
+  if (record.isNode) await deps.ha.confirmOff({ name, confirm: name }, { actor: { name: by }, signal });
   deps.failpoint('host-replacement.vacated');
   if (record.replica === null) return;
   const { standbys = [] } = await stores.duties.change(

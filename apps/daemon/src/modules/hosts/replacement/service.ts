@@ -15,9 +15,9 @@ import { isJobSettled } from '@quorate/core/jobs/phase';
 import { withTimeout } from '@quorate/kit/abort';
 import { runLoop } from '@quorate/kit/loop';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
-import { toJobMutation } from '../../compute/resources/writer';
-import { buildVmJob } from '../../compute/vm-job';
 import { findRetriedJob, toEnqueueOptions } from '../../jobs/queue/job-factory';
+import { toJobMutation } from '../../resources/api/writer';
+import { buildVmJob } from '../../resources/vm-job';
 import type { ReplacementContext, ReplacementDeps, ReplacementServices } from './deps';
 import { createReplaceJobKind, REPLACE_JOB } from './job';
 import { takeOverNetwork } from './network';
@@ -38,7 +38,7 @@ export const startHostReplacements = (context: ReplacementContext, services: Rep
       (await store.list(signal)).filter(isOpen).map((record) => describe(deps, record, signal)),
     );
     const facts = open.map(({ name, state }) => ({ host: name, reason: HOST_REPLACEMENT_STATES[state] }));
-    deps.compute.forHosts.publishProblems({ HOST_REPLACEMENT_UNFINISHED: facts });
+    deps.publishProblems({ HOST_REPLACEMENT_UNFINISHED: facts });
   };
   const { idleMarker } = observer;
   runLoop({
@@ -117,7 +117,7 @@ const describe = async (
     network: network === undefined ? null : planTakeover(network, report?.links ?? []),
     startedBy: record.by,
     startedAt: new Date(record.startedAtMs).toISOString(),
-    vms: isNode ? await deps.compute.nodeReplacement.listVms(name, { onlyLost: true }, signal) : [],
+    vms: isNode ? await deps.nodeReplacement.listVms(name, { onlyLost: true }, signal) : [],
     jobId,
     failure: job?.phase === 'failed' ? (job.error?.message ?? null) : null,
     warnings: HostReplacementResultSchema.safeParse(job?.result).data?.warnings ?? [],
@@ -150,7 +150,7 @@ const start = async (
     const event = await events.toPut({ type: 'host.replacement-started', subject: name, detail }, signal);
     // A canceled replacement has already removed the old host.
     const canceled = earlier?.phase === 'canceled' ? earlier : null;
-    const hadBackups = canceled?.hadBackups || (await deps.compute.nodeReplacement.hasLocalBackups(name, signal));
+    const hadBackups = canceled?.hadBackups || (await deps.nodeReplacement.hasLocalBackups(name, signal));
     const value = {
       v: 1,
       ...host,
@@ -198,7 +198,7 @@ const revokeInvitations = async (
 };
 
 const finish = async (deps: ReplacementDeps, input: FinishHostReplacementInput, mutation: AuditedMutationContext) => {
-  const { compute, queue, store } = deps;
+  const { queue, store } = deps;
   const { name, fallbackPool } = input;
   const { signal } = mutation;
   const record = requireRecord(name, await store.get(name, signal));
@@ -210,7 +210,7 @@ const finish = async (deps: ReplacementDeps, input: FinishHostReplacementInput, 
         message: `the new host ${name} has not joined yet, or is not ready`,
         hint: `Run the command of the invitation on the new host. For a new invitation, run "quorate host replace ${name}".`,
       });
-    if (fallbackPool !== undefined) await compute.services.pools.get(fallbackPool, signal);
+    if (fallbackPool !== undefined) await deps.pools.get(fallbackPool, signal);
     const { restoreVms } = input;
     const { startedAtMs, network } = record;
     const networkJobId = await takeOverNetwork(deps, { ...input, network }, mutation);

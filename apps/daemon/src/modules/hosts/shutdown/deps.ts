@@ -9,12 +9,12 @@ import type { Compare } from '@quorate/etcd/api';
 import { withTimeout } from '@quorate/kit/abort';
 import type { ServiceContext } from '../../../platform/context';
 import { commit, type Txn } from '../../../platform/store/txn';
-import type { ShutdownRecord, ShutdownStore } from '../../compute/definitions/shutdown';
-import type { GuestShutdown } from '../../compute/vms/lifecycle/cluster-shutdown';
-import type { HostCalls } from '../definitions/calls';
-import type { ListClusterHosts } from '../definitions/cluster-hosts';
-import type { HostLockStore } from '../definitions/lock';
-import type { HostRecord } from '../definitions/reports';
+import type { HostCalls } from '../../nodes/host-service/calls';
+import type { ListClusterHosts } from '../../nodes/host-service/cluster-hosts';
+import type { HostLockStore } from '../../nodes/host-service/lock';
+import type { HostRecord } from '../../nodes/host-service/reports';
+import type { ShutdownRecord, ShutdownStore } from '../../resources/definitions/shutdown';
+import type { GuestShutdown } from '../../vms/lifecycle/cluster-shutdown';
 
 export type ShutdownContext = Pick<
   ServiceContext,

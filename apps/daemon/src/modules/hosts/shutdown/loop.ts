@@ -4,7 +4,7 @@ import { decideShutdownRole, planGuestStep } from '@quorate/core/hosts/shutdown-
 import { withTimeout } from '@quorate/kit/abort';
 import { runLoop } from '@quorate/kit/loop';
 import { watchForWakeUps } from '../../../platform/store/wake-watch';
-import type { ShutdownRecord } from '../../compute/definitions/shutdown';
+import type { ShutdownRecord } from '../../resources/definitions/shutdown';
 import {
   describeHostError,
   type Found,

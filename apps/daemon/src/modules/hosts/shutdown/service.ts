@@ -5,7 +5,7 @@ import { type ClusterShutdown, isShuttingDown, MAX_LISTED_VMS, type ShutdownPlan
 import { isOutdated, type RunningGuest } from '@quorate/core/hosts/shutdown-plan';
 import { formatDuration } from '@quorate/core/text/duration';
 import { commit, type MutationContext, type Txn } from '../../../platform/store/txn';
-import { createShutdownStore, type ShutdownRecord } from '../../compute/definitions/shutdown';
+import { createShutdownStore, type ShutdownRecord } from '../../resources/definitions/shutdown';
 import {
   type Found,
   findBoots,

@@ -3,8 +3,8 @@
  * file `fence-floor` in the data directory. It never issues a token: the job queue does. See DESIGN.md.
  */
 import { join } from 'node:path';
+import { maxRevision } from '@quorate/core/cluster-backups/restore/revision-bump';
 import { MAX_FENCE_FLOOR, planFenceLevel } from '@quorate/core/jobs/fence-offset';
-import { maxRevision } from '@quorate/core/restore/revision-bump';
 import { createLatch } from '@quorate/kit/abort';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { runLoop } from '@quorate/kit/loop';

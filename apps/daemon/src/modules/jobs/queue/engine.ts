@@ -3,9 +3,9 @@
  * the built-in worker, which it restarts whenever a worker session ends.
  */
 
-import type { BudgetedProject } from '@quorate/core/compute/budgets';
 import { builtInRule } from '@quorate/core/jobs/built-in-kinds';
 import type { JobClass } from '@quorate/core/jobs/job-class';
+import type { BudgetedProject } from '@quorate/core/projects/budgets';
 import { createBackoff } from '@quorate/kit/backoff';
 import type { Clock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';

@@ -2,9 +2,9 @@
 import { randomUUID } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import { EnqueueJobSchema } from '@quorate/core/api/jobs';
-import type { BudgetOverrides } from '@quorate/core/compute/budgets';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { SettledJob } from '@quorate/core/jobs/settled-job';
+import type { BudgetOverrides } from '@quorate/core/projects/budgets';
 import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { createLatch, untilAborted } from '@quorate/kit/abort';
 import { systemClock as clock } from '@quorate/kit/clock';

@@ -1,5 +1,5 @@
 /** Enforces the budget `waitingJobs` of projects, before a job is written. See "Job slots" in ../DESIGN.md. */
-import { createBudgetError, getBudget } from '@quorate/core/compute/budgets';
+import { createBudgetError, getBudget } from '@quorate/core/projects/budgets';
 import { createQueuesReader } from '../store/read-store';
 import type { JobsEtcd } from '../store/worker-store';
 import type { JobsEngine } from './engine';

@@ -1,4 +1,4 @@
-import { isJobActive } from '../../compute/vms/state/tasks';
+import { isJobActive } from '../../vms/state/tasks';
 import type { ReadContext } from '../kind-handler';
 
 type Store<T> = { readonly read: (signal: AbortSignal) => Promise<{ readonly all: () => readonly T[] }> };

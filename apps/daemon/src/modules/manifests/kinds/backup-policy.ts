@@ -1,6 +1,6 @@
 import { compareValues } from '@quorate/core/manifests/compare';
 import { createTicks } from '@quorate/core/schedules/ticks';
-import { policyResource } from '../../compute/definitions/vm-backup-policy';
+import { policyResource } from '../../resources/definitions/vm-backup-policy';
 import { fieldError, type KindHandler } from '../kind-handler';
 import { atField, referTo } from './references';
 import { createStandardHandler } from './standard';

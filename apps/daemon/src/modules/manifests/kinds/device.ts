@@ -1,5 +1,5 @@
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
-import { deviceResource } from '../../compute/definitions/device';
+import { deviceResource } from '../../resources/definitions/device';
 import { type KindHandler, requireMutable } from '../kind-handler';
 import { referTo } from './references';
 import { createStandardHandler } from './standard';

@@ -1,5 +1,5 @@
 import { BUILT_IN_CATALOGS } from '@quorate/core/catalog/built-in-catalogs';
-import { createCatalogsStore } from '../../compute/definitions/catalog';
+import { createCatalogsStore } from '../../resources/definitions/catalog';
 import { type Described, fieldError, type KindHandler } from '../kind-handler';
 
 const findBuiltInUrl = (name: string) => BUILT_IN_CATALOGS.find((catalog) => catalog.name === name)?.url;

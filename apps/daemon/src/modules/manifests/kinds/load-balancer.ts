@@ -1,5 +1,5 @@
 import { getLocalName } from '@quorate/core/resources/names';
-import { loadBalancerResource } from '../../compute/definitions/load-balancer';
+import { loadBalancerResource } from '../../resources/definitions/load-balancer';
 import { describeMetadata, fieldError, type KindHandler } from '../kind-handler';
 import { atField, findSpec, referTo, toFullNetworkName } from './references';
 import { createStandardHandler } from './standard';

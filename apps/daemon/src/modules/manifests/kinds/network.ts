@@ -1,17 +1,17 @@
 /** The manifest handler for networks. The type, bridge, subnet and VLAN of a network cannot change. */
 import type { FieldChange } from '@quorate/core/api/manifests';
-import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
-import { NO_RULES } from '@quorate/core/compute/network-rules';
 import { compareValues } from '@quorate/core/manifests/compare';
+import { DEFAULT_NETWORK } from '@quorate/core/networks/network';
+import { NO_RULES } from '@quorate/core/networks/network-rules';
 import { DEFAULT_PROJECT, getLabelFields } from '@quorate/core/resources/metadata';
+import { planNetwork } from '../../networks/plan-network';
 import {
   createNetworksStore,
   getNetworkSpec,
   isDefaultNetwork,
   networkResource,
   omitEmptyRules,
-} from '../../compute/definitions/network';
-import { planNetwork } from '../../compute/networks/plan-network';
+} from '../../resources/definitions/network';
 import { fieldError, type KindHandler, requireMutable, type Step, type Target } from '../kind-handler';
 import { atField } from './references';
 import { createStandardHandler } from './standard';

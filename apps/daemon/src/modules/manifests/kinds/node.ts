@@ -1,4 +1,4 @@
-import { nodeResource } from '../../compute/definitions/node';
+import { nodeResource } from '../../resources/definitions/node';
 import { fieldError, type KindHandler } from '../kind-handler';
 import { createStandardHandler } from './standard';
 

@@ -1,7 +1,7 @@
 /** The manifest handler for projects. */
-import { UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/compute/project';
+import { UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/projects/project';
 import { DEFAULT_PROJECT, getLabelFields } from '@quorate/core/resources/metadata';
-import { createProjectsStore, projectResource } from '../../compute/definitions/project';
+import { createProjectsStore, projectResource } from '../../resources/definitions/project';
 import type { KindHandler } from '../kind-handler';
 import { createStandardHandler } from './standard';
 

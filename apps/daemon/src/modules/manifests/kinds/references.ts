@@ -3,12 +3,12 @@ import { isCatalogImageName } from '@quorate/core/api/image-catalogs';
 import type { ManifestKind } from '@quorate/core/api/manifest-kinds';
 import type { FieldPath } from '@quorate/core/api/manifests';
 import { resolveImageName } from '@quorate/core/catalog/public-images';
-import { LOCAL_POOL } from '@quorate/core/compute/pool-types';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { getLocalName } from '@quorate/core/resources/names';
 import { resolveNetworkName } from '@quorate/core/resources/references';
-import { isDefaultNetwork } from '../../compute/definitions/network';
+import { LOCAL_POOL } from '@quorate/core/storage/pool-types';
+import { isDefaultNetwork } from '../../resources/definitions/network';
 import type { PlanContext, Reference } from '../kind-handler';
 
 /** Runs `check`, and attributes its AppError to a field. */

@@ -7,8 +7,8 @@ import { redactPayload } from '@quorate/core/jobs/payload-secrets';
 import type { ManifestSpec } from '@quorate/core/manifests/documents';
 import { formatDuration } from '@quorate/core/text/duration';
 import { SECRET_PLACEHOLDER } from '@quorate/core/text/redact-text';
-import { vmResource } from '../../compute/definitions/vm';
 import type { ScheduleRecord } from '../../jobs/schedules/store';
+import { vmResource } from '../../resources/definitions/vm';
 import type { Described, KindHandler, PlanContext } from '../kind-handler';
 
 type Spec = ManifestSpec<'Schedule'>;

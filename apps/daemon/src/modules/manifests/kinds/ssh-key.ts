@@ -1,4 +1,4 @@
-import { toSshKey } from '../../compute/ssh-keys/service';
+import { toSshKey } from '../../vms/ssh-keys/service';
 import type { KindHandler } from '../kind-handler';
 
 /** The manifest handler for the caller's saved SSH keys. A key cannot be edited, so a change replaces the key. */

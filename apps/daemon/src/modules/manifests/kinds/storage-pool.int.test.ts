@@ -2,8 +2,8 @@ import { randomUUID } from 'node:crypto';
 import { startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { expect, it, onTestFinished } from 'vitest';
 import { createResources } from '../../../platform/resources/resource-store';
-import { poolResource } from '../../compute/definitions/pool';
-import { createStorageStore } from '../../hosts/definitions/storage';
+import { poolResource } from '../../resources/definitions/pool';
+import { createStorageStore } from '../../storage/replicated/store';
 import type { Existing, PlanContext } from '../kind-handler';
 import { storagePoolHandler as handler } from './storage-pool';
 

@@ -1,11 +1,11 @@
-import { findSettingsProblem, getPoolCapabilities } from '@quorate/core/compute/pool-types';
-import { cephSecretContext } from '@quorate/core/compute/rbd';
-import { CEPH_POOL } from '@quorate/core/hosts/ceph';
 import { getLabelFields } from '@quorate/core/resources/metadata';
-import { nodeResource } from '../../compute/definitions/node';
-import { getPoolSpec, poolResource } from '../../compute/definitions/pool';
-import { getLocalPoolRecord, withCurrentNodes } from '../../compute/pools/deps';
-import { createStorageStore } from '../../hosts/definitions/storage';
+import { CEPH_POOL } from '@quorate/core/storage/ceph';
+import { findSettingsProblem, getPoolCapabilities } from '@quorate/core/storage/pool-types';
+import { cephSecretContext } from '@quorate/core/storage/rbd';
+import { nodeResource } from '../../resources/definitions/node';
+import { getPoolSpec, poolResource } from '../../resources/definitions/pool';
+import { getLocalPoolRecord, withCurrentNodes } from '../../storage/pools/deps';
+import { createStorageStore } from '../../storage/replicated/store';
 import { describeMetadata, fieldError, type KindHandler, type PlanContext, requireMutable } from '../kind-handler';
 import { createStandardHandler } from './standard';
 

@@ -3,13 +3,13 @@ import { isCatalogImageName } from '@quorate/core/api/image-catalogs';
 import type { FieldChange, FieldPath } from '@quorate/core/api/manifests';
 import type { DiskSpec } from '@quorate/core/api/vm-spec';
 import { toCatalogImageName } from '@quorate/core/catalog/catalogs';
-import { isAllowed } from '@quorate/core/compute/project-limits';
-import { DISK_BUSES, FIRST_DISK_SLOT, getDiskBus } from '@quorate/core/compute/vm-disks';
 import { compareValues } from '@quorate/core/manifests/compare';
 import type { ManifestSpec } from '@quorate/core/manifests/documents';
+import { isAllowed } from '@quorate/core/projects/project-limits';
 import { toBytes } from '@quorate/core/resources/size';
-import { getDefaultPool } from '../../compute/admission/admission';
-import { toDiskRequest } from '../../compute/vms/lifecycle/plan-disks';
+import { DISK_BUSES, FIRST_DISK_SLOT, getDiskBus } from '@quorate/core/vms/vm-disks';
+import { getDefaultPool } from '../../resources/admission/admission';
+import { toDiskRequest } from '../../vms/lifecycle/plan-disks';
 import { type Described, fieldError, type PlanContext, type Step, type Target } from '../kind-handler';
 import { atField, findSpec, toFullImageName, toShortImageName } from './references';
 

@@ -1,16 +1,16 @@
 /** The NICs of a VM in a manifest. A NIC keeps the addresses and the SSH port that Quorate has assigned to it. */
 import type { FieldPath } from '@quorate/core/api/manifests';
 import type { NicSpec } from '@quorate/core/api/vm-spec';
-import { listFloatingAddresses } from '@quorate/core/compute/allowed-addresses';
-import { requireGateway } from '@quorate/core/compute/default-route';
+import { requireGateway } from '@quorate/core/networks/default-route';
 import {
   DEFAULT_NETWORK,
   type NetworkPlan,
   requireAvailable,
   requireDistinctSubnets,
-} from '@quorate/core/compute/network';
-import { planNicOptions } from '@quorate/core/compute/nic-options';
-import { isSshForward } from '@quorate/core/compute/ssh-access';
+} from '@quorate/core/networks/network';
+import { planNicOptions } from '@quorate/core/networks/nic-options';
+import { listFloatingAddresses } from '@quorate/core/vms/allowed-addresses';
+import { isSshForward } from '@quorate/core/vms/ssh-access';
 import { fieldError, type PlanContext, type Target } from '../kind-handler';
 import { atField, toFullNetworkName } from './references';
 

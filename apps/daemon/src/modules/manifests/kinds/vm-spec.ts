@@ -1,14 +1,14 @@
 /** Resolves the document of a VM, and compares it with the VM's spec. */
 import type { FieldChange, FieldPath } from '@quorate/core/api/manifests';
 import { toCatalogImageName } from '@quorate/core/catalog/catalogs';
-import { VM_SETTING_ENTRIES } from '@quorate/core/compute/vm-settings';
 import { compareValues } from '@quorate/core/manifests/compare';
 import type { ManifestSpec } from '@quorate/core/manifests/documents';
 import { getLocalName } from '@quorate/core/resources/names';
 import { resolveReference } from '@quorate/core/resources/references';
-import { omitUnchangedSecrets } from '../../compute/cloud-init/digests';
-import { createVmsStore } from '../../compute/definitions/vm';
-import { omitEmptyLists } from '../../compute/vms/state/describe';
+import { VM_SETTING_ENTRIES } from '@quorate/core/vms/vm-settings';
+import { omitUnchangedSecrets } from '../../resources/definitions/seed-digests';
+import { createVmsStore } from '../../resources/definitions/vm';
+import { omitEmptyLists } from '../../vms/state/describe';
 import type { Described, PlanContext, Target } from '../kind-handler';
 import { atField, toFullImageName, toShortImageName } from './references';
 import { compareDisks, resolveDisks } from './vm-disks';

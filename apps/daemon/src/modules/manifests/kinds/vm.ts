@@ -1,12 +1,12 @@
 /** The manifest handler for VMs. */
 
-import { NO_PLACEMENT_RULES } from '@quorate/core/compute/placement-rules';
-import { pickVmSettings } from '@quorate/core/compute/vm-settings';
 import { toBytes } from '@quorate/core/resources/size';
-import { createVmsStore, type VmRecord } from '../../compute/definitions/vm';
-import { toConvergedCondition } from '../../compute/vms/state/change-state';
-import { describeVm } from '../../compute/vms/state/describe';
-import { describeSpread } from '../../compute/vms/state/spread';
+import { NO_PLACEMENT_RULES } from '@quorate/core/vms/placement-rules';
+import { pickVmSettings } from '@quorate/core/vms/vm-settings';
+import { createVmsStore, type VmRecord } from '../../resources/definitions/vm';
+import { toConvergedCondition } from '../../vms/state/change-state';
+import { describeVm } from '../../vms/state/describe';
+import { describeSpread } from '../../vms/state/spread';
 import {
   type Described,
   describeMetadata,

@@ -1,5 +1,5 @@
 /** Test fixtures for backups and backup statuses. */
-import type { BackupStatus, Snapshot } from '@quorate/core/backup/reports';
+import type { BackupStatus, Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
 
 export type Copy = Snapshot['copies'][number];
 export type ReplicaStatus = BackupStatus['replicas'][number];

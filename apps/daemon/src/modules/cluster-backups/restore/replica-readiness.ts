@@ -1,0 +1,100 @@
+import type { RestoreCheck } from '@quorate/core/api/restore';
+import type { RestoreReadiness } from '@quorate/core/cluster-backups/restore/wire';
+import { formatBytes } from '@quorate/core/text/format';
+
+/**
+ * A replica needs space for three copies: the backup file, the restored database, and the copy for the test start of
+ * etcd. The extra bytes cover the write-ahead log that etcd preallocates for each of the two databases.
+ */
+const SPACE_FACTOR = 3;
+const EXTRA_SPACE_BYTES = 300 * 1024 * 1024;
+
+/** Returns the free bytes that a host needs to restore a database of this size. */
+export const getRestoreSpaceBytes = (sizeBytes: number): number => SPACE_FACTOR * sizeBytes + EXTRA_SPACE_BYTES;
+
+/**
+ * Checks whether a replica is ready for a cluster restore, by comparing its report with the coordinator's. `sizeBytes`
+ * is the size of one copy of the data.
+ *
+ * @returns One failed check for each problem, or a single passed check.
+ */
+export const checkReplicaReadiness = (
+  replica: RestoreReadiness,
+  { coordinator, sizeBytes }: { readonly coordinator: RestoreReadiness; readonly sizeBytes: number },
+): RestoreCheck[] => {
+  const requiredBytes = getRestoreSpaceBytes(sizeBytes);
+  const { name } = replica;
+  const results: (Problem | null)[] = [
+    replica.isLearner
+      ? ['the replica is still a learner', 'Wait until the learner is promoted to a voter, or remove the learner.']
+      : null,
+    replica.generation === coordinator.generation
+      ? null
+      : [
+          `the replica is at generation ${replica.generation}, but the cluster is at generation ${coordinator.generation}`,
+          `Join ${name} to the cluster again. The replica was offline during a previous restore.`,
+        ],
+    replica.caFingerprint === coordinator.caFingerprint
+      ? null
+      : [
+          'the replica has a different CA certificate on disk',
+          `Copy this cluster's ca/ca.crt to ${name} and restart the replica, or join the replica again.`,
+        ],
+    replica.hasCaKey
+      ? null
+      : [
+          'the replica does not have the CA private key, which it needs to issue new certificates after the restore',
+          `Restart ${name}. The replica fetches the key from another voter at startup.`,
+        ],
+    replica.clusterKeyId !== null && replica.clusterKeyId === coordinator.clusterKeyId
+      ? null
+      : [
+          'the cluster key on the replica is missing or different',
+          `Restart ${name}. The replica fetches the key from another voter at startup.`,
+        ],
+    replica.freeBytes >= requiredBytes
+      ? null
+      : [
+          `the replica's etcd data directory has ${toMiB(replica.freeBytes)} MiB free (excluding reserved space), but ${toMiB(requiredBytes)} MiB is required`,
+          `Free up ${toMiB(requiredBytes - replica.freeBytes)} MiB on ${name}. The previous data is kept alongside the restored data.`,
+        ],
+    replica.versions.etcd === coordinator.versions.etcd
+      ? null
+      : [
+          `the replica runs etcd ${replica.versions.etcd}, but the coordinating replica runs ${coordinator.versions.etcd}`,
+          'Upgrade all replicas to the same etcd version.',
+        ],
+    replica.versions.quorate === coordinator.versions.quorate
+      ? null
+      : [
+          `the replica runs Quorate ${replica.versions.quorate}, but the coordinating replica runs ${coordinator.versions.quorate}`,
+          'Upgrade all replicas to the same Quorate version.',
+        ],
+    replica.problem === null
+      ? null
+      : [replica.problem, `Install etcdutl ${coordinator.versions.etcd} in the same directory as etcd on ${name}.`],
+    replica.inProgress === null
+      ? null
+      : [
+          `the replica has not finished restore ${replica.inProgress}`,
+          'Wait for that restore to finish (see "quorate restore status"), or abort it with "quorate restore abort".',
+        ],
+  ];
+  const problems = results.filter((problem) => problem !== null);
+  if (problems.length > 0)
+    return problems.map(([detail, fix]) => ({ check: 'replica', replica: name, outcome: 'failed', detail, fix }));
+  return [
+    {
+      check: 'replica',
+      replica: name,
+      outcome: 'passed',
+      detail: `the replica is reachable, has matching CA, keys and versions, and has ${formatBytes(replica.freeBytes)} free`,
+      fix: null,
+    },
+  ];
+};
+
+/** A description of a problem and its suggested fix. */
+type Problem = readonly [detail: string, fix: string];
+
+const toMiB = (bytes: number): number => Math.floor(bytes / 1024 / 1024);

@@ -1,0 +1,170 @@
+/**
+ * Sends the protected endpoints to every node that is connected to this replica. The nodes use them to filter the
+ * traffic of guests in overlay networks.
+ */
+
+import type { NodeLinks } from '@quorate/agent/client/links';
+import { errorChain } from '@quorate/core/errors/app-error';
+import { type FilterUpdate, networkCalls } from '@quorate/core/networks/network-calls';
+import type { Endpoints } from '@quorate/core/networks/network-rules';
+import type { NodeInfo } from '@quorate/core/nodes/node';
+import { createAddressHistory, isHostName } from '@quorate/host/address-history';
+import { localIpv4Networks } from '@quorate/host/local-addresses';
+import { withTimeout } from '@quorate/kit/abort';
+import { runLoop } from '@quorate/kit/loop';
+import type { ServiceContext } from '../../platform/context';
+import { createHoldStore } from '../resources/definitions/hold';
+import { createNodesStore } from '../resources/definitions/node';
+import { poolResource } from '../resources/definitions/pool';
+import {
+  mergeReported,
+  type ObjectStoreAddress,
+  planNodeEndpoints,
+  planPoolEndpoints,
+  planProtection,
+} from './protected-endpoints';
+import { FAILURES_BEFORE_WARNING } from './state-sender';
+
+export type FilterUpdatesContext = Pick<
+  ServiceContext,
+  | 'clock'
+  | 'clusterId'
+  | 'config'
+  | 'etcd'
+  | 'generation'
+  | 'logger'
+  | 'observer'
+  | 'resources'
+  | 'self'
+  | 'signal'
+  | 'untilServing'
+>;
+export type FilterSources = {
+  readonly links: Omit<NodeLinks, 'open'>;
+  readonly nodes: (signal: AbortSignal) => Promise<readonly NodeInfo[]>;
+  readonly getLinkAddress: (node: string) => string | null;
+  /** Resolves once the cluster's backup policy is known. */
+  readonly objectStore: (signal: AbortSignal) => Promise<ObjectStoreAddress | undefined>;
+};
+
+const CHECK_EVERY_MS = 2_000;
+const SEND_TIMEOUT_MS = 15_000;
+/** An unchanged update is sent again after this time, in case a node has lost it. */
+const RESEND_EVERY_MS = 600_000;
+
+/** Starts the update loop. */
+export const startFilterUpdates = (context: FilterUpdatesContext, sources: FilterSources) => {
+  const { links } = sources;
+  const { clock, logger, observer, signal } = context;
+  const buildUpdate = createUpdateBuilder(context, sources);
+  const failures = new Map<string, { readonly count: number; readonly reason: string }>();
+  /** For each node, the content that it has received or is receiving. */
+  const sent = new Map<string, string>();
+  const sending = new Set<string>();
+  let latest = '';
+  /** The update whose content is `latest`, or null if the loop does not keep it current. */
+  let latestUpdate: FilterUpdate | null = null;
+
+  const send = async (node: string, update: FilterUpdate, content: string): Promise<void> => {
+    sending.add(node);
+    sent.set(node, content);
+    try {
+      await links.call({ node, call: networkCalls.filter }, update, { signal: withTimeout(signal, SEND_TIMEOUT_MS) });
+      failures.delete(node);
+    } catch (err) {
+      if (signal.aborted) return;
+      const count = (failures.get(node)?.count ?? 0) + 1;
+      if (links.connectedNodes().includes(node)) failures.set(node, { count, reason: errorChain(err).join(': ') });
+      else failures.delete(node);
+      const level = failures.get(node)?.count === FAILURES_BEFORE_WARNING ? 'warn' : 'debug';
+      logger[level]({ node, err }, 'failed to send the protected endpoints to a node; retrying');
+      sent.delete(node);
+      await clock.sleep(CHECK_EVERY_MS, signal).catch(() => undefined);
+    } finally {
+      sending.delete(node);
+      if (sent.get(node) !== latest) loop.wake();
+    }
+  };
+
+  const run = async (runSignal: AbortSignal): Promise<void> => {
+    if (links.connectedNodes().length === 0) {
+      latestUpdate = null;
+      return;
+    }
+    await context.untilServing(runSignal);
+    const update = await buildUpdate(runSignal);
+    update.protection.endpoints = mergeReported(update.protection.endpoints);
+    latestUpdate = update;
+    const period = Math.floor(clock.monotonic() / RESEND_EVERY_MS);
+    latest = JSON.stringify([update.members, update.protection, update.hold, period]);
+    // The loop does not wait, so that a slow node does not delay the others.
+    for (const node of links.connectedNodes())
+      if (!sending.has(node) && sent.get(node) !== latest) void send(node, update, latest);
+  };
+
+  const loop = runLoop({
+    name: 'network-filter',
+    everyMs: CHECK_EVERY_MS,
+    idleMarker: observer.idleMarker,
+    signal,
+    logger,
+    run,
+  });
+  links.onConnected((node) => {
+    sent.delete(node);
+    // Waking the loop for each of many new nodes would send the growing list of addresses to all nodes each time.
+    if (latestUpdate === null || sending.has(node)) loop.wake();
+    else void send(node, latestUpdate, latest);
+  });
+  return {
+    /** Returns the endpoints that this replica sends to the nodes, with the nodes that have reported them. */
+    readProtectedEndpoints: async (readSignal: AbortSignal) => (await buildUpdate(readSignal)).protection.endpoints,
+    /** Returns why the updates of a connected node keep failing, or undefined. */
+    getFilterError: (node: string): string | undefined => {
+      const { count = 0, reason } = failures.get(node) ?? {};
+      return count >= FAILURES_BEFORE_WARNING ? reason : undefined;
+    },
+  };
+};
+
+const createUpdateBuilder = (context: FilterUpdatesContext, { nodes, getLinkAddress, objectStore }: FilterSources) => {
+  const { config, observer } = context;
+  const resolveAddresses = createAddressHistory(context.clock);
+  const records = createNodesStore(context.etcd, context.resources).cache;
+  const holds = createHoldStore(context.resources);
+  /** Nodes resolve the names too, but a name may be known only to the replicas. */
+  const withAddresses = async (endpoints: Endpoints, runSignal: AbortSignal): Promise<Endpoints> => {
+    const resolved = await Promise.all(
+      endpoints.hosts.filter(isHostName).map((name) => resolveAddresses(name, runSignal)),
+    );
+    return { ...endpoints, hosts: [...endpoints.hosts, ...resolved.flatMap((addresses) => addresses ?? [])] };
+  };
+
+  return async (runSignal: AbortSignal): Promise<FilterUpdate> => {
+    const [bucket, allNodes, ownAddresses] = await Promise.all([
+      objectStore(runSignal),
+      nodes(runSignal),
+      localIpv4Networks(),
+    ]);
+    const [poolCache] = await Promise.all([context.resources.of(poolResource).read(runSignal), holds.read(runSignal)]);
+    const hold = holds.get();
+    const revision = String(poolCache.revision());
+    const members = observer.members();
+    const selfName = context.self().name;
+    const { ports, endpoints } = planProtection({ config, selfName, members, ownAddresses, objectStore: bucket });
+    const pools = poolCache.all().map(({ value }) => value);
+    for (const node of allNodes) {
+      const tunnel = records.get(node.name)?.value.overlay?.identity?.endpoint;
+      const reporting = { ...node, tunnel, linkAddress: getLinkAddress(node.name) };
+      endpoints.push(...planNodeEndpoints(reporting, { config, managementPorts: ports, pools }));
+    }
+    endpoints.push(...planPoolEndpoints(pools, allNodes));
+    return {
+      replica: selfName,
+      members: members.map(({ name }) => name),
+      protection: { ports, endpoints: await Promise.all(endpoints.map((entry) => withAddresses(entry, runSignal))) },
+      version: { clusterId: context.clusterId, generation: context.generation, revision },
+      ...(hold && { hold: hold.id }),
+    };
+  };
+};

@@ -1,0 +1,343 @@
+/**
+ * Sends the state of each network to each of its nodes, and records what the nodes confirm. Every pair of a network and
+ * a node is sent and retried on its own, and every project has its own queue.
+ */
+import type { NodeLinks } from '@quorate/agent/client/links';
+import { errorChain } from '@quorate/core/errors/app-error';
+import { networkCalls, type StateResponse } from '@quorate/core/networks/network-calls';
+import type { EnforcementProblem, NetworkReport } from '@quorate/core/networks/network-report';
+import { PEERS_ID, type StateUpdate } from '@quorate/core/networks/network-state';
+import { withTimeout } from '@quorate/kit/abort';
+import type { Clock } from '@quorate/kit/clock';
+import { memoizeByObject } from '@quorate/kit/memoize';
+import { shareNextRun } from '@quorate/kit/mutex';
+import { createSnapshot, diffSnapshots, type Snapshot, sendPages, toPages } from '@quorate/network/state/snapshot';
+import type { ServiceContext } from '../../platform/context';
+import { startReconciler } from '../../platform/resources/reconciler';
+import type { NetworkChange } from './changes';
+import { createPageLimiter } from './page-limiter';
+import type { PlannedNetwork } from './plan-state';
+import type { NetworkStates } from './state-cache';
+import type { Subject, Subjects } from './subjects';
+
+export type SenderContext = Pick<ServiceContext, 'clusterId' | 'generation' | 'logger' | 'signal'> & {
+  readonly clock: Clock;
+  readonly self: () => { readonly name: string };
+};
+type SenderDeps = {
+  readonly links: Pick<NodeLinks, 'call' | 'connectedNodes' | 'onConnected'>;
+  /** Returns false for a node that has not reported, whose identity may not be registered yet. */
+  readonly hasReported: (node: string) => boolean;
+  /** Called when a delivery's `confirmed`, `writes`, `problem` or `error` has changed. */
+  readonly onChange: (network: string) => void;
+};
+/** What this replica knows about one network on one node. */
+type Delivery = {
+  /** The project of the network, or an empty string if the replica has not planned the network. */
+  project: string;
+  /** The state that the node has received from this replica, if that is known. */
+  sent?: { readonly snapshot: Snapshot; readonly nodeIndex: number } | undefined;
+  /** The latest state that the node has confirmed as enforced. */
+  confirmed?: { readonly digest: string; readonly subjects: Subjects };
+  /**
+   * The latest write of each subject that the node has not confirmed, even if the state is the same as before. The key
+   * null stands for the rest of the network. `isAffected` means that one of the writes has named this node.
+   */
+  readonly writes: Map<Subject | null, { readonly number: number; readonly isAffected: boolean }>;
+  problem: EnforcementProblem | null;
+  /** The consecutive failures to send the state. */
+  error?: { readonly count: number; readonly reason: string } | undefined;
+  /** True if the state must be sent even if it is unchanged. */
+  isDue: boolean;
+  readonly send: () => Promise<void>;
+};
+type SentState = NonNullable<Delivery['confirmed']> & Pick<NetworkStates, 'writeNumber'> & { readonly node: string };
+type Deliveries = SenderDeps & ReturnType<typeof createDeliveries>;
+export type StateSender = ReturnType<typeof createStateSender>;
+
+const SEND_TIMEOUT_MS = 15_000;
+const RETRY_MS = 2_000;
+/** A single failure is normal when a node restarts. */
+export const FAILURES_BEFORE_WARNING = 3;
+const SENDS_PER_PROJECT = 64;
+const NO_SUBJECTS: Subjects = new Map();
+
+/** Creates the sender, which sends nothing before `setStates`. */
+export const createStateSender = (context: SenderContext, deps: SenderDeps) => {
+  const { links } = deps;
+  const all = { ...deps, ...createDeliveries(context, deps) };
+  const { deliveries, open, getStates, replaceStates, getDesired } = all;
+  const queues = new Map<string, (key: string) => void>();
+  /** The pairs of a network and a node that wait for the next `setStates`. */
+  const unverified = new Map<string, readonly [network: string, node: string]>();
+
+  const reconcile = async (key: string): Promise<number | undefined> => {
+    const [network = '', node = ''] = key.split(' ');
+    const delivery = deliveries.get(network)?.get(node);
+    await delivery?.send().catch(() => undefined);
+    const isPending = delivery !== undefined && awaitsConfirmation(delivery);
+    // A problem that the node has named is checked again with the node's next report.
+    if (delivery?.error === undefined && (!isPending || delivery?.problem !== null)) return undefined;
+    if (delivery !== undefined) delivery.isDue = true;
+    return RETRY_MS;
+  };
+  const request = (network: string, node: string, isDue = false): void => {
+    const delivery = open(network, node);
+    delivery.isDue ||= isDue;
+    const queue =
+      queues.get(delivery.project) ??
+      startReconciler(context, { name: 'network-state', concurrency: SENDS_PER_PROJECT, reconcile });
+    queues.set(delivery.project, queue);
+    queue(`${network} ${node}`);
+  };
+  // The next report of the node causes the updates.
+  links.onConnected((node) => {
+    for (const delivery of [...deliveries.values()].flatMap((byNode) => byNode.get(node) ?? [])) delivery.isDue = true;
+  });
+
+  return {
+    deliveries: deliveries as ReadonlyMap<string, ReadonlyMap<string, Readonly<Delivery>>>,
+    getStates,
+    /** Withdraws the confirmations that a write affects. The next `setStates` requests new ones. */
+    noteWrite: (changes: readonly NetworkChange[], number: number): void => {
+      for (const pair of recordWrite(all, changes, number)) unverified.set(pair.join(' '), pair);
+    },
+    /** Starts sending the networks that have changed. `states` must come from a linearizable read. */
+    setStates: (states: NetworkStates): void => {
+      const before = replaceStates(states);
+      const connected = new Set(links.connectedNodes());
+      if (states.hold !== before?.hold) deps.onChange(PEERS_ID);
+      for (const [network, node] of unverified.values()) request(network, node, true);
+      unverified.clear();
+      for (const node of connected) if (isOutdated(open(PEERS_ID, node), states, node)) request(PEERS_ID, node);
+      for (const network of new Set([...states.networks.keys(), ...(before?.networks.keys() ?? [])])) {
+        const planned = states.networks.get(network);
+        if (planned === before?.networks.get(network)) continue;
+        deps.onChange(network);
+        for (const node of new Set([...(planned?.nodes ?? []), ...(deliveries.get(network)?.keys() ?? [])]))
+          if (connected.has(node)) request(network, node);
+          // Another replica may send the change to a node that this replica cannot reach.
+          else noteUnconfirmed(deliveries.get(network)?.get(node), planned, node);
+      }
+    },
+    /**
+     * Finds the networks for which a node reports another state than it was sent. Another replica may have sent a
+     * change, and failed before it sent the reversal. The node may also have a network that was deleted while it was
+     * away.
+     *
+     * @returns True if `setStates` must be called. Without quorum, the replica would otherwise revive a deleted
+     * network.
+     */
+    compareReport: (node: string, report: NetworkReport): boolean => {
+      for (const network of reviewReport(all, node, report)) unverified.set(`${network} ${node}`, [network, node]);
+      return unverified.size > 0;
+    },
+    /** Resolves when the node has the current states of these networks. Other networks cannot delay the call. */
+    sendNow: async (node: string, networks: readonly string[]): Promise<void> => {
+      const sendOne = (network: string): Promise<void> => {
+        open(network, node).isDue ||= network !== PEERS_ID;
+        return open(network, node)
+          .send()
+          .finally(() => request(network, node));
+      };
+      const isPeersCurrent = open(PEERS_ID, node).sent?.snapshot === getDesired(PEERS_ID, node);
+      await Promise.all([...(isPeersCurrent ? [] : [PEERS_ID]), ...networks].map(sendOne));
+    },
+  };
+};
+
+/** Returns the networks to send to the node again, and forgets those that the node neither has nor needs. */
+const reviewReport = (
+  { deliveries, open, getStates, onChange }: Deliveries,
+  node: string,
+  { networks, serviceError }: NetworkReport,
+): string[] => {
+  const reported = new Map(networks.map(({ network, digest }) => [network, digest]));
+  const planned = [...(getStates()?.networks ?? [])].flatMap(([id, { nodes }]) => (nodes.has(node) ? id : []));
+  const written = [...deliveries].flatMap(([id, byNode]) => (byNode.get(node)?.writes.size ? id : []));
+  const known = new Set([PEERS_ID, ...planned, ...reported.keys(), ...written]);
+  for (const [network, byNode] of serviceError === null ? deliveries : []) {
+    if (known.has(network) || !byNode.delete(node)) continue;
+    if (byNode.size === 0) deliveries.delete(network);
+    onChange(network);
+  }
+  return [...known].filter((network) => {
+    const { sent, problem, isDue, writes } = open(network, node);
+    const differs = serviceError === null && (problem !== null || sent?.snapshot.digest !== reported.get(network));
+    return sent === undefined || isDue || differs || writes.size > 0;
+  });
+};
+
+const awaitsConfirmation = ({ sent, confirmed, writes }: Delivery): boolean =>
+  sent !== undefined && (confirmed?.digest !== sent.snapshot.digest || writes.size > 0);
+
+/** Adds a write to the deliveries that it affects. Returns the pairs of a network and a connected node among them. */
+const recordWrite = (
+  { links, onChange, deliveries, open, getStates }: Deliveries,
+  changes: readonly NetworkChange[],
+  number: number,
+): (readonly [network: string, node: string])[] => {
+  const states = getStates();
+  if (states === null) return [];
+  const connected = new Set(links.connectedNodes());
+  return changes.flatMap(({ network, subject, nodes }) => {
+    const affected = new Set(nodes.filter((node) => states.nodeIndexes.has(node)));
+    const targets = [...new Set([...(states.networks.get(network)?.nodes ?? []), ...affected])];
+    for (const node of targets) {
+      const writes = (connected.has(node) ? open(network, node) : deliveries.get(network)?.get(node))?.writes;
+      writes?.set(subject, { number, isAffected: affected.has(node) || writes.get(subject)?.isAffected === true });
+    }
+    onChange(network);
+    return targets.filter((node) => connected.has(node)).map((node) => [network, node] as const);
+  });
+};
+
+const isOutdated = ({ sent }: Delivery, { peers, nodeIndexes }: NetworkStates, node: string): boolean =>
+  sent?.snapshot !== peers || sent.nodeIndex !== nodeIndexes.get(node);
+
+/**
+ * Returns the confirmation without the digests of what is being sent. The node may apply a change without confirming
+ * it, so a later reversal of the change needs a confirmation too.
+ */
+const withoutChanged = ({ confirmed }: Delivery, sending: Subjects, node: string) => {
+  const subjects = new Map(confirmed?.subjects);
+  for (const subject of new Set([...subjects.keys(), ...sending.keys()])) {
+    const before = subjects.get(subject);
+    const after = sending.get(subject);
+    if (before?.digest === after?.digest) continue;
+    const nodes = new Set(before?.nodes.has(node) || after?.nodes.has(node) ? [node] : []);
+    subjects.set(subject, { digest: '', generation: before?.generation ?? 0, nodes });
+  }
+  return { digest: '', subjects };
+};
+
+const noteUnconfirmed = (delivery: Delivery | undefined, planned: PlannedNetwork | undefined, node: string): void => {
+  if (delivery?.confirmed === undefined || delivery.confirmed.digest === planned?.snapshot.digest) return;
+  delivery.confirmed = withoutChanged(delivery, planned?.subjects ?? NO_SUBJECTS, node);
+};
+
+const noteResponse = (
+  delivery: Delivery,
+  { isEnforced, problem }: StateResponse,
+  { node, writeNumber, ...sent }: SentState,
+): void => {
+  delivery.problem = problem;
+  // A write that arrived during the call needs another confirmation.
+  for (const [subject, { number }] of delivery.writes)
+    if (isEnforced && number <= writeNumber) delivery.writes.delete(subject);
+  if (isEnforced) delivery.confirmed = sent;
+  // The next response may only say that the node is busy, which must not make the earlier rules count again.
+  else if (problem?.affectsAllRules) delivery.confirmed = withoutChanged(delivery, NO_SUBJECTS, node);
+};
+
+const getAllPages = memoizeByObject(({ entries }: Snapshot) => toPages(entries));
+
+/** Sends the differences, or the whole state if the node does not have `from`. */
+const sendSnapshot = async <Response extends { readonly isBaseKnown: boolean }>(
+  header: Pick<StateUpdate, 'network' | 'sender' | 'version'>,
+  { from, to }: { readonly from: Snapshot; readonly to: Snapshot },
+  call: (update: StateUpdate) => Promise<Response>,
+): Promise<Response> => {
+  let response = await sendPages({ ...header, base: from.digest, pages: diffSnapshots(from, to) }, call);
+  if (!response.isBaseKnown) response = await sendPages({ ...header, base: null, pages: getAllPages(to) }, call);
+  if (!response.isBaseKnown) throw new Error('the node has lost a part of the state');
+  return response;
+};
+
+/** The last page is not limited, because it is usually small, and its response waits until the node applies the state. */
+const createPageSender = ({ clock, signal }: SenderContext, links: SenderDeps['links']) => {
+  const limit = createPageLimiter(clock);
+  return (node: string) => (update: StateUpdate) => {
+    const send = () =>
+      links.call({ node, call: networkCalls.state }, update, { signal: withTimeout(signal, SEND_TIMEOUT_MS) });
+    return update.isLast ? send() : limit(send);
+  };
+};
+
+const createDeliveries = (context: SenderContext, { links, hasReported, onChange }: SenderDeps) => {
+  const { clusterId, generation, logger } = context;
+  const sendTo = createPageSender(context, links);
+  const empty = createSnapshot([]);
+  /** The deliveries by network and node. */
+  const deliveries = new Map<string, Map<string, Delivery>>();
+  let states: NetworkStates | null = null;
+  /** A node removes a network whose state is empty. */
+  const getDesired = (network: string, node: string): Snapshot => {
+    const planned = states?.networks.get(network);
+    if (network === PEERS_ID) return states?.peers ?? empty;
+    return planned?.nodes.has(node) ? planned.snapshot : empty;
+  };
+
+  const transfer = async (network: string, node: string, delivery: Delivery): Promise<void> => {
+    // A node needs its index before it can apply any network.
+    const peers = open(PEERS_ID, node);
+    if (network !== PEERS_ID && peers.sent === undefined && !peers.confirmed?.digest) await peers.send();
+    const nodeIndex = states?.nodeIndexes.get(node);
+    if (states === null || nodeIndex === undefined || !hasReported(node)) return;
+    const snapshot = getDesired(network, node);
+    // Until a restore has been compared, it is unknown whether the node still needs the network.
+    if (snapshot === empty && states.hold?.isProvisional) {
+      delivery.isDue = true;
+      return;
+    }
+    const { digest } = snapshot;
+    const { writeNumber } = states;
+    const subjects = (snapshot !== empty && states.networks.get(network)?.subjects) || NO_SUBJECTS;
+    const base = delivery.sent;
+    if (delivery.isDue || base?.snapshot.digest !== digest || base.nodeIndex !== nodeIndex) {
+      // If a call fails, it is unknown which state the node has.
+      Object.assign(delivery, { isDue: false, sent: undefined });
+      if (delivery.confirmed?.digest !== digest) delivery.confirmed = withoutChanged(delivery, subjects, node);
+      const hold = states.hold?.isComplete === false && { hold: states.hold.id };
+      const version = { clusterId, generation, revision: states.revision, digest, nodeIndex, ...hold };
+      const header = { network, sender: context.self().name, version };
+      // After a restart of this replica, the node usually has the current state already.
+      const response = await sendSnapshot(header, { from: base?.snapshot ?? snapshot, to: snapshot }, sendTo(node));
+      noteResponse(delivery, response, { node, writeNumber, digest, subjects });
+    }
+    // Keeping the new objects lets all nodes share the next comparison.
+    delivery.sent = { snapshot, nodeIndex };
+    if (delivery.confirmed?.digest === digest) delivery.confirmed = { digest, subjects };
+  };
+  const send = async (network: string, node: string, delivery: Delivery): Promise<void> => {
+    try {
+      await transfer(network, node, delivery);
+      delivery.error = undefined;
+    } catch (err) {
+      const count = (delivery.error?.count ?? 0) + 1;
+      const isConnected = links.connectedNodes().includes(node);
+      delivery.error = isConnected ? { count, reason: errorChain(err).join(': ') } : undefined;
+      const level = isConnected && count === FAILURES_BEFORE_WARNING ? 'warn' : 'debug';
+      logger[level]({ node, network, err }, 'failed to send the state of a network to a node; retrying');
+      throw err;
+    } finally {
+      onChange(network);
+    }
+  };
+  const open = (network: string, node: string): Delivery => {
+    const byNode = deliveries.get(network) ?? new Map<string, Delivery>();
+    const delivery: Delivery = byNode.get(node) ?? {
+      ...{ project: '', problem: null, isDue: false },
+      writes: new Map(),
+      send: shareNextRun(() => send(network, node, delivery)),
+    };
+    delivery.project = states?.networks.get(network)?.project ?? delivery.project;
+    deliveries.set(network, byNode.set(node, delivery));
+    return delivery;
+  };
+
+  return {
+    deliveries,
+    open,
+    getDesired,
+    getStates: () => states,
+    /** Returns the previous states, and forgets the nodes that have left the cluster. */
+    replaceStates: (next: NetworkStates): NetworkStates | null => {
+      const before = states;
+      states = next;
+      const removed = [...(before?.nodeIndexes.keys() ?? [])].filter((node) => !next.nodeIndexes.has(node));
+      for (const node of removed) for (const byNode of deliveries.values()) byNode.delete(node);
+      return before;
+    },
+  };
+};

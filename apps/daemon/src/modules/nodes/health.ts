@@ -1,0 +1,44 @@
+/** Supplies the health checks with the state of each node, and with the VMs of the nodes that do not respond. */
+import type { NodeHealth } from '@quorate/core/health/health-view';
+import { runLoop } from '@quorate/kit/loop';
+import type { ServiceContext } from '../../platform/context';
+import type { KnownNodes } from '../resources/definitions/node';
+import { createVmsStore } from '../resources/definitions/vm';
+
+export type NodeHealthContext = Pick<ServiceContext, 'logger' | 'resources' | 'signal'> & {
+  readonly setNodeHealth: (nodes: readonly NodeHealth[]) => void;
+};
+
+/** The VMs of a silent node change when they fail over. Otherwise, only a change of the nodes matters. */
+const INTERVAL_MS = { withSilentNode: 2_000, otherwise: 3_600_000 };
+
+/**
+ * Starts a loop, which the caller wakes when the nodes change. A silent node is reported only together with its VMs,
+ * because its alert is sent once.
+ */
+export const startNodeHealth = (context: NodeHealthContext, getKnown: () => KnownNodes | null) => {
+  const { logger, resources, signal } = context;
+  const listNodes = () => [...(getKnown()?.records.values() ?? [])].map(({ value }) => value);
+  const hasSilentNode = () => listNodes().some(({ isAlive }) => !isAlive);
+  const run = async (runSignal: AbortSignal): Promise<void> => {
+    if (getKnown() === null) return;
+    const vms = hasSilentNode() ? (await createVmsStore(resources).read(runSignal)).all() : [];
+    const listVms = (node: string) =>
+      vms
+        .filter(({ value }) => value.node === node && value.desired === 'running')
+        .map(({ name, value }) => ({ name, ha: value.spec.ha }));
+    context.setNodeHealth(
+      listNodes().map(({ name, isAlive, isDrained, sinceMs, joinedAtMs, facts }) => ({
+        name,
+        isAlive,
+        isDrained,
+        isNew: sinceMs === joinedAtMs,
+        hasSharedUser: facts.hasUnexpectedSharedUser === true,
+        since: new Date(sinceMs).toISOString(),
+        vms: isAlive ? [] : listVms(name),
+      })),
+    );
+  };
+  const everyMs = () => (hasSilentNode() ? INTERVAL_MS.withSilentNode : INTERVAL_MS.otherwise);
+  return runLoop({ name: 'node-health', everyMs, backoff: { baseMs: 500, maxMs: 2_000 }, signal, logger, run });
+};

@@ -1,0 +1,21 @@
+/** The entry point of the nodes module, which connects the replica to the agents and the host services. */
+import type { ContextOf } from '../../platform/context';
+import type { ClusterModule } from '../cluster/module';
+import { startNodesService } from './service';
+
+export const startNodesModule = (context: ContextOf<typeof startNodesService>, cluster: ClusterModule) => {
+  const nodes = startNodesService(context, {
+    verifyToken: cluster.join.verifyNodeToken,
+    trusted: cluster.certs.ca.trusted,
+  });
+  return {
+    ...nodes,
+    /** Returns the nodes of the last read, and reads them only if there was none. */
+    lastOrAll: async (signal: AbortSignal) => nodes.last() ?? nodes.all(signal),
+    /** Returns the nodes of the last read, or none before the first read. */
+    lastOrNone: () => nodes.last() ?? [],
+    /** A cluster that is known to have no nodes has no VMs, and does not need to load the VM cache. */
+    isKnownEmpty: (): boolean => nodes.last()?.length === 0,
+  };
+};
+export type NodesModule = ReturnType<typeof startNodesModule>;

@@ -1,0 +1,82 @@
+/** Computes what each project counts toward its quota. No total is stored, so the totals cannot drift. */
+
+import { isPublicImage } from '@quorate/core/catalog/public-images';
+import { type ProjectUsage, toQuotaLimits } from '@quorate/core/projects/project';
+import {
+  addUsage,
+  formatQuotaAmount,
+  NO_USAGE,
+  QUOTA_FIELDS,
+  QUOTA_LABELS,
+} from '@quorate/core/projects/project-limits';
+import { DEFAULT_PROJECT, type Metadata } from '@quorate/core/resources/metadata';
+import { hasProcess } from '@quorate/core/vms/vm';
+import type { Resources } from '../../../platform/resources/resource-store';
+import { createPoolsStore, type ImageRecord } from '../definitions/pool';
+import { createProjectsStore } from '../definitions/project';
+import { createVmsStore, type VmRecord, type VmsStore } from '../definitions/vm';
+import { getRecordedUsage } from './vm-quota';
+
+type Statuses = Pick<VmsStore['cache'], 'status'>;
+
+/** Returns true if a VM has a process or is about to get one. */
+export const mayBeRunning = ({ spec, desired }: VmRecord, statuses: Statuses): boolean =>
+  desired === 'running' || hasProcess(statuses.status(spec.name).report?.state ?? 'stopped');
+
+/** Returns what a VM counts toward its project's quota. A running VM that was downsized counts with its former size. */
+export const getCountedUsage = (record: VmRecord, statuses: Statuses): ProjectUsage => {
+  const usage = getRecordedUsage(record);
+  const { runningSize, change, task, spec } = record;
+  if (runningSize === undefined || !mayBeRunning(record, statuses)) return usage;
+  // The node's report says whether a restart is needed only after the node has received the spec.
+  const hasNodeSpec = task === null ? change?.state === 'applied' : task.isDone;
+  if (hasNodeSpec && statuses.status(spec.name).report?.isRestartNeeded === false) return usage;
+  return {
+    ...usage,
+    cpus: Math.max(usage.cpus, runningSize.cpus),
+    memoryBytes: Math.max(usage.memoryBytes, runningSize.memoryBytes),
+  };
+};
+
+/** Returns what an image counts toward its project's quota. The size is unknown until the import ends. */
+export const getImageUsage = (image: ImageRecord): Partial<ProjectUsage> => ({
+  diskBytes: isPublicImage(image) ? 0 : (image.content?.sizeBytes ?? 0),
+});
+
+/**
+ * Returns a function that gives a project's usage, which includes every write that was acknowledged before the call.
+ */
+export const readUsage = async (resources: Resources, signal: AbortSignal, excludedVm?: string) => {
+  const [vms, images] = await Promise.all([
+    createVmsStore(resources).read(signal),
+    createPoolsStore(resources).images.read(signal),
+  ]);
+  const totals = new Map<string, ProjectUsage>();
+  const getUsage = (project: string): ProjectUsage => totals.get(project) ?? NO_USAGE;
+  const add = ({ project = DEFAULT_PROJECT }: Metadata, usage: Partial<ProjectUsage>) =>
+    totals.set(project, addUsage(getUsage(project), usage));
+  for (const { name, metadata, value } of vms.all())
+    if (name !== excludedVm) add(metadata, getCountedUsage(value, vms));
+  for (const { metadata, value } of images.all()) add(metadata, getImageUsage(value));
+  return getUsage;
+};
+
+/** Returns the facts of the health check `PROJECT_OVER_QUOTA`. A quota that is exactly used up is not a problem. */
+export const findExceededQuotas = async (resources: Resources, signal: AbortSignal) => {
+  const projects = (await createProjectsStore(resources).read(signal)).all();
+  if (projects.length === 0) return [];
+  const getUsage = await readUsage(resources, signal);
+  return projects.flatMap(({ name, value }) =>
+    QUOTA_FIELDS.flatMap((field) => {
+      const used = getUsage(name)[field];
+      const limit = toQuotaLimits(value.spec.quota)[field];
+      if (limit === null || used <= limit) return [];
+      return {
+        project: name,
+        quota: QUOTA_LABELS[field],
+        used: formatQuotaAmount(field, used),
+        limit: formatQuotaAmount(field, limit),
+      };
+    }),
+  );
+};

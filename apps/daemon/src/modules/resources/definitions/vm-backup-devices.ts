@@ -1,0 +1,64 @@
+/**
+ * The part of a backup's manifest that describes the VM's disks and NICs. It is derived from the schemas of the spec,
+ * so a new field of a disk or NIC is backed up and restored without a change here.
+ */
+import { VmImportStateSchema } from '@quorate/core/vms/import-confirmation';
+import { MAX_VM_DEVICES, VmDeviceSchema } from '@quorate/core/vms/passthrough';
+import {
+  ComputeNameSchema,
+  MAX_DISKS,
+  MAX_NICS,
+  VmDiskSchema,
+  VmNicSchema,
+  type VmSpec,
+  VmSpecSchema,
+} from '@quorate/core/vms/vm';
+import { z } from 'zod';
+
+const DiskOptionsSchema = VmDiskSchema.omit({ volume: true, sizeBytes: true, image: true });
+const GuestSchema = VmSpecSchema.pick({ loginUser: true, cloudInit: true });
+const NicOptionsSchema = VmNicSchema.omit({ network: true });
+
+/** Unknown fields are kept, so that a copy of a backup keeps the fields of a newer version. */
+export const BackupDevicesSchema = z.looseObject({
+  /** In the order of the backup's disks. */
+  disks: z.array(DiskOptionsSchema.loose()).max(MAX_DISKS),
+  /** In the order of the manifest's `networks`. */
+  nics: z.array(NicOptionsSchema.loose()).max(MAX_NICS),
+  /** The type of each NIC's network. Backups of version 0.5.0 do not have it. */
+  networkTypes: z.array(VmNicSchema.shape.network.shape.type).max(MAX_NICS).optional(),
+  /** The pool of each disk, in the order of `disks`. */
+  pools: z.array(ComputeNameSchema).max(MAX_DISKS).optional(),
+  ha: z.boolean(),
+  /** The names of the PCI and USB devices, which a restore reports and never assigns. */
+  passthrough: z
+    .array(VmDeviceSchema.pick({ name: true }))
+    .max(MAX_VM_DEVICES)
+    .optional(),
+  /** What Quorate knows about the accounts in the guest. */
+  guest: GuestSchema.loose(),
+  /** Set if the VM was imported and its source, which has the same addresses, was not yet confirmed to be off. */
+  imported: VmImportStateSchema.loose().optional(),
+});
+export type BackupDevices = z.infer<typeof BackupDevicesSchema>;
+
+/** Describes the devices of a VM for its backup. */
+export const toBackupDevices = ({ disks, nics, ha, ...spec }: VmSpec): BackupDevices => ({
+  disks: disks.map((disk) => DiskOptionsSchema.parse(disk)),
+  nics: nics.map((nic) => NicOptionsSchema.parse(nic)),
+  networkTypes: nics.map(({ network }) => network.type),
+  pools: disks.map(({ volume }) => volume.pool.name),
+  ha,
+  ...(spec.devices && { passthrough: spec.devices.map(({ name }) => ({ name })) }),
+  guest: GuestSchema.parse(spec),
+  ...(spec.imported?.isSourceOff === false && { imported: spec.imported }),
+});
+
+/** Returns the fields of the spec that describe the accounts in a restored guest. */
+export const getGuestFields = (devices: BackupDevices) => GuestSchema.parse(devices.guest);
+
+/** Returns the fields of a backed-up disk that a restored disk gets, such as its slot, bus and serial number. */
+export const getDiskOptions = (devices: BackupDevices, index: number) => DiskOptionsSchema.parse(devices.disks[index]);
+
+/** Returns the fields of a backed-up NIC. */
+export const getNicOptions = (devices: BackupDevices, index: number) => NicOptionsSchema.parse(devices.nics[index]);

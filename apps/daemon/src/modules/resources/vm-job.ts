@@ -1,0 +1,96 @@
+/**
+ * The queue and the retry policy of all jobs that call nodes (VM, backup, image and pool jobs). Transient errors are
+ * retried, and all other errors fail the job immediately.
+ */
+
+import { type EnqueueJob, JOB_PRIORITY } from '@quorate/core/api/jobs';
+import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { getErrorDefinition } from '@quorate/core/errors/codes';
+import type { BuiltInKind } from '@quorate/core/jobs/built-in-kinds';
+import { isJobSettled } from '@quorate/core/jobs/phase';
+import { FullNameSchema, VmIdSchema, type VmSpec } from '@quorate/core/vms/vm';
+import { z } from 'zod';
+import { type CommittingRun, type DeclaredJobKind, defineJobKind, type JobKind, type UndoOf } from '../jobs/job-kind';
+import type { JobQueue } from '../jobs/service';
+import type { VmRecord, VmsStore } from './definitions/vm';
+
+/** Retries for about two minutes, which is long enough for a node to restart. */
+export const VM_JOB_RETRY = { attempts: 16, first: 250, factor: 2, cap: 10_000 };
+
+/** Builds a job for the queue of VM jobs. */
+export const buildVmJob = (kind: BuiltInKind, payload: EnqueueJob['payload']): EnqueueJob => ({
+  kind,
+  payload,
+  queue: 'vms',
+  priority: JOB_PRIORITY.default,
+  after: [],
+});
+
+/** The fields that the payloads of all VM tasks have. `name` is the VM's name at the time of the request. */
+export const TaskPayloadSchema = z.looseObject({ name: FullNameSchema, vmId: VmIdSchema, project: z.string() });
+export type TaskPayload = z.infer<typeof TaskPayloadSchema>;
+
+/**
+ * Reads the VM of a job that continues after its task is done, and that therefore does not block a rename or a move.
+ * Returns undefined if the VM was deleted or has left the job's project.
+ */
+export const findTaskVm = async (
+  store: VmsStore,
+  { vmId, project }: TaskPayload,
+  signal: AbortSignal,
+): Promise<VmRecord | undefined> =>
+  (await store.read(signal)).find('id', vmId).find(({ value }) => value.spec.project === project)?.value;
+
+/** Builds the job of a VM task. `vmId` adds the job to the VM's history, and `project` determines who may see it. */
+export const buildTaskJob = (
+  kind: BuiltInKind,
+  { id, name, project }: Pick<VmSpec, 'id' | 'name' | 'project'>,
+  payload: EnqueueJob['payload'] = {},
+): EnqueueJob => buildVmJob(kind, { ...payload, name, vmId: id, project });
+
+/** Returns true if the error is transient. An explicit `data.isFinal` overrides the classification by error code. */
+export const isRetryableVmJobError = ({ code, data }: AppError): boolean =>
+  typeof data.isFinal === 'boolean'
+    ? !data.isFinal
+    : getErrorDefinition(code).http === 503 ||
+      ['TIMEOUT', 'HOST_UNREACHABLE', 'FILE_UNAVAILABLE', 'CLONE_SUSPENDED', 'REPOSITORY_LOCKED'].includes(code);
+
+/**
+ * Awaits the work of a job whose permanent errors say what remains to be done. Such an error ends the job even after
+ * its commit point, while a transient error is retried without a limit.
+ */
+export const failOnFinalError = <T>(run: CommittingRun, work: Promise<T>): Promise<T> =>
+  work.catch((error: unknown) => {
+    if (!run.signal.aborted && !isRetryableVmJobError(toAppError(error))) run.allowFailure('keep');
+    throw error;
+  });
+
+/** Waits for another job, and returns its result. Throws `JOB_FAILED` with that job's error message. */
+export const waitForJob = async (queue: Pick<JobQueue, 'jobs'>, id: string, signal: AbortSignal): Promise<unknown> => {
+  for await (const { phase, error, result } of queue.jobs.watch(id, signal)) {
+    if (phase === 'succeeded') return result;
+    if (isJobSettled(phase)) throw new AppError('JOB_FAILED', { message: error?.message ?? `job ${id} was canceled` });
+  }
+  throw new AppError('TIMEOUT', { message: `the result of job ${id} is unknown` });
+};
+
+/** Declares a job kind with the default retry policy. Errors that are not transient are marked as final. */
+export const defineVmJobKind = <S extends z.ZodType, K extends BuiltInKind>(
+  kind: JobKind<S, K> & UndoOf<K>,
+): DeclaredJobKind => {
+  const declared = defineJobKind<S, K>({ retry: VM_JOB_RETRY, ...kind });
+  return {
+    ...declared,
+    run: (payload, jobRun) =>
+      declared.run(payload, jobRun).catch((thrown: unknown) => {
+        const error = toAppError(thrown);
+        if (jobRun.signal.aborted || isRetryableVmJobError(error)) throw error;
+        throw new AppError(error.code, {
+          message: error.message,
+          hint: error.hint,
+          cause: error.cause,
+          data: { ...error.data, isFinal: true },
+        });
+      }),
+  };
+};

@@ -1,0 +1,30 @@
+/** Exports the health of disks and mirrors in the Prometheus text format. */
+import { listMirrors } from '@quorate/core/hosts/disks';
+import { Gauge, Registry } from 'prom-client';
+import type { HostRecord } from '../../nodes/host-service/reports';
+
+/** Renders the stored reports. A value that a disk does not report is absent. */
+export const renderDiskMetrics = (records: readonly HostRecord[]): Promise<string> => {
+  const registry = new Registry();
+  const createGauge = (name: string, label: string, help: string) =>
+    new Gauge({ name, help, labelNames: ['host', label], registers: [registry] });
+  const healthy = createGauge('quorate_host_disk_healthy', 'disk', 'Whether SMART reports no problem of the disk.');
+  const sectors = createGauge('quorate_host_disk_reallocated_sectors', 'disk', 'Sectors that the disk has replaced.');
+  const wear = createGauge('quorate_host_disk_wear_ratio', 'disk', "Used share of an SSD's rated endurance.");
+  const copies = createGauge('quorate_host_mirror_active_disks', 'pool', 'Disks with a complete copy of the mirror.');
+  const mounted = createGauge('quorate_host_pool_mounted', 'pool', "Whether the host has mounted the pool's storage.");
+  for (const { name: host, report } of records) {
+    for (const { id, smart } of report?.disks.disks ?? []) {
+      if (smart.status !== 'unknown') healthy.labels(host, id).set(Number(smart.status === 'passed'));
+      if (smart.reallocatedSectors !== null) sectors.labels(host, id).set(smart.reallocatedSectors);
+      if (smart.wearPercent !== null) wear.labels(host, id).set(smart.wearPercent / 100);
+    }
+    for (const { pool, state } of report?.disks.mounts ?? [])
+      mounted.labels(host, pool).set(Number(state === 'mounted'));
+    for (const { pool, state, members } of report ? listMirrors(report.disks) : []) {
+      const active = members.filter((member) => member.state === 'active');
+      copies.labels(host, pool ?? '').set(state === 'inactive' ? 0 : active.length);
+    }
+  }
+  return registry.metrics();
+};

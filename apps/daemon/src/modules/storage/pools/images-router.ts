@@ -1,0 +1,96 @@
+// The tRPC and REST routes for images.
+
+import { scopeAllows } from '@quorate/core/access/role';
+import {
+  CopyImageInputSchema,
+  DeleteImageInputSchema,
+  ImageTaskSchema,
+  imageFileName,
+  imageKind,
+} from '@quorate/core/api/images';
+import { isBuildName } from '@quorate/core/catalog/catalogs';
+import { AppError } from '@quorate/core/errors/app-error';
+import { getLocalName } from '@quorate/core/resources/names';
+import { t } from '../../../platform/rpc/init';
+import { operatorProcedure, toMutationContext } from '../../../platform/rpc/procedures';
+import { BY_PRIVATE_IMAGE, isUploadOf, NEW_IMAGE } from '../../resources/admission/route-rules';
+import { BY_VISIBLE_IMAGE, prepareRedactImage } from '../../resources/admission/shared-resources';
+import { createResourceRoutes } from '../../resources/api/routes';
+import type { PoolsService } from './service';
+
+declare module '../../../platform/rpc/services' {
+  interface ApiServices {
+    readonly images: PoolsService['images'];
+  }
+}
+
+const rest = { status: 200, tag: 'images', path: '/v1/images/{name}' } as const;
+
+export const imagesRouter = t.router({
+  ...createResourceRoutes(imageKind, {
+    tag: rest.tag,
+    updateMethod: 'PATCH',
+    rules: {
+      get: BY_VISIBLE_IMAGE,
+      update: { names: ['name'], kind: 'images', role: 'cluster-only' },
+      setMetadata: BY_PRIVATE_IMAGE,
+    },
+    prepareRedact: prepareRedactImage,
+  }),
+
+  create: operatorProcedure
+    .meta({
+      project: NEW_IMAGE,
+      rest: {
+        ...rest,
+        method: 'POST',
+        path: '/v1/images',
+        status: 202,
+        summary: 'Start a job that imports an image from an uploaded file, a URL or a stopped VM',
+      },
+    })
+    .input(imageKind.createSchema)
+    .output(ImageTaskSchema)
+    .mutation(({ ctx, input, signal }) => {
+      const mutation = toMutationContext(ctx, signal);
+      const { metadata, spec } = input;
+      const { name } = metadata;
+      if (isBuildName(getLocalName(name, 'image')))
+        throw new AppError('INVALID_INPUT', {
+          message: `the name ${name} is reserved for a download from the image catalog`,
+          hint: 'Choose a name that does not end with an architecture and eight hexadecimal digits.',
+        });
+      // A guest can read any file that is imported as an image, so the token also needs the files scope.
+      if (spec.file !== undefined && !scopeAllows(mutation.actor.scopes, 'files'))
+        throw new AppError('FORBIDDEN', {
+          message: `the API token ${mutation.actor.name} does not have the files scope`,
+          data: { neededScope: 'files' },
+        });
+      const upload = isUploadOf(name, ctx.projects.current, spec.file) && { file: imageFileName(name) };
+      return ctx.services.images.create({ metadata, spec: { ...spec, ...upload } }, mutation);
+    }),
+
+  copy: operatorProcedure
+    .meta({
+      project: BY_PRIVATE_IMAGE,
+      rest: {
+        ...rest,
+        method: 'POST',
+        path: '/v1/images/{name}/copy',
+        status: 202,
+        summary: 'Start a job that copies an image to a storage pool',
+      },
+    })
+    .input(CopyImageInputSchema)
+    .output(ImageTaskSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.images.copy(input, toMutationContext(ctx, signal))),
+
+  delete: operatorProcedure
+    .meta({
+      project: BY_PRIVATE_IMAGE,
+      rest: { ...rest, method: 'DELETE', status: 202, summary: 'Delete an unused image from all storage pools' },
+    })
+    .input(DeleteImageInputSchema)
+    .output(ImageTaskSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.images.delete(input, toMutationContext(ctx, signal))),
+});

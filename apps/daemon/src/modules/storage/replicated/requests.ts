@@ -1,0 +1,243 @@
+/** Validates the requests that erase disks, and enqueues their job together with the change of the record. */
+import { randomUUID } from 'node:crypto';
+import {
+  type AddStorageDisksInput,
+  DEFAULT_STORAGE_POOL,
+  type EnableStorageInput,
+  type StoragePlan,
+} from '@quorate/core/api/storage';
+import { AppError } from '@quorate/core/errors/app-error';
+import type { CephState, Osd } from '@quorate/core/storage/ceph';
+import { findRemovalRisk } from '@quorate/core/storage/removal';
+import { keys } from '../../../platform/store/keys';
+import type { Stored } from '../../../platform/store/records';
+import type { AuditedMutationContext } from '../../../platform/store/txn';
+import { buildVmJob } from '../../resources/vm-job';
+import {
+  isTrusted,
+  listNodes,
+  notEnabledError,
+  readMemberships,
+  readRecord,
+  requireNoJob,
+  type StorageDeps,
+} from './deps';
+import { STORAGE_JOB, type StoragePayload, toLockHolder } from './job';
+import { type Observation, readCeph, unavailableError } from './observe';
+import { ERASED_FINGERPRINT, getLiveRecord, planStorage } from './plan';
+import { findLostPool, getLostFsid, listReportingNodes, requirePoolName } from './pool';
+import { createStorageStore, type SelectedDisk, type StorageRecord } from './store';
+
+type Prepared = Pick<StoragePayload, 'disks' | 'replaces'> & { readonly record: StorageRecord };
+type Checked = { readonly plan: StoragePlan; readonly addresses: ReadonlyMap<string, string> };
+
+const MAX_LISTED_CHECKS = 5;
+
+/**
+ * Starts or resumes the set-up. Without disks, it resumes with the earlier selection, whose warnings were accepted.
+ *
+ * @throws AppError `CONFLICT` if the hosts already run Ceph, `STORAGE_CHECK_FAILED`, `HOST_BUSY`, and like `planStorage`.
+ */
+export const enableStorage = (deps: StorageDeps, input: EnableStorageInput, mutation: AuditedMutationContext) => {
+  const { audit, signal } = mutation;
+  audit.change({ target: input.pool, after: { disks: input.disks, network: input.network ?? null } });
+  return enqueue(deps, mutation, async (observation) => {
+    const before = getLiveRecord(observation);
+    if (before?.setUp === null)
+      throw new AppError('CONFLICT', {
+        message: 'replicated storage is already enabled',
+        hint: 'Run "quorate storage add-disk" to add a disk, or "quorate storage attach" if its pool is missing.',
+      });
+    const isResumed = before !== null && input.disks.length === 0;
+    const orphans = await planRestart(deps, { observation, isResumed }, signal);
+    const earlier = before?.setUp?.generation === deps.generation ? before.setUp.disks : [];
+    const selection = isResumed ? earlier : input.disks;
+    // A set-up that starts again gets another ID, so that the lost host is not taken for a member if it returns.
+    const kept = orphans === null ? before : null;
+    const fsid = kept?.fsid ?? randomUUID();
+    const lostFsid = getLostFsid(observation);
+    const lostPool = (await findLostPool(deps, lostFsid, signal))?.place.name;
+    const pool = input.pool === DEFAULT_STORAGE_POOL ? (before?.pool ?? lostPool ?? input.pool) : input.pool;
+    await requireNoOtherCeph(deps, { before, selection, lostFsid }, signal);
+    if (pool !== lostPool) await requirePoolName(deps, { fsid, pool }, signal);
+    const request = {
+      disks: selection,
+      observation,
+      network: input.network ?? (isResumed ? before.network : null) ?? undefined,
+    };
+    const { network, ...checked } = await planStorage(deps, request, signal);
+    // The job repairs the monitors of an interrupted set-up. Until then, Ceph cannot list the disks that it has.
+    const isCountUnknown = observation?.ceph === null && !observation.isAbsent && isResumed;
+    const checks = checked.plan.checks.filter(
+      ({ topic, host }) => !isCountUnknown || topic !== 'hosts' || host !== null,
+    );
+    requirePassed({ ...checked.plan, checks }, input.acceptWarnings || isResumed);
+    for (const orphan of orphans ?? []) {
+      await deps.calls(orphan.host).call('abandonCeph', { fsid: orphan.fsid }, signal);
+      await deps.refresh(orphan.host, signal);
+    }
+    const record = { v: 1 as const, hosts: [], job: null, acknowledgedVersion: null, ...kept, fsid, pool, network };
+    const lostNetwork = getLostNetwork(observation?.record);
+    const setUp = { generation: deps.generation, disks: selection, lostFsid, lostNetwork };
+    return { record: { ...record, setUp }, disks: toJobDisks(selection, checked), replaces: null };
+  });
+};
+
+const getLostNetwork = (record: StorageRecord | undefined): string | undefined =>
+  (record?.setUp ? record.setUp.lostNetwork : record?.network) ?? undefined;
+
+/** @throws AppError `STORAGE_NOT_ENABLED`, `STORAGE_AT_RISK`, and like `enableStorage`. */
+export const addStorageDisks = (deps: StorageDeps, input: AddStorageDisksInput, mutation: AuditedMutationContext) => {
+  const { audit, signal } = mutation;
+  audit.change({ target: 'storage', after: { disks: input.disks, replaces: input.replaces ?? null } });
+  return enqueue(deps, mutation, async (observation) => {
+    if (input.disks.length === 0) throw new AppError('INVALID_INPUT', { message: 'select at least one disk to add' });
+    const record = getLiveRecord(observation);
+    if (record === null) throw notEnabledError();
+    if (record.setUp !== null)
+      throw new AppError('STORAGE_NOT_ENABLED', { message: 'the set-up of replicated storage has not finished' });
+    const state = observation?.ceph?.state;
+    if (state === undefined) throw unavailableError();
+    const old = input.replaces === undefined ? null : findOsd(state, input.replaces);
+    const checked = await planStorage(deps, { disks: input.disks, observation }, signal);
+    requirePassed(checked.plan, input.acceptWarnings);
+    const risk = old && findRemovalRisk(state, { uuids: [old.uuid], added: checked.plan.disks });
+    if (risk)
+      throw new AppError('STORAGE_AT_RISK', {
+        message: `OSD ${input.replaces} cannot be replaced with these disks, because ${risk}`,
+        hint: 'Nothing was changed. Select a disk of at least the same size, in the same host or in a new one.',
+      });
+    return { record, disks: toJobDisks(input.disks, checked), replaces: old?.uuid ?? null };
+  });
+};
+
+/** Throws `NOT_FOUND`. */
+export const findOsd = ({ osds }: CephState, id: number): Osd => {
+  const osd = osds.find((candidate) => candidate.id === id);
+  if (osd !== undefined) return osd;
+  throw new AppError('NOT_FOUND', {
+    message: `replicated storage has no OSD ${id}`,
+    hint: 'Run "quorate storage status" to see the disks.',
+  });
+};
+
+/** `prepare` does not run for a retry, because the job may have changed the hosts. */
+const enqueue = async (
+  deps: StorageDeps,
+  { actor, idempotency, signal }: AuditedMutationContext,
+  prepare: (observation: Observation | null) => Promise<Prepared>,
+): Promise<{ jobId: string }> => {
+  const requestId = idempotency.seed(STORAGE_JOB).toString('hex');
+  for (;;) {
+    const stored: Stored<StorageRecord> | null = await readRecord(deps, deps.gate.pass(signal));
+    if (stored?.value.job?.requestId === requestId) return { jobId: stored.value.job.id };
+    await requireNoJob(deps, stored?.value, signal);
+    // The job acquires the lock. This rejects the request early if the lock is held.
+    await deps.lock.planAcquire(toLockHolder('', actor.name), signal);
+    const observation = stored && { record: stored.value, ...(await readCeph(deps, stored.value, signal)) };
+    const { record, ...work } = await prepare(observation);
+    const payload: StoragePayload = { ...work, fsid: record.fsid, generation: deps.generation, by: actor.name };
+    const request = { ...buildVmJob(STORAGE_JOB, payload), queue: 'cluster-maintenance' };
+    const job = await deps.queue.jobFactory.prepare(request, actor.name);
+    const key = keys.hostStorage;
+    const { codec } = createStorageStore(deps.etcd);
+    const jobId = await job.enqueue({
+      compares: [{ kind: 'mod-revision', key, equals: stored?.modRevision ?? 0n }],
+      ops: (id) => [{ kind: 'put', key, value: codec.encode({ ...record, job: { id, requestId } }) }],
+    });
+    if (jobId !== null) return { jobId };
+  }
+};
+
+/** Like `findOrphans`, but also throws `CONFIRMATION_REQUIRED` if a set-up that must start again names no disks. */
+const planRestart = async (
+  deps: StorageDeps,
+  { observation, isResumed }: { readonly observation: Observation | null; readonly isResumed: boolean },
+  signal: AbortSignal,
+) => {
+  if (!observation?.record.setUp || observation.ceph !== null) return null;
+  const orphans = await findOrphans(deps, observation.record, signal);
+  if (orphans === null || !isResumed) return orphans;
+  throw new AppError('CONFIRMATION_REQUIRED', {
+    message: "the set-up must start again, because too few of Ceph's monitors are left",
+    hint: 'Select and confirm the disks again. Run "quorate storage enable --dry-run", and pass each disk with --disk.',
+  });
+};
+
+/**
+ * Decides whether a set-up whose Ceph does not respond must start again. It must if no recorded node has an OSD, and the
+ * remaining monitors cannot form a quorum.
+ *
+ * @returns The hosts that have the files of that Ceph cluster, or null if the set-up can resume.
+ * @throws AppError `HOST_SERVICE_UNREACHABLE` if the decision depends on a node that does not respond, and the errors of
+ * `readCephMonitorMap`.
+ */
+const findOrphans = async (deps: StorageDeps, { fsid, hosts }: StorageRecord, signal: AbortSignal) => {
+  if (hosts.length === 0) return null;
+  const nodes = (await listNodes(deps, signal)).flatMap(({ name }) => (hosts.includes(name) ? name : []));
+  const memberships = await readMemberships(deps, nodes, signal);
+  const members = [...memberships].flatMap(([host, found]) => (found?.fsid === fsid ? { host, ...found } : []));
+  if (members.some(({ osds }) => osds.length > 0)) return null;
+  const monitorHosts = members.flatMap(({ host, hasMonitor }) => (hasMonitor ? host : []));
+  const stored = await Promise.all(
+    monitorHosts.map((host) => deps.calls(host).call('readCephMonitorMap', { fsid }, signal)),
+  );
+  const [newest] = stored.flatMap(({ map }) => map ?? []).sort((a, b) => b.epoch - a.epoch);
+  const listed = newest?.monitors ?? [];
+  if (listed.filter(({ name }) => monitorHosts.includes(name)).length > listed.length / 2) return null;
+  const silent = nodes.find((name) => !memberships.has(name));
+  if (silent === undefined) return members;
+  throw new AppError('HOST_SERVICE_UNREACHABLE', {
+    message: `host ${silent} does not respond, and Ceph may need its monitor`,
+    hint: `Start the host. If it is lost, run "quorate host replace ${silent}" or "quorate node delete ${silent} --force", and select the disks again.`,
+  });
+};
+
+type SetUp = {
+  readonly before: StorageRecord | null;
+  readonly selection: readonly SelectedDisk[];
+  readonly lostFsid: string | undefined;
+};
+
+/** A restored cluster can have no record, or an older one, of a Ceph cluster that its hosts run. */
+const requireNoOtherCeph = async (deps: StorageDeps, { before, selection, lostFsid }: SetUp, signal: AbortSignal) => {
+  const survivors = await listReportingNodes(deps, lostFsid, signal);
+  const hosts = (await listNodes(deps, signal)).filter(
+    (host) => isTrusted(host) || survivors.includes(host.name) || selection.some((disk) => disk.host === host.name),
+  );
+  const online = hosts.flatMap(({ name, isOnline }) => (isOnline ? name : []));
+  const [memberships, reports] = await Promise.all([readMemberships(deps, online, signal), deps.readRecords(signal)]);
+  for (const { name } of hosts) {
+    const fsid = (memberships.has(name) ? memberships.get(name) : reports.get(name)?.report?.ceph)?.fsid;
+    if (fsid !== undefined && (fsid !== before?.fsid || !before.hosts.includes(name)))
+      throw new AppError('CONFLICT', {
+        message: `${name} already belongs to the Ceph cluster ${fsid}`,
+        hint: 'Run "quorate storage attach" to use that cluster. It changes nothing in Ceph.',
+      });
+  }
+};
+
+const requirePassed = ({ checks }: StoragePlan, acceptWarnings: boolean): void => {
+  const failures = checks.filter(({ result }) => result === 'failed');
+  const problems =
+    failures.length > 0 || acceptWarnings ? failures : checks.filter(({ result }) => result === 'warning');
+  if (problems.length === 0) return;
+  const messages = problems.slice(0, MAX_LISTED_CHECKS).map(({ message }) => message);
+  throw new AppError('STORAGE_CHECK_FAILED', {
+    message: `the checks have ${failures.length > 0 ? 'failed' : 'warnings'}: ${messages.join(' ')}`,
+    ...(failures.length === 0 && { hint: 'Nothing was changed. Fix the causes, or pass --accept-warnings.' }),
+  });
+};
+
+/** The host compares the fingerprint again directly before the erase. This check only fails earlier. */
+const toJobDisks = (selection: readonly SelectedDisk[], { plan, addresses }: Checked): StoragePayload['disks'] =>
+  selection.flatMap(({ host, id, fingerprint }) => {
+    const disk = plan.disks.find((candidate) => candidate.host === host && candidate.id === id);
+    if (disk === undefined) return [];
+    if (disk.fingerprint !== fingerprint && disk.fingerprint !== ERASED_FINGERPRINT)
+      throw new AppError('STORAGE_CHECK_FAILED', {
+        message: `disk ${id} of ${host} has changed since it was selected`,
+        hint: 'Nothing was changed. Review the disk, and select it again.',
+      });
+    return [{ host, id, fingerprint, address: addresses.get(host) ?? '' }];
+  });

@@ -1,0 +1,101 @@
+/** Reports which VMs have a backup, and which policies and schedules back them up. */
+import type { BackupCoverage, BackupCoverageInput, VmCoverage } from '@quorate/core/api/vm-backup-policies';
+import { VM_BACKUP_KIND } from '@quorate/core/api/vm-backups';
+import { compileSelector } from '@quorate/core/resources/label-selector';
+import { findBackupGap } from '@quorate/core/safety/backup-gap';
+import type { VmSpec } from '@quorate/core/vms/vm';
+import type { ProjectFilter } from '../../../platform/rpc/project-scope';
+import type { ScheduleRecord, SchedulesStore } from '../../jobs/schedules/store';
+import { createPoolsStore } from '../../resources/definitions/pool';
+import { getVmBackupIndex, readLatestBackups, type VmBackupEntry } from '../../resources/definitions/vm-backup-index';
+import type { PoliciesDeps } from './deps';
+import { selectVms } from './runs';
+
+export type CoverageRequest = BackupCoverageInput & { readonly projects: ProjectFilter };
+
+const FILTERS = {
+  backup: ({ lastBackupAt }: VmCoverage) => lastBackupAt === null,
+  'verified-backup': ({ gap }: VmCoverage) => gap !== null,
+  policy: ({ policies, schedules }: VmCoverage) => policies.length + schedules.length === 0,
+};
+
+/** Returns the schedules that back up a single VM and are not paused. */
+export const readBackupSchedules = async (store: SchedulesStore, signal: AbortSignal): Promise<ScheduleRecord[]> =>
+  // The store omits the content of large schedules, and the payload of a VM backup is small.
+  (await store.all(signal))
+    .flatMap((found) => (typeof found === 'string' ? [] : (found.stored?.value ?? [])))
+    .filter(({ job, isPaused }) => job.kind === VM_BACKUP_KIND && !isPaused);
+
+/** Returns true if a backup schedule backs up this VM. It creates no jobs once the VM has left its project. */
+export const isScheduleOf = (
+  { id, project }: Pick<VmSpec, 'id' | 'project'>,
+  { payload }: Pick<ScheduleRecord['job'], 'payload'>,
+): boolean => payload['vmId'] === id && payload['project'] === project;
+
+/** Filters and counts rows that are sorted by name, and returns one page. */
+export const toCoveragePage = (
+  rows: readonly VmCoverage[],
+  { vm, without, limit, cursor = '' }: BackupCoverageInput,
+): BackupCoverage => {
+  const all = rows.filter(({ name }) => name === (vm ?? name));
+  const remaining = all.filter((row) => row.name > cursor && (without === undefined || FILTERS[without](row)));
+  return {
+    vms: remaining.slice(0, limit),
+    nextCursor: remaining.length > limit ? (remaining[limit - 1]?.name ?? null) : null,
+    counts: {
+      vms: all.length,
+      withoutBackup: all.filter(FILTERS.backup).length,
+      withoutPolicy: all.filter(FILTERS.policy).length,
+    },
+  };
+};
+
+/** Returns the coverage of the selected VMs, sorted by name. Throws the errors of etcd. */
+export const readCoverage = async (
+  { clock, resources, store, stores, vms }: PoliciesDeps,
+  input: Pick<CoverageRequest, 'projects' | 'selector'>,
+  signal: AbortSignal,
+): Promise<VmCoverage[]> => {
+  const [vmCache, policyCache, schedules, pools] = await Promise.all([
+    vms.read(signal),
+    store.read(signal),
+    readBackupSchedules(stores.schedules, signal),
+    createPoolsStore(resources).pools.read(signal),
+  ]);
+  const sharedPools = new Set(pools.all().flatMap(({ name, value }) => (value.isShared ? [name] : [])));
+  /** Returns false if the loss of one host or one pool destroys both the backup and a disk of its VM. */
+  const isSeparate = ({ vmId, pool }: VmBackupEntry): boolean => {
+    const vm = vmCache.find('id', vmId)[0]?.value;
+    if (pool === null || vm === undefined) return true;
+    const diskPools = vm.spec.disks.map(({ volume }) => volume.pool.name);
+    if (sharedPools.has(pool.name)) return !diskPools.includes(pool.name);
+    return pool.node !== vm.node || diskPools.every((name) => sharedPools.has(name));
+  };
+  const getLatestBackups = await readLatestBackups(getVmBackupIndex(resources), clock.now(), signal);
+  const policies = policyCache
+    .all()
+    .filter(({ value }) => !value.spec.isPaused)
+    .map(({ name, value }) => ({ name, project: value.project, matches: compileSelector(value.spec.selector) }));
+  const schedulesByVmId = new Map<unknown, ScheduleRecord[]>();
+  for (const schedule of schedules) {
+    const { vmId } = schedule.job.payload;
+    schedulesByVmId.set(vmId, [...(schedulesByVmId.get(vmId) ?? []), schedule]);
+  }
+  const visible = vmCache.all().filter(({ value }) => input.projects.includes(value.spec.project));
+  return selectVms(visible, input.selector).map(({ name, value: { spec }, metadata }): VmCoverage => {
+    const latest = getLatestBackups(spec);
+    const separateMs = getLatestBackups(spec, isSeparate)?.datedMs;
+    const verifiedMs = getLatestBackups(spec, (entry) => entry.isVerified && isSeparate(entry))?.datedMs;
+    return {
+      name,
+      lastBackupAt: latest === undefined ? null : new Date(latest.takenAtMs).toISOString(),
+      gap: findBackupGap({ latestMs: latest?.datedMs, separateMs, verifiedMs }, clock.now()),
+      policies: policies
+        .filter((policy) => policy.project === metadata.project && policy.matches(metadata.labels))
+        .map((policy) => policy.name),
+      schedules: (schedulesByVmId.get(spec.id) ?? [])
+        .filter(({ job }) => isScheduleOf(spec, job))
+        .map((schedule) => schedule.name),
+    };
+  });
+};

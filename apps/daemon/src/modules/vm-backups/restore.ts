@@ -1,0 +1,127 @@
+/** Provides the configuration and the data of a backup to the VM service, which runs restores. */
+
+import { AppError } from '@quorate/core/errors/app-error';
+import { BACKUP_FILES, type BackupFile, backupCalls, backupDiskFile } from '@quorate/core/vm-backups/backup-calls';
+import { getRestoringDisks } from '@quorate/core/vm-backups/instant-restore';
+import { isDataLoss } from '@quorate/core/vm-backups/repository-calls';
+import { getSlot, includesVolume, type VmSpec, type Volume } from '@quorate/core/vms/vm';
+import type { JobRun } from '../jobs/job-kind';
+import { hasSnapshot, type StoredVmBackup, type VmBackupRecord } from '../resources/definitions/vm-backup';
+import { recordFailedRestore } from './corruption';
+import type { BackupsDeps } from './deps';
+import { backupNotFoundError, findCompleteBackup, findOwner, withBackupInUse } from './maintenance';
+import { openRepository, withNodeAccess } from './repositories';
+import { openRetainedRepository, renewRetainedBucket, retainBucket } from './retained-bucket';
+
+type DiskRestore = {
+  readonly id: string;
+  readonly node: string;
+  readonly volumes: readonly Volume[];
+  readonly spec: VmSpec;
+};
+/** `id` is the ID of the VM. */
+type RestoreCopy = {
+  readonly id: string;
+  readonly restoreId: string;
+  readonly backup: string;
+  readonly node: string;
+};
+
+/**
+ * Sorts the files that a node has stored into the order of the VM's volumes: disks, firmware state, seed.
+ *
+ * @throws AppError `CONFLICT` if a volume has no file.
+ */
+export const sortBackupFiles = (vm: VmBackupRecord['vm'], files: readonly BackupFile[]): BackupFile[] => {
+  const names = [
+    ...vm.devices.disks.map((disk, index) => backupDiskFile(getSlot(disk, index))),
+    ...vm.firmwareVolumes.map((kind) => BACKUP_FILES[kind]),
+    ...(vm.includesSeed ? [BACKUP_FILES.seed] : []),
+  ];
+  return names.map((name) => {
+    const file = files.find((candidate) => candidate.name === name);
+    if (file !== undefined) return file;
+    throw new AppError('CONFLICT', {
+      message: `the backup has no file ${name}, because VM ${vm.name} changed during the backup`,
+      data: { isFinal: false },
+    });
+  });
+};
+
+/** Returns the sizes of a backup's disks. */
+export const listDisks = ({ vm, content }: StoredVmBackup): { virtualBytes: number }[] =>
+  content.files.slice(0, vm.devices.disks.length).map((file) => ({ virtualBytes: file.sizeBytes }));
+
+/** Creates the restore operations. All take the ID of a backup, and throw `NOT_FOUND`. */
+export const createRestoreOperations = (deps: BackupsDeps) => ({
+  /** Returns the configuration for a VM that is restored from the backup, with the fields of `BackupOwner`. */
+  getVmTemplate: async (id: string, signal: AbortSignal) => {
+    const record = await findCompleteBackup(deps, id, signal);
+    const owner = await findOwner(deps, record, signal);
+    return { ...record.vm, ...owner, disks: listDisks(record), damage: record.damage };
+  },
+  /**
+   * Restores a backup to new volumes on a node. `volumes` lists the disks, the firmware volumes and optionally the seed.
+   * The disks of the instant restore in `spec` get no data yet. The call can be repeated. After a failure, the caller
+   * removes the volumes.
+   */
+  restoreDisks: async ({ id, node, volumes, spec }: DiskRestore, run: JobRun): Promise<void> => {
+    const { signal, progress: onProgress } = run;
+    const record = await findCompleteBackup(deps, id, signal);
+    await withBackupInUse(deps, { record, run, keepsMark: spec.restore !== undefined }, async () => {
+      const { snapshotId, treeId } = record.content;
+      const files = record.content.files.flatMap((file, index) => {
+        const volume = volumes[index];
+        if (volume !== undefined) return { ...file, volume };
+        if (file.name === BACKUP_FILES.seed) return [];
+        throw new AppError('INTERNAL', {
+          message: `no volume was specified for ${file.name} of VM backup ${record.id}`,
+        });
+      });
+      const repository = await openRepository(deps, { id: record.repository, preferredNode: node }, signal);
+      if (spec.restore !== undefined) await retainBucket(deps, { repository, backup: id }, signal);
+      deps.failpoint('vm-backup.restoring');
+      const deferredVolumes = getRestoringDisks(spec).map(({ volume }) => volume);
+      const deferred = files.filter(({ volume }) => includesVolume(deferredVolumes, volume));
+      const steps = [
+        { call: backupCalls.prepareRestore, files: deferred },
+        { call: backupCalls.restore, files: files.filter((file) => !deferred.includes(file)) },
+      ].filter((step) => step.files.length > 0);
+      await withNodeAccess(deps, { repository, node, permission: 'read', run }, async (access, useSignal) => {
+        const snapshot = { repository: access, snapshotId, treeId };
+        const options = { signal: useSignal, onProgress };
+        for (const step of steps)
+          await deps.links.call({ node, call: step.call }, { ...snapshot, files: step.files }, options);
+      }).catch(async (error: unknown) => {
+        if (isDataLoss(error)) await recordFailedRestore(deps, { record, error }, signal);
+        throw error;
+      });
+      deps.failpoint('vm-backup.restored');
+    });
+  },
+  /**
+   * Gives a node access to the backup until the node has copied the disks of an instant restore.
+   *
+   * @throws AppError `VM_BUSY` if another replica does that, `REPOSITORY_CORRUPT`, or the error of the repository.
+   */
+  copyRestore: async ({ backup, node, ...target }: RestoreCopy, signal: AbortSignal): Promise<void> => {
+    // Any phase will do: a restored cluster may have deleted the backup before it found the VM.
+    const record = (await deps.store.get(backup, signal))?.value;
+    if (record === undefined || !hasSnapshot(record)) throw backupNotFoundError(backup);
+    const { snapshotId, treeId } = record.content;
+    const repository = await openRetainedRepository(deps, { id: record.repository, preferredNode: node }, signal);
+    // A guest waits for the copy, so the copy does not depend on this write.
+    renewRetainedBucket(deps, { repository, backup }, signal).catch((err: unknown) =>
+      deps.logger.debug({ err, backup }, 'failed to retain the object store settings of an instant restore'),
+    );
+    const run = { signal, log: (text: string) => deps.logger.debug({ backup, text }, 'instant restore') };
+    deps.failpoint('restore-copy.copying');
+    await withNodeAccess(deps, { repository, node, permission: 'read', run, vmId: target.id }, (access, useSignal) => {
+      const input = { ...target, repository: access, snapshotId, treeId };
+      return deps.links.call({ node, call: backupCalls.copyRestore }, input, { signal: useSignal });
+    }).catch(async (error: unknown) => {
+      if (isDataLoss(error)) await recordFailedRestore(deps, { record, error }, signal);
+      throw error;
+    });
+  },
+});

@@ -1,0 +1,41 @@
+import { BACKUP_FORMAT_VERSION, type VmBackupRecord } from '../../resources/definitions/vm-backup';
+
+/** Creates the record of an unlocked manual backup in the object store, dated on this day of January 2026. */
+export const createBackupRecord = (day: number, overrides: Partial<VmBackupRecord> = {}): VmBackupRecord => ({
+  v: BACKUP_FORMAT_VERSION,
+  id: `backup00000${day}`,
+  fence: '7',
+  vm: {
+    id: '00000000-0000-4000-8000-000000000001',
+    name: 'web',
+    project: 'default',
+    cpus: 1,
+    memoryBytes: 2 ** 24,
+    labels: {},
+    description: '',
+    settings: {},
+    networks: [],
+    devices: { disks: [], nics: [], ha: false, guest: {} },
+    includesSeed: false,
+    firmwareVolumes: [],
+  },
+  takenAtMs: Date.UTC(2026, 0, day),
+  takenBy: 'ada',
+  wasRunning: true,
+  lock: { untilMs: 0 },
+  content: {
+    snapshotId: 'a'.repeat(64),
+    treeId: 'b'.repeat(64),
+    files: [],
+    wasFrozen: false,
+    isIncremental: false,
+    readBytes: 2,
+    storedBytes: 1,
+  },
+  phase: 'kept',
+  place: { kind: 'object-store', bucket: 's3:backups@example.com' },
+  repository: '3fa85f645717',
+  verification: null,
+  work: null,
+  ...overrides,
+});

@@ -1,0 +1,174 @@
+import { gzipSync } from 'node:zlib';
+import { DEFAULT_NETWORK } from '@quorate/core/networks/network';
+import { type SeedSettings, SeedSettingsSchema } from '@quorate/core/vms/seed-calls';
+import { describe, expect, it } from 'vitest';
+import { seedParser, toSeedSettings } from './settings';
+
+const MAC = '52:54:00:00:00:01';
+const IGNITION_CONFIG = { ignition: { version: '3.3.0' }, passwd: { users: [{ name: 'core', passwordHash: 'a' }] } };
+const NETWORK_CONFIGS = [
+  `version: 2
+ethernets:
+  lan:
+    match: {macaddress: "${MAC}"}
+    set-name: eth0
+    addresses: [10.92.0.3/16]
+    routes:
+      - {to: 0.0.0.0/0, via: 10.92.0.1}
+`,
+  `network:
+  version: 2
+  ethernets:
+    all: {match: {name: "e*"}}
+  bonds:
+    bond0: {interfaces: [all], dhcp4: yes}
+`,
+  `network:
+  version: 1
+  config:
+    - type: physical
+      name: eth0
+      mac_address: "${MAC}"
+      subnets:
+        - {type: static, address: 10.92.0.3/16, gateway: 10.92.0.1}
+    - {type: nameserver, address: [10.92.0.1]}
+`,
+];
+const KEY = `ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI${'A'.repeat(43)}`;
+const nics = [{ network: DEFAULT_NETWORK, mac: MAC, address: '10.92.0.3', forwards: [] }];
+
+const check = (settings: Partial<SeedSettings>, allowInvalid = false) =>
+  seedParser.parse({
+    settings: SeedSettingsSchema.parse({ user: 'ada', sshKeys: [KEY], ...settings }),
+    options: { name: 'web', nics, needsLogin: true, allowInvalid },
+  });
+const getWarnings = (settings: Partial<SeedSettings>): string[] => check(settings).map(({ code }) => code);
+const withUserData = (data: string | Buffer) => ({ userDataBase64: Buffer.from(data).toString('base64') });
+
+describe('user data', () => {
+  it.each([
+    '#cloud-config\r\npackages: [nginx]\r\nbootcmd: [ls]\r\nusers: [{name: bob}]\r\n',
+    '\n#cloud-config\nssh_authorized_keys: [other]\nwrite_files: [{content: !!binary AAAA}]',
+    '#cloud-config\n',
+    '#cloud-config\nruncmd:\n- [su, ada, -c, id]\nssh_pwauth: no\nwrite_files: [{permissions: 0644}]',
+    '## template: jinja\n#cloud-config\nhostname: {{ v1.instance_id }}',
+    '#!/bin/sh\necho MIME-Version: 1.0',
+    Buffer.from('#!/bin/sh\nexit\n\xff\x00', 'latin1'),
+    '#include\nhttps://example.com/a',
+    '#cloud-boothook\n#!/bin/sh',
+    '## template: jinja\n#cloud-config\n{% if a %}b: {{ c }}{% endif %}',
+    '#cloud-config-archive\n- type: text/cloud-boothook\n  content: ls\n- content: "fqdn: b"\n- "#!/bin/sh"',
+    gzipSync('#cloud-config\nfqdn: b'),
+    'Content-Type: multipart/mixed; boundary=b\nMIME-Version: 1.0\n\n--b\n\n#!/bin/sh\n--b--',
+  ])('accepts format %# without a warning', (data) => expect(getWarnings(withUserData(data))).toEqual([]));
+
+  it.each([
+    ['packages: [hunter2]', 'has no header'],
+    ['# cloud-config\na: hunter2', 'has no header'],
+    ['\ufeff#cloud-config\na: hunter2', 'byte order mark'],
+    ['#cloud-config\npassword: "hunter2', 'line 2'],
+    ['#cloud-config\npassword: !hunter2', 'valid YAML'],
+    ['#cloud-config\npassword: *hunter2', 'alias'],
+    ['#cloud-config\n- hunter2', 'mapping'],
+    ['#cloud-config\nhunter2: a\nhunter2: b', 'line 3 (duplicate key)'],
+    ['#cloud-config\nnetwork: hunter2', 'ignores the key "network"'],
+    ['variant: flatcar\nversion: 1.0.0\npasswd: hunter2', 'Butane'],
+    ['#!/bin/sh\r\necho hunter2', 'Windows line endings'],
+    [gzipSync('#cloud-config\na: hunter2').subarray(0, 20), 'corrupt'],
+    [gzipSync(`#!/bin/sh\n${' '.repeat(2 ** 20)}`), '512 KiB'],
+  ])('warns about document %# without quoting it', (data, text) => {
+    const messages = check(withUserData(data)).map(({ message }) => message);
+    expect(messages).toEqual([expect.stringContaining(text)]);
+    expect(messages[0]).not.toContain('hunter2');
+  });
+
+  it.each([
+    'vendor_data: {enabled: no}',
+    'user: bob',
+    'cloud_init_modules: [bootcmd]',
+    'user: {ssh_authorized_keys: [other]}',
+    'users: [{name: ada, ssh_authorized_keys: [other]}]',
+  ])('warns that "%s" conflicts with the keys', (config) =>
+    expect(getWarnings(withUserData(gzipSync(`#cloud-config\n${config}`)))).toEqual(['USER_DATA_CONFLICT']),
+  );
+
+  it.each([
+    ['packages: [nginx]', ['NO_LOGIN']],
+    ['{users: [bob], ssh_authorized_keys: [key]}', ['NO_LOGIN']],
+    ['ssh_authorized_keys: []', ['NO_LOGIN']],
+    ['chpasswd: {expire: false}', ['NO_LOGIN']],
+    ['users: [{name: bob, passwd: hash}]', ['NO_LOGIN']],
+    ['users: [{name: bob, passwd: hash, lock_passwd: false}]', []],
+    ['ssh_authorized_keys: [key]', []],
+    ['users: [{name: bob, ssh_authorized_keys: [key]}]', []],
+  ])('without keys from Quorate, "%s" causes the warnings %j', (config, codes) =>
+    expect(getWarnings({ sshKeys: [], ...withUserData(`#cloud-config\n${config}`) })).toEqual(codes),
+  );
+});
+
+describe('user data for another program', () => {
+  const ignition = (changes: object) => withUserData(JSON.stringify({ ...IGNITION_CONFIG, ...changes }));
+
+  it.each([
+    ['Ignition', JSON.stringify(IGNITION_CONFIG)],
+    ['Ignition in gzip', gzipSync(JSON.stringify(IGNITION_CONFIG))],
+    ['Talos', 'version: v1alpha1\ncluster: {}\n---\napiVersion: v1alpha1\nkind: HostnameConfig\n'],
+  ])('%s is accepted, with a warning only about the keys from Quorate', (_, data) => {
+    expect(getWarnings({ ...withUserData(data), sshKeys: [] })).toEqual([]);
+    expect(getWarnings(withUserData(data))).toEqual(['CREDENTIALS_IGNORED']);
+  });
+
+  it('an Ignition configuration needs its own login', () => {
+    expect(getWarnings(ignition({ passwd: {} }))).toEqual(['CREDENTIALS_IGNORED', 'NO_LOGIN']);
+  });
+});
+
+describe('a network configuration', () => {
+  it.each(NETWORK_CONFIGS)('%# has no warning', (networkConfig) => expect(getWarnings({ networkConfig })).toEqual([]));
+
+  it.each([
+    ['match: {macaddress: "52:54:00:00:00:02"}', ['NETWORK_CONFIG_NO_NIC']],
+    ['match: {name: "wl*"}, dhcp4: true', ['NETWORK_CONFIG_NO_NIC']],
+    [`match: {macaddress: ${MAC}}, dhcp4: true`, ['NETWORK_CONFIG_NO_NIC']],
+    ['match: {}, dhcp4: false, addresses: [10.92.0.30/16], gateway4: 10.92.0.1', ['NETWORK_CONFIG_MISMATCH']],
+    ['match: {}, addresses: [10.92.0.3/16]', ['NETWORK_CONFIG_MISMATCH']],
+    ['match: {}, addresses: [10.92.0.3], gateway4: 10.92.0.1', ['NETWORK_CONFIG_INVALID']],
+    ['match: {}, dhcp4: true, mtu: 1500', ['NETWORK_CONFIG_MISMATCH']],
+    ['match: {mac: a}, dhcp4: true', ['NETWORK_CONFIG_INVALID']],
+    ['match: {}, dhcp: true', ['NETWORK_CONFIG_MISMATCH']],
+  ])('with the interface {%s} causes the warnings %j', (entry, codes) =>
+    expect(getWarnings({ networkConfig: `{version: 2, ethernets: {a: {${entry}}}}` })).toEqual(codes),
+  );
+
+  it.each([
+    ['{version: 2, ethernets: {all: {match: {name: "e*"}, dhcp4: true}}}', 0],
+    [`network: {version: 1, config: [{type: physical, name: a, mac_address: "${MAC}", subnets: [{type: dhcp}]}]}`, 0],
+    ['{version: 2, ethernets: {eth0: {dhcp4: true}}}', 1],
+    ['{version: 2, ethernets: {all: {match: {name: "e*"}, addresses: [192.0.2.1/24]}}}', 1],
+    ['network: {config: disabled}', 1],
+  ])('%s has %i warnings', (networkConfig, count) => expect(getWarnings({ networkConfig })).toHaveLength(count));
+
+  it.each([
+    ['{version: 2, ethernets: [eth0]}', 'mapping'],
+    ['{version: 1, config: [{name: eth0}]}', '"type"'],
+    ['ethernets: {}', 'version: 2'],
+    ['version: [', 'valid YAML'],
+  ])('%s causes a warning', (networkConfig, message) =>
+    expect(check({ networkConfig })[0]?.message).toContain(message),
+  );
+});
+
+describe('the guest account', () => {
+  it('cannot be a system account, and causes a warning if it is a system group or has no credentials', () => {
+    expect(() => getWarnings({ user: 'operator' })).toThrow('system account');
+    expect(check({ user: 'operator' }, true)).toMatchObject([{ code: 'USER_NAME_RESERVED' }]);
+    expect(getWarnings({ user: 'admin' })).toEqual(['USER_NAME_IS_GROUP']);
+    expect(getWarnings({ sshKeys: [] })).toEqual(['NO_LOGIN']);
+    expect(getWarnings({ sshKeys: [], passwordHash: '$6$hash' })).toEqual([]);
+  });
+
+  it('gets each key of the files and each saved key once', async () => {
+    const { sshKeys } = await toSeedSettings({ sshKeys: [`# team\r\n${KEY} a\r\n${KEY} b\r\n`] }, [`${KEY} b`, KEY]);
+    expect(sshKeys).toEqual([`${KEY} a`, `${KEY} b`, KEY]);
+  });
+});

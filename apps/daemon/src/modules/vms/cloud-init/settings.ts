@@ -1,0 +1,106 @@
+/** Validates the cloud-init settings of a request and converts them to the settings of a seed. */
+import { type CloudInit, MAX_USER_DATA_BYTES } from '@quorate/core/api/cloud-init';
+import type { Warning } from '@quorate/core/api/warnings';
+import { AppError } from '@quorate/core/errors/app-error';
+import { splitKeyLines } from '@quorate/core/vms/authorized-keys';
+import type { SeedSettings } from '@quorate/core/vms/seed-calls';
+import type { Parser } from '../../../platform/parsing/parser';
+import type { ParsingSession } from '../../../platform/parsing/service';
+import { checkAccount, checkConsumer, checkHasLogin, checkOverrides } from './login-checks';
+import { type CheckedNic, checkNetworkConfig } from './network-config';
+import { inspectUserData } from './user-data';
+
+type SettingsRequest = Pick<CloudInit, 'user' | 'password' | 'userDataBase64'> & {
+  readonly sshKeys?: readonly string[] | undefined;
+  readonly userData?: string | null | undefined;
+  readonly networkConfig?: string | null | undefined;
+};
+
+/**
+ * Hashes the password, splits key files into lines, adds the saved keys and encodes the user data.
+ *
+ * @throws AppError `INVALID_INPUT`.
+ */
+export const toSeedSettings = async (request: SettingsRequest, savedKeys: readonly string[]): Promise<SeedSettings> => {
+  const { user = null, password, sshKeys = [], userData, userDataBase64 = null, networkConfig = null } = request;
+  if (userData !== undefined && userDataBase64 !== null)
+    throw new AppError('INVALID_INPUT', { message: 'specify either userData or userDataBase64, but not both' });
+  if (Buffer.byteLength(userData ?? '') > MAX_USER_DATA_BYTES)
+    throw new AppError('INVALID_INPUT', {
+      message: 'the user data is larger than 128 KiB',
+      hint: 'Compress the user data with gzip.',
+    });
+  return {
+    user,
+    passwordHash: password === undefined ? null : await hashPassword(password),
+    sshKeys: [...new Set([...sshKeys.flatMap(splitKeyLines), ...savedKeys])],
+    userDataBase64: typeof userData === 'string' ? Buffer.from(userData).toString('base64') : userDataBase64,
+    networkConfig,
+  };
+};
+
+type CheckOptions = {
+  readonly name: string;
+  /** Null if the NICs are not known yet. */
+  readonly nics: readonly CheckedNic[] | null;
+  /** True if these settings are the only way to get a login. */
+  readonly needsLogin: boolean;
+  readonly allowInvalid?: boolean | undefined;
+};
+
+/**
+ * Checks the settings for a VM, and returns the warnings. Documents are parsed in a parser process.
+ *
+ * @param getSession - Is called only if there is a document.
+ * @throws AppError `INVALID_INPUT` for the name of a system account, unless `allowInvalid` is set, and the errors
+ *   of the session.
+ */
+export const checkSeedSettings = async (
+  settings: SeedSettings,
+  { name, nics, needsLogin, allowInvalid }: CheckOptions,
+  getSession: () => Pick<ParsingSession, 'parse'>,
+): Promise<Warning[]> => {
+  // Unused values are omitted, so that the VMs of a manifest that have the same documents share one parse.
+  const options = { name: needsLogin ? name : '', nics: settings.networkConfig === null ? [] : nics, needsLogin };
+  const input = { settings, options: { ...options, allowInvalid } };
+  if (settings.userDataBase64 === null && settings.networkConfig === null) return seedParser.parse(input);
+  return [...(await getSession().parse(seedParser, input))];
+};
+
+export const seedParser: Parser<{ readonly settings: SeedSettings; readonly options: CheckOptions }, Warning[]> = {
+  subject: 'the user data or the network configuration',
+  parse: ({ settings, options }) => findSeedWarnings(settings, options),
+};
+
+const MAX_NETWORK_WARNINGS = 10;
+
+const findSeedWarnings = (settings: SeedSettings, options: CheckOptions): Warning[] => {
+  const { userDataBase64, networkConfig } = settings;
+  const userData = userDataBase64 === null ? null : inspectUserData(userDataBase64);
+  const warnings = [
+    ...checkAccount(settings),
+    ...(userData === null ? [] : [...userData.warnings, ...checkOverrides(settings, userData)]),
+    ...(userData === null ? [] : checkConsumer(settings, userData)),
+    ...(networkConfig === null ? [] : checkNetworkConfig(networkConfig, options.nics).slice(0, MAX_NETWORK_WARNINGS)),
+    ...(options.needsLogin ? checkHasLogin(options.name, settings, userData) : []),
+  ];
+  const reserved = warnings.find(({ code }) => code === 'USER_NAME_RESERVED');
+  if (reserved === undefined || options.allowInvalid) return warnings;
+  throw new AppError('INVALID_INPUT', {
+    message: reserved.message,
+    hint: 'To use the name anyway, pass --allow-invalid (allowInvalid in the API and in manifests, allow_invalid in OpenTofu).',
+    data: { reason: reserved.code },
+  });
+};
+
+/** Returns a SHA-512 hash in the format of /etc/shadow. */
+const hashPassword = async (password: string): Promise<string> => {
+  // The library computes a wrong hash for these lengths (findings/unixcrypt-64-bytes.sh), so the user could not sign
+  // in.
+  if (Buffer.byteLength(password) % 64 === 0)
+    throw new AppError('INVALID_INPUT', {
+      message: 'passwords whose length is a multiple of 64 bytes are not supported',
+      hint: 'Make the password one character shorter.',
+    });
+  return (await import('unixcrypt')).encrypt(password);
+};

@@ -1,0 +1,180 @@
+/** The operations on the HA suspension, for the API and for higher modules. See DESIGN.md. */
+import { randomUUID } from 'node:crypto';
+import { type HaStatus, listAwaitedNodes, MAX_HA_REASON_LENGTH } from '@quorate/core/api/ha';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { commit, type Idempotency, type Txn } from '../../../platform/store/txn';
+import { getSuspensionId, isConfirmedOff, isReplaced, mayBeDisarmed } from '../../resources/definitions/ha-suspension';
+import { removePin } from '../leases/claims-store';
+import { type HaDeps, putPermit, putReport, putState } from './deps';
+import { describeHa } from './status';
+
+/** Who calls an operation. The API passes its `MutationContext`. Without an actor, events name `quorate`. */
+type Caller = {
+  readonly signal: AbortSignal;
+  readonly actor?: { readonly name: string };
+  readonly idempotency?: Pick<Idempotency, 'receipts' | 'seed'>;
+};
+type WaitOptions = {
+  readonly signal: AbortSignal;
+  /** The default is 60,000. */
+  readonly timeoutMs?: number;
+  /** Does not wait for nodes that send no heartbeats. Such a node may still power off its HA VMs. */
+  readonly ignoresLostNodes?: boolean;
+};
+
+const POLL_INTERVAL_MS = 250;
+const DEFAULT_WAIT_MS = 60_000;
+
+/** Commits the transaction that `plan` returns, unless an earlier attempt of the same request has done so. */
+const writeOnce = async (deps: HaDeps, { idempotency, signal }: Caller, plan: () => Promise<Txn | null>) => {
+  const id = idempotency?.seed('ha').toString('hex').slice(0, 32) ?? '';
+  const receipts = idempotency?.receipts;
+  while ((await receipts?.find(id, signal)) === undefined) {
+    const txn = await plan();
+    if (txn === null) return;
+    const compares = [...txn.compares, ...(receipts ? [receipts.absent(id)] : [])];
+    const then = [...txn.then, ...(receipts ? [receipts.put(id, {})] : [])];
+    if ((await commit(deps, { compares, then }, { signal })).ok) return;
+  }
+};
+
+const getName = ({ actor }: Caller): string => actor?.name ?? 'quorate';
+
+/** Creates the operations. All of them need a quorum, and throw the errors of etcd. */
+export const createHaOperations = (deps: HaDeps) => {
+  const { clock, events, generation, store } = deps;
+  const status = async (signal: AbortSignal): Promise<HaStatus> =>
+    describeHa(await store.readCluster(signal), await deps.nodes(signal), generation);
+  return {
+    status,
+    /**
+     * Stops failover, and makes the nodes disarm. It returns before they have confirmed, so call `waitUntilActive` next.
+     * The hold is durable and lasts until `resume` names the same holder. A repeated call only updates the reason.
+     *
+     * @param request - `holder` is a stable name, such as `network-change/<job ID>`.
+     */
+    suspend: async (request: { readonly holder: string; readonly reason: string }, caller: Caller) => {
+      const { holder } = request;
+      const reason = request.reason.slice(0, MAX_HA_REASON_LENGTH);
+      await writeOnce(deps, caller, async () => {
+        const { state, stateUnchanged } = await store.readCluster(caller.signal);
+        const existing = state?.holds.find((hold) => hold.holder === holder);
+        if (existing?.reason === reason) return null;
+        const by = getName(caller);
+        const hold = { holder, reason, by, since: existing?.since ?? new Date(clock.now()).toISOString() };
+        const holds = [...(state?.holds ?? []).filter((other) => other !== existing), hold];
+        const event = { type: 'ha.suspended', subject: holder, detail: `Requested by ${by}: ${reason}` } as const;
+        const then = [
+          putState({ id: getSuspensionId(state) ?? randomUUID(), holds }),
+          await events.toPut(event, caller.signal),
+        ];
+        return { compares: [stateUnchanged], then };
+      });
+      return status(caller.signal);
+    },
+    /** Releases a hold, if it exists. The nodes re-arm after the last hold has been released. */
+    resume: async ({ holder }: { readonly holder: string }, caller: Caller): Promise<HaStatus> => {
+      await writeOnce(deps, caller, async () => {
+        const { state, stateUnchanged } = await store.readCluster(caller.signal);
+        if (!state?.holds.some((hold) => hold.holder === holder)) return null;
+        const holds = state.holds.filter((hold) => hold.holder !== holder);
+        const rest =
+          holds.length === 0 ? '' : `. HA stays suspended for ${holds.map((hold) => hold.holder).join(', ')}`;
+        const event = {
+          type: 'ha.released',
+          subject: holder,
+          detail: `Requested by ${getName(caller)}${rest}`,
+        } as const;
+        const then = [putState({ id: state.id, holds }), await events.toPut(event, caller.signal)];
+        return { compares: [stateUnchanged], then };
+      });
+      return status(caller.signal);
+    },
+    /**
+     * Resolves when every node has disarmed or is confirmed to be off. From then on, losing quorum stops no VM.
+     *
+     * @throws AppError `TIMEOUT`, which names the nodes, or `CONFLICT` if no hold exists.
+     */
+    waitUntilActive: async ({ signal, timeoutMs = DEFAULT_WAIT_MS, ignoresLostNodes }: WaitOptions): Promise<void> => {
+      for (const untilMs = clock.monotonic() + timeoutMs; ; await clock.sleep(POLL_INTERVAL_MS, signal)) {
+        const current = await status(signal);
+        if (current.holds.length === 0)
+          throw new AppError('CONFLICT', { message: 'HA was resumed before its suspension became active' });
+        const awaited = listAwaitedNodes(current).filter(({ isAlive }) => isAlive || !ignoresLostNodes);
+        if (awaited.length === 0) return;
+        if (clock.monotonic() >= untilMs)
+          throw new AppError('TIMEOUT', {
+            message: `these nodes have not confirmed the suspension of HA: ${awaited.map(({ name }) => name).join(', ')}`,
+            hint: 'Reconnect each node. If a node is powered off, run "quorate ha confirm-off NODE".',
+          });
+      }
+    },
+    /**
+     * Records that a node is powered off, so that its HA VMs can fail over. It changes nothing if the node is armed and
+     * HA is not suspended. If another host has reported under the node's name, the confirmation is about the former host.
+     *
+     * @throws AppError `CONFIRMATION_REQUIRED` unless `confirm` is the name, `NOT_FOUND`, or `CONFLICT` for a live node.
+     */
+    confirmOff: async (request: { readonly name: string; readonly confirm?: string | undefined }, caller: Caller) => {
+      const { name } = request;
+      if (request.confirm !== name)
+        throw new AppError('CONFIRMATION_REQUIRED', {
+          message: `if node ${name} is not powered off, its HA VMs will run twice and corrupt their disks`,
+          hint: 'Power off the host. Then send the request again with "confirm" set to the name of the node.',
+        });
+      await writeOnce(deps, caller, () => planConfirmation(deps, name, caller));
+      return status(caller.signal);
+    },
+    /**
+     * Records that the hosts of a lost site are powered off: the named nodes, and every former host whose name a new host
+     * uses. It ignores the names of deleted nodes.
+     *
+     * @throws AppError `CONFLICT` if a named node is alive.
+     */
+    confirmSiteOff: async (lostNodes: readonly string[], caller: Omit<Caller, 'idempotency'>): Promise<void> => {
+      const replaced = (await status(caller.signal)).nodes.filter((node) => node.isReplaced).map(({ name }) => name);
+      for (const name of new Set([...lostNodes, ...replaced]))
+        await writeOnce(deps, caller, () => planConfirmation(deps, name, caller)).catch((error: unknown) => {
+          if (!isAppError(error, 'NOT_FOUND')) throw error;
+        });
+    },
+  };
+};
+export type HaSuspension = ReturnType<typeof createHaOperations>;
+
+const planConfirmation = async (deps: HaDeps, name: string, caller: Caller): Promise<Txn | null> => {
+  const { events, generation, store } = deps;
+  const { signal } = caller;
+  const stored = await store.readNode(name, signal);
+  if (isConfirmedOff(stored, generation)) return null;
+  const node = (await deps.nodes(signal)).find((candidate) => candidate.name === name);
+  if (node === undefined && stored.permit === null)
+    throw new AppError('NOT_FOUND', {
+      message: `node ${name} does not exist`,
+      hint: 'Run "quorate ha status" to list the nodes.',
+    });
+  if (node?.isAlive && !isReplaced(stored))
+    throw new AppError('CONFLICT', {
+      message: `node ${name} is not off, because it still sends heartbeats`,
+      hint: 'Power off the host, and wait until the node is not ready.',
+    });
+  const pins = stored.report?.pins ?? [];
+  if (!mayBeDisarmed(stored) && pins.length === 0 && getSuspensionId(stored.state) === null) return null;
+  const report = {
+    token: randomUUID(),
+    agentId: null,
+    generation,
+    isComplete: true,
+    confirmedId: null,
+    isDisarmed: false,
+    pins: [],
+  };
+  const event = { type: 'node.confirmed-off', subject: name, detail: `Confirmed by ${getName(caller)}` } as const;
+  const then = [
+    putPermit(name, { offInGeneration: generation }),
+    putReport(name, report),
+    ...pins.map(({ id }) => removePin(name, id)),
+    await events.toPut(event, signal),
+  ];
+  return { compares: stored.unchanged, then };
+};

@@ -1,0 +1,249 @@
+/** Places several unclaimed HA VMs in one plan, and starts their jobs in one transaction. */
+import { isDeepStrictEqual } from 'node:util';
+import { isAppError } from '@quorate/core/errors/app-error';
+import { toVmSubject } from '@quorate/core/events/event';
+import { FAILOVER_QUEUE } from '@quorate/core/jobs/built-in-kinds';
+import type { NetworkPlan } from '@quorate/core/networks/network';
+import type { UnclaimedVm } from '@quorate/core/vms/claims';
+import { commit, grantLease } from '../../../platform/store/txn';
+import type { StoredVm, VmRecord } from '../../resources/definitions/vm';
+import { buildTaskJob } from '../../resources/vm-job';
+import {
+  findRestartBlocker,
+  getRequirements,
+  getRestartRequirements,
+  type PlacementState,
+  readPlacementState,
+} from '../placement/placement-state';
+import { withoutOpenChange } from '../state/change-state';
+import type { VmsDeps } from '../state/deps';
+import { renewPlacement, withFailoverNode } from '../state/former-nodes';
+import { withNetworks } from '../state/network-settings';
+import { withLastFence } from '../state/record-order';
+import { reportStrandedVms } from './unclaimed-vms';
+
+/** A VM to restart. `restartsMs` includes the time of this restart, unless `powerOn` is set. */
+export type Restart = {
+  readonly stored: StoredVm;
+  readonly state: UnclaimedVm['state'];
+  readonly restartsMs: number[];
+  readonly crashesMs: number[];
+  /** Set if the VM starts after a cluster shutdown. */
+  readonly powerOn?: VmRecord['powerOn'];
+  /** The task that gets the VM back after the restart. */
+  readonly interrupted?: NonNullable<VmRecord['task']>['interrupted'];
+  /** Lists the VMs that have an earlier turn, but still wait for their start order. Their capacity stays free. */
+  readonly listAhead?: () => readonly StoredVm[];
+};
+type PlacedRestart = Restart & { readonly record: VmRecord };
+
+/** A restart writes a record, an event and a job, and the job queue writes at most `LANE_OPS_MAX` operations. */
+const MAX_RESTARTS_PER_TRANSACTION = 25;
+/** How long a replica that dies during a failover can keep other changes waiting. */
+const RESERVATION_SECONDS = 5;
+const SYSTEM_ACTOR = 'quorate';
+const PLACEMENT_ERROR_CODES = [
+  'NODE_UNSCHEDULABLE',
+  'NODE_UNREACHABLE',
+  'QEMU_MISSING',
+  'POOL_FULL',
+  'POOL_UNUSABLE',
+  'NOT_FOUND',
+];
+
+/**
+ * Restarts the VMs in the given order, and reports those that no node can take. It stops when a VM has changed, which
+ * usually means that another replica has committed the same plan. Throws on etcd errors.
+ *
+ * @returns The names of the VMs that no node can take.
+ */
+export const restartVms = async (
+  deps: VmsDeps,
+  restarts: readonly Restart[],
+  signal: AbortSignal,
+): Promise<ReadonlySet<string>> => {
+  const strandedNames = new Set<string>();
+  for (let offset = 0; offset < restarts.length; offset += MAX_RESTARTS_PER_TRANSACTION) {
+    const batch = restarts.slice(offset, offset + MAX_RESTARTS_PER_TRANSACTION);
+    let stranded = await restartBatch(deps, batch, signal);
+    if (stranded === 'outpaced')
+      stranded = await withReservedGuard(deps, () => restartBatch(deps, batch, signal), signal);
+    if (typeof stranded === 'string') break;
+    for (const { stored, message } of stranded) {
+      strandedNames.add(stored.value.spec.name);
+      const failure = `cannot be restarted until a suitable node is available: ${message}`;
+      if (!stored.value.isStranded)
+        await updateUnclaimedVm(deps, { stored, change: { isStranded: true }, failure }, signal);
+    }
+    await reportStrandedVms(
+      deps,
+      new Map(stranded.map(({ stored, message }) => [stored.value.spec.name, message])),
+      signal,
+    );
+  }
+  return strandedNames;
+};
+
+/**
+ * Plans and commits the restarts. Returns the VMs that no node can take, `changed` if a VM has changed or has a claim,
+ * or `outpaced` if the plan lost the allocation guard to an unrelated change.
+ */
+const restartBatch = async (deps: VmsDeps, batch: readonly Restart[], signal: AbortSignal) => {
+  const { store } = deps;
+  const hasChanged = () =>
+    batch.some(({ stored }) => store.cache.get(stored.value.spec.name)?.modRevision !== stored.modRevision);
+  const cluster = await readPlacementState(deps, signal, { isFailover: true });
+  const networks = await deps.networks.places(signal);
+  if (hasChanged()) return 'changed' as const;
+  const { placed, stranded } = await planRestarts(cluster, batch, networks);
+  if (placed.length === 0 || (await commitRestarts(deps, { placed, cluster }, signal))) return stranded;
+  const { allocationGuard } = await store.inventory(signal, { isFailover: true });
+  const isSameGuard = isDeepStrictEqual(allocationGuard.compares, cluster.inventory.allocationGuard.compares);
+  return isSameGuard || hasChanged() ? ('changed' as const) : ('outpaced' as const);
+};
+
+/** Runs `work` while the guarded changes of users wait on all replicas, so that they cannot outpace it again. */
+const withReservedGuard = async <T>(deps: VmsDeps, work: () => Promise<T>, signal: AbortSignal): Promise<T> => {
+  const lease = await grantLease(deps, RESERVATION_SECONDS, { signal });
+  try {
+    await deps.etcd.txn({ compares: [], then: deps.store.reserveGuard(lease) }, { signal });
+    return await work();
+  } finally {
+    // If this fails, the lease expires.
+    await deps.etcd.leaseRevoke(lease, { signal }).catch(() => undefined);
+  }
+};
+
+type RecordUpdate = { readonly stored: StoredVm; readonly change: Partial<VmRecord>; readonly failure: string | null };
+
+/** Updates the record of an unclaimed VM, and records a `vm.failed` event if `failure` is set. */
+export const updateUnclaimedVm = async (
+  deps: VmsDeps,
+  { stored: { value, modRevision }, change, failure }: RecordUpdate,
+  signal: AbortSignal,
+): Promise<void> => {
+  const { claims, events, store } = deps;
+  const { name, id } = value.spec;
+  const event =
+    failure === null
+      ? []
+      : [
+          await events.toPut(
+            { type: 'vm.failed', ...toVmSubject(value.spec), detail: `VM ${name} ${failure}` },
+            signal,
+          ),
+        ];
+  await commit(
+    deps,
+    {
+      compares: [store.unchanged(name, modRevision), claims.unclaimed(id)],
+      then: [...event, store.put({ ...(await withLastFence(deps, { value, modRevision }, signal)), ...change })],
+    },
+    { signal },
+  );
+};
+
+/** Chooses a node for each VM. Each choice counts the VMs that were placed before it. */
+const planRestarts = async (
+  cluster: PlacementState,
+  restarts: readonly Restart[],
+  networks: readonly NetworkPlan[],
+) => {
+  const placed: PlacedRestart[] = [];
+  const stranded: { readonly stored: StoredVm; readonly message: string }[] = [];
+  const reserved = new Set<StoredVm>();
+  const reserve = async (vm: StoredVm): Promise<void> => {
+    reserved.add(vm);
+    const request = getRestartRequirements(withNetworks(vm.value, networks).spec);
+    const node = await cluster.place(request).catch(() => null);
+    if (node !== null) cluster.reserve(request, node);
+  };
+  for (const restart of restarts) {
+    for (const vm of restart.listAhead?.() ?? []) if (!reserved.has(vm)) await reserve(vm);
+    const { stored, restartsMs, crashesMs, powerOn } = restart;
+    const current = withNetworks(stored.value, networks);
+    const { spec, node: previousNode } = current;
+    const request = getRestartRequirements(spec);
+    const previous = cluster.nodes.find(({ name }) => name === previousNode);
+    const blocker = findRestartBlocker(spec, previous);
+    if (blocker !== null) {
+      stranded.push({ stored, message: blocker });
+      continue;
+    }
+    // The first restart prefers the current node. After repeated failures, that node is the last choice.
+    const preference = powerOn || restartsMs.length === 1 ? { node: previousNode } : { excludedNodes: [previousNode] };
+    try {
+      const node = await cluster.place({ ...request, ...preference }).catch(() => cluster.place(request));
+      const record = {
+        ...withFailoverNode(current, node),
+        restartsMs,
+        crashesMs,
+        powerOn: powerOn ?? stored.value.powerOn,
+        isStranded: false,
+        givenUpReason: undefined,
+      };
+      cluster.reserve(request, node);
+      placed.push({ ...restart, record });
+    } catch (error) {
+      if (!isAppError(error) || !PLACEMENT_ERROR_CODES.includes(error.code)) throw error;
+      stranded.push({ stored, message: error.message });
+    }
+  }
+  return { placed, stranded };
+};
+
+/**
+ * Writes the records, events and jobs. Returns false if a VM has changed or has a claim, or if the plan is outdated.
+ */
+const commitRestarts = async (
+  { claims, clock, events, generation, queue, store }: VmsDeps,
+  { placed, cluster }: { readonly placed: readonly PlacedRestart[]; readonly cluster: PlacementState },
+  signal: AbortSignal,
+): Promise<boolean> => {
+  const { allocationGuard } = cluster.inventory;
+  const getNode = (node: string) => cluster.nodes.find(({ name }) => name === node);
+  // The job of a start after a cluster shutdown records `vm.started`.
+  const restarted = placed.filter(({ powerOn, record, stored }) => !powerOn || record.node !== stored.value.node);
+  const eventPuts = await Promise.all(
+    restarted.map(({ stored, state, record: { spec, node } }) => {
+      const losesKvm = getNode(stored.value.node)?.accel === 'kvm' && getNode(node)?.accel === 'tcg';
+      const note = losesKvm ? `. Node ${node} has no KVM, so the VM is emulated and much slower` : '';
+      const lostPool = getRequirements(spec).pools.find(({ name }) =>
+        getNode(stored.value.node)?.lostPools?.includes(name),
+      );
+      const reason = restartReason(state, stored.value.node, lostPool?.name);
+      const detail = `Restarting VM ${spec.name} on node ${node} because ${reason}${note}`;
+      return events.toPut({ type: 'vm.restarted', ...toVmSubject(spec), detail }, signal);
+    }),
+  );
+  const jobs = placed.map(({ record }) => ({ ...buildTaskJob('vm.start', record.spec), queue: FAILOVER_QUEUE }));
+  const { enqueue } = await queue.jobFactory.prepareAll(jobs, SYSTEM_ACTOR);
+  const compares = placed.flatMap(({ stored, record: { spec } }) => [
+    store.unchanged(spec.name, stored.modRevision),
+    claims.unclaimed(spec.id),
+  ]);
+  const jobIds = await enqueue({
+    compares: [...compares, ...allocationGuard.compares],
+    ops: (ids) => {
+      const puts = placed.map(({ record, interrupted }, index) => {
+        const task = { jobId: ids[index] ?? '', kind: 'vm.start', isDone: false, requestId: '', generation };
+        return store.put({
+          ...withoutOpenChange(record),
+          ...renewPlacement({ clock, generation }, record),
+          generation,
+          task: { ...task, interrupted },
+        });
+      });
+      return [...puts, ...allocationGuard.then, ...eventPuts];
+    },
+  });
+  return jobIds !== null;
+};
+
+const restartReason = (state: UnclaimedVm['state'], node: string, lostPool?: string): string => {
+  if (state === 'lost') return `its node ${node} is unreachable and the VM's lease has expired`;
+  if (lostPool !== undefined) return `its node ${node} lost storage pool ${lostPool}`;
+  if (state === 'crashed') return `its QEMU process on ${node} exited unexpectedly`;
+  if (state === 'absent') return `it should be running, but its node ${node} has no record of it`;
+  return `it should be running, but its node ${node} reported it as ${state}`;
+};

@@ -1,0 +1,255 @@
+/**
+ * The cluster's side of HA claims, which ensure that a high-availability VM never runs twice. This file grants, renews
+ * and releases claims for agents, and provides the checks that jobs run before the disks of an HA VM are opened.
+ */
+
+import { AppError, errorChain } from '@quorate/core/errors/app-error';
+import type { ProcessRef } from '@quorate/core/vms/claims';
+import { hasTaskTrait } from '@quorate/core/vms/task-kinds';
+import type { ServiceContext } from '../../../platform/context';
+import { createHaSuspensionStore, isReplaced } from '../../resources/definitions/ha-suspension';
+import type { VmRecord, VmsStore } from '../../resources/definitions/vm';
+import { type ClaimRequest, createClaimsStore, type StoredClaim } from './claims-store';
+import { createNodeLeases, type Requester } from './node-lease';
+
+type Deps = Pick<
+  ServiceContext,
+  'clock' | 'clusterSettings' | 'config' | 'etcd' | 'gate' | 'generation' | 'logger' | 'signal'
+> & {
+  readonly store: VmsStore;
+  /** Returns true if the node may be running an HA VM that a restore has lost, or has assigned to another node. */
+  readonly mayRunUnassigned: (id: string, requester: Requester) => Promise<boolean>;
+  /** Returns true if the VM has left the node, and the node does not show that it was given the VM again. */
+  readonly hasLeftNode: (id: string, requester: Requester) => Promise<boolean>;
+};
+type StoreDeps = Deps & {
+  readonly claims: ReturnType<typeof createClaimsStore>;
+  readonly nodeLeases: ReturnType<typeof createNodeLeases>;
+};
+type HoldRequest = ProcessRef & { readonly isHeld: boolean };
+/** The requester's own claim, and all claims of the VM. */
+type HeldClaim = { readonly id: string; readonly own: StoredClaim; readonly all: readonly StoredClaim[] };
+
+export const createClaims = (deps: Deps) => {
+  const { config, etcd, store } = deps;
+  const nodeLeases = createNodeLeases(deps);
+  const claims = createClaimsStore(etcd);
+  const storeDeps = { ...deps, claims, nodeLeases };
+  const previous = trackPreviousClaims(storeDeps);
+  const { requirePreviousClaimsExpired } = previous;
+
+  /** Returns the conditions for `take`, or null if the node may not acquire the VM's claim. */
+  const checkAssigned = async ({ id, isHeld }: { id: string; isHeld: boolean }, { node, signal }: Requester) => {
+    const stored = (await store.read(signal)).find('id', id)[0];
+    const conditions = { precondition: stored && store.unchanged(stored.name, stored.modRevision) };
+    // After a restore, the adoption can take longer than the lease, or wait for an administrator.
+    if (stored?.value.node !== node)
+      return isHeld && (await deps.mayRunUnassigned(id, { node, signal })) ? conditions : null;
+    // A process that is still within its deadline is itself the previous holder, so it does not have to wait.
+    if (isHeld) return conditions;
+    if (mustStayStopped(stored.value)) return null;
+    await requirePreviousClaimsExpired(stored.name, signal);
+    return conditions;
+  };
+
+  /** Acquires or renews one claim. */
+  const hold = async (process: HoldRequest, requester: Requester): Promise<{ ttlSeconds: number }> => {
+    const { id, run } = process;
+    const { node, signal } = requester;
+    for (;;) {
+      const stored = await claims.getAll(id, signal);
+      const all = stored.filter(({ isPin }) => !isPin);
+      const own = all.find((claim) => claim.node === node);
+      if (own?.run === run) return renewClaim(storeDeps, { id, own, all }, requester);
+      const { isHeld, holder } = findHolder(stored, process, node);
+      if (holder !== undefined && (!isHeld || own !== undefined)) throw heldByError(holder.node);
+      const conditions = await checkAssigned({ id, isHeld }, requester);
+      if (conditions === null) throw holder === undefined ? notAssignedError(node) : heldByError(holder.node);
+      // Only one honest process can be within its deadline, but the first one to ask need not be that process.
+      const isRival = holder?.isRival === false;
+      const ttlSeconds = config.node.lease / 1_000;
+      const request = { ...conditions, id, node, run, ttlSeconds, isHeld, isRival };
+      if (!(await takeClaim(storeDeps, request, signal))) continue;
+      if (isRival) deps.logger.warn({ id, nodes: [holder.node, node] }, 'two nodes report that they run one HA VM');
+      return { ttlSeconds };
+    }
+  };
+
+  /**
+   * Throws a retryable `VM_BUSY` while the VM may be running on a node other than `exceptNode`. This check is needed
+   * because QEMU reads a disk's metadata when it opens the disk, before it has a claim.
+   */
+  const requireUnclaimed = async (
+    { spec }: VmRecord,
+    { exceptNode, signal }: { readonly exceptNode: string | null; readonly signal: AbortSignal },
+  ): Promise<void> => {
+    await requirePreviousClaimsExpired(spec.name, signal);
+    const all = await claims.getAll(spec.id, signal);
+    for (const { node } of all.filter(({ isPin }) => isPin))
+      if (node !== exceptNode || isReplaced(await createHaSuspensionStore(etcd).readNode(node, signal)))
+        throw disarmedError(spec.name, node, 'has not re-armed since HA was suspended');
+    const holder = all.find(({ node }) => node !== exceptNode)?.node;
+    if (holder !== undefined)
+      throw vmBusyError(
+        `VM ${spec.name} may still be running on node ${holder}, whose HA lease expires within ${getLongestMs(deps) / 1_000} s unless it is renewed`,
+      );
+  };
+  return {
+    hold,
+    renew: nodeLeases.renewAll,
+    release: (process: ProcessRef, requester: Requester) => releaseClaim(claims, process, requester),
+    demoteFormerNode: (id: string, signal: AbortSignal) => demoteFormerNode(storeDeps, id, signal),
+    ...previous,
+    requireUnclaimed,
+    list: claims.list,
+    unclaimed: claims.unclaimed,
+    unclaimedByOthers: claims.unclaimedByOthers,
+    isClaimed: async (id: string, signal: AbortSignal): Promise<boolean> =>
+      (await claims.getAll(id, signal)).length > 0,
+    isClaimedBy: async (id: string, { node, signal }: Requester): Promise<boolean> =>
+      (await claims.getAll(id, signal)).some((claim) => claim.node === node),
+    changesAfter: claims.changesAfter,
+  };
+};
+export type Claims = ReturnType<typeof createClaims>;
+
+/** Returns the longest lease that a node may hold, which can exceed the one that this replica grants. */
+const getLongestMs = ({ clusterSettings }: Deps): number => clusterSettings.getLease().longestMs;
+
+/** Creates the checks for HA processes that an earlier generation has started, and that may have no claim here. */
+const trackPreviousClaims = (deps: StoreDeps) => {
+  const { claims, clock, gate, generation, signal: serviceSignal } = deps;
+  const suspension = createHaSuspensionStore(deps.etcd);
+  let gateOpenedAtMs = Number.POSITIVE_INFINITY;
+  let isOpen = generation === 1;
+  gate.opened(serviceSignal).then(
+    () => {
+      gateOpenedAtMs = clock.monotonic();
+    },
+    () => undefined,
+  );
+
+  /**
+   * Returns true while the processes of an earlier generation may still request their claims. Restored or recovered
+   * data does not list the claim holders, or even all nodes, so this lasts one full lease period, once per generation.
+   * A disarmed process has no deadline, so the period also lasts until every node that may be disarmed has reported.
+   */
+  const isReclaimPeriod = async (signal: AbortSignal): Promise<boolean> => {
+    // The review is read first, because it stores the permits of disarmed nodes before it ends.
+    if (await suspension.isReviewRunning(clock.now(), signal)) return true;
+    if ((await suspension.listUnknownNodes(generation, signal)).length > 0) return true;
+    isOpen ||= await claims.isOpen(generation, signal);
+    if (isOpen) return false;
+    // Until the cluster settings are read, a new host knows only the default lease, which can be too short.
+    const { longestMs, isConfirmed } = deps.clusterSettings.getLease();
+    if (!isConfirmed || clock.monotonic() - gateOpenedAtMs < longestMs) return true;
+    await claims.open(generation, signal);
+    isOpen = true;
+    return false;
+  };
+  const havePreviousClaimsExpired = async (signal: AbortSignal): Promise<boolean> => !(await isReclaimPeriod(signal));
+  const requirePreviousClaimsExpired = async (name: string, signal: AbortSignal): Promise<void> => {
+    if (await havePreviousClaimsExpired(signal)) return;
+    const [unknownNode] = await suspension.listUnknownNodes(generation, signal);
+    throw unknownNode === undefined
+      ? previousClaimsError(name, getLongestMs(deps) / 1_000)
+      : disarmedError(name, unknownNode, 'has not reported since the cluster was restored or recovered');
+  };
+
+  return { isReclaimPeriod, havePreviousClaimsExpired, requirePreviousClaimsExpired };
+};
+
+/** A pinned process is running, even if its agent no longer knows that. Pins exclude only new processes. */
+const findHolder = (stored: readonly StoredClaim[], process: HoldRequest, node: string) => {
+  const isHeld =
+    process.isHeld || stored.some((claim) => claim.isPin && claim.node === node && claim.run === process.run);
+  return { isHeld, holder: stored.find(({ isPin }) => !isHeld || !isPin) };
+};
+
+const renewClaim = async (deps: StoreDeps, held: HeldClaim, requester: Requester): Promise<{ ttlSeconds: number }> => {
+  const renewedSeconds = held.own.isRival
+    ? await renewRival(deps, held, requester.signal)
+    : await deps.nodeLeases.renewOne({ id: held.id, run: held.own.run }, requester);
+  if (renewedSeconds !== null) return { ttlSeconds: renewedSeconds };
+  throw new AppError('JOB_LEASE_LOST', { message: "the VM's HA lease has expired" });
+};
+
+/**
+ * Renews a rival claim. The rival also gets the VM's claim once that is free. Returns the TTL in seconds, or null if
+ * the rival claim has ended.
+ */
+const renewRival = async (deps: StoreDeps, { id, own, all }: HeldClaim, signal: AbortSignal) => {
+  const { config, etcd, logger } = deps;
+  // The node may only have failed to respond, so it can try again until its claim expires.
+  if (await deps.hasLeftNode(id, { node: own.node, signal }))
+    throw new AppError('TIMEOUT', { message: `node ${own.node} has not shown a current record of this VM` });
+  const renewed = await etcd.leaseKeepAliveOnce(own.kv.lease, { signal });
+  const ttlSeconds = Math.min(renewed.ttlSeconds, config.node.lease / 1_000);
+  if (ttlSeconds === 0) return null;
+  try {
+    if (all.every(({ isRival }) => isRival))
+      await takeClaim(deps, { id, node: own.node, run: own.run, ttlSeconds, isHeld: true }, signal);
+  } catch (error) {
+    // The lease is renewed, so the VM keeps running while etcd is full. The next renewal tries again.
+    logger.debug({ id, chain: errorChain(error) }, 'failed to replace a rival HA claim');
+  }
+  return ttlSeconds;
+};
+
+/** Makes the claim of a former node a rival claim, which then expires. The node lease would keep it alive. */
+const demoteFormerNode = async (deps: StoreDeps, id: string, signal: AbortSignal): Promise<void> => {
+  const { claims } = deps;
+  for (;;) {
+    const claim = (await claims.getAll(id, signal)).find(({ isRival }) => !isRival);
+    if (claim === undefined || !(await deps.hasLeftNode(id, { node: claim.node, signal }))) return;
+    // The node can renew its claim until the write commits, so the new lease lasts one lease period longer.
+    if (await claims.demote(claim, (2 * getLongestMs(deps)) / 1_000, signal)) return;
+  }
+};
+
+/** Creates a claim, and checks its node again, because the record can have changed since the request was checked. */
+const takeClaim = async (deps: StoreDeps, request: ClaimRequest, signal: AbortSignal): Promise<boolean> => {
+  const { id, isHeld, isRival } = request;
+  if (!(await deps.claims.take(request, signal))) return false;
+  if (isHeld && !isRival)
+    await demoteFormerNode(deps, id, signal).catch((error: unknown) =>
+      deps.logger.debug({ id, chain: errorChain(error) }, 'failed to check the HA claim of a former node'),
+    );
+  return true;
+};
+
+const releaseClaim = async (
+  claims: ReturnType<typeof createClaimsStore>,
+  { id, run }: ProcessRef,
+  { node, signal }: Requester,
+): Promise<Record<string, never>> => {
+  for (;;) {
+    const found = (await claims.getAll(id, signal)).find((claim) => claim.node === node && claim.run === run);
+    if (found === undefined) return {};
+    await claims.remove(found.kv, signal);
+  }
+};
+
+/** Returns true if the VM must not start. A superseded start call may still be on its way to the node. */
+const mustStayStopped = ({ desired, task }: VmRecord): boolean =>
+  desired === 'stopped' && (task === null || task.isDone || hasTaskTrait(task.kind, 'stopsVm'));
+
+const notAssignedError = (node: string): AppError =>
+  new AppError('JOB_LEASE_LOST', { message: `this VM must remain stopped or is not assigned to node ${node}` });
+
+const previousClaimsError = (name: string, ttlSeconds: number): AppError =>
+  vmBusyError(
+    `the cluster was restored or recovered, so VM ${name} may still be running on another node for up to ${ttlSeconds} s`,
+  );
+
+const disarmedError = (name: string, node: string, reason: string): AppError =>
+  new AppError('VM_BUSY', {
+    message: `VM ${name} may still be running on node ${node}, which ${reason}`,
+    hint: `Reconnect the node, or power it off and run "quorate ha confirm-off ${node}".`,
+    data: { isFinal: false },
+  });
+
+const heldByError = (node: string): AppError => vmBusyError(`node ${node} holds the HA lease of this VM`);
+
+const vmBusyError = (message: string): AppError =>
+  new AppError('VM_BUSY', { message, hint: "Retry after the VM's HA lease has expired.", data: { isFinal: false } });

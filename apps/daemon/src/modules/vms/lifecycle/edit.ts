@@ -1,0 +1,167 @@
+/** Edits a VM's settings (CPUs, memory, NICs, ISO image, high availability and start order) and resizes its disks. */
+
+import { type ResizeVmInput, type UpdateVmInput, UpdateVmInputSchema } from '@quorate/core/api/vms';
+import { AppError } from '@quorate/core/errors/app-error';
+import { toBytes } from '@quorate/core/resources/size';
+import { formatBytes } from '@quorate/core/text/format';
+import { listMissingFirmwareKinds } from '@quorate/core/vms/firmware';
+import type { VmSpec } from '@quorate/core/vms/vm';
+import { vmCalls } from '@quorate/core/vms/vm-calls';
+import { getAllDisks, withChangedDisk } from '@quorate/core/vms/vm-disks';
+import { z } from 'zod';
+import { withMetadata } from '../../resources/api/writer';
+import type { VmRecord } from '../../resources/definitions/vm';
+import { getRequirements, planPlacementRules, readPlacementState } from '../placement/placement-state';
+import { admitVm } from '../state/admission';
+import type { VmsDeps } from '../state/deps';
+import { type IsoNames, toAuditedVm } from '../state/describe';
+import { createOperationFactory, defineOnNode } from '../state/operation';
+import { requireStopped } from '../state/queries';
+import {
+  type CommittingTask,
+  commitIfReachable,
+  defineTaskHandler,
+  failIfRejected,
+  markTaskCommitted,
+  type TaskHandler,
+} from '../state/task-handler';
+import { findVm, reserveDiskSpace, supersededError } from '../state/tasks';
+import { type ChangeHooks, type ChangePlan, createChangeFactory } from './changes';
+import { getCustomNetworkWarnings } from './cloud-init';
+import { getCpuWarnings } from './cpu-warnings';
+import { requireDisk } from './disks';
+import { getDefaultRouteWarnings, planEditedNics, readProxyWarnings } from './edit-nics';
+import { provideFirmwareForEdit, removeFirmwareOfEdit } from './firmware';
+import { planEditedSettings } from './hardware';
+import { resolveIsos, withInsertedIsos } from './isos';
+import { getDeviceWarnings, planEditedDevices } from './plan-devices';
+import { validateDisks } from './plan-disks';
+
+export const createEditOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
+  const defineOperation = createOperationFactory(deps);
+  const defineChange = createChangeFactory(deps, hooks);
+  return {
+    update: defineChange('vm.edit', async (record, input: UpdateVmInput, signal) => {
+      const plan = await planEdit(deps, { record, input }, signal);
+      if (!plan.needsJob) return plan;
+      // An edit releases addresses and quota that another VM can take, so a job writes nothing before it commits.
+      await admitVm(deps, { before: record, after: plan.record }, signal);
+      return { ...plan, record, payload: { input: JSON.parse(JSON.stringify(input)) } };
+    }),
+    resize: defineOperation('vm.resize', ({ spec }, { disk, sizeBytes }: ResizeVmInput) => {
+      const currentBytes = requireDisk(spec, disk).sizeBytes;
+      if (sizeBytes <= currentBytes)
+        throw new AppError('INVALID_INPUT', {
+          message: `the new size must be larger than the current disk size of ${formatBytes(currentBytes)}`,
+          hint: 'Specify a larger size. Disks cannot be shrunk.',
+        });
+      return { payload: { disk, sizeBytes }, plannedSpec: withChangedDisk(spec, disk, { sizeBytes }) };
+    }),
+  };
+};
+
+/**
+ * Plans an edit. Attaching an ISO image needs a job, because the image may have to be copied into the VM's pool. A new
+ * firmware volume needs a job too.
+ */
+const planEdit = async (
+  deps: VmsDeps,
+  { record, input }: { readonly record: VmRecord; readonly input: UpdateVmInput },
+  signal: AbortSignal,
+): Promise<ChangePlan & { readonly record: VmRecord; readonly isos: IsoNames }> => {
+  const { node, spec: current } = record;
+  const { cpus = current.cpus, ha = current.ha, iso, secondIso } = input.spec;
+  const memoryBytes = toBytes(input.spec.memory) ?? current.memoryBytes;
+  const { inventory, nodes, planNics, planDevices, place, pool, requireSizeFits } = await readPlacementState(
+    deps,
+    signal,
+  );
+  if (ha !== current.ha) await requireStopped(deps, { record, to: 'change its high availability setting' }, signal);
+  const unsharedDisk = getAllDisks(current).find(({ volume }) => !pool(volume.pool.name).isShared);
+  if (ha && unsharedDisk !== undefined)
+    throw new AppError('INVALID_INPUT', {
+      message: `high availability requires a shared storage pool, but VM ${current.name} has a disk in pool ${unsharedDisk.volume.pool.name}, which is not shared`,
+      hint: `Migrate the VM to a shared pool first: "quorate vm migrate ${current.name} --pool POOL".`,
+    });
+  const nics = await planEditedNics(deps, { record, input, planNics }, signal);
+  const spec = {
+    ...current,
+    cpus,
+    memoryBytes,
+    ha,
+    ...planEditedSettings(record, input.spec, nodes),
+    placement: planPlacementRules(deps, current, input.spec),
+    nics,
+    devices: await planEditedDevices(deps, { record, requests: input.spec.devices, planDevices }, signal),
+    iso: iso === null ? null : current.iso,
+    secondIso: secondIso === null ? undefined : current.secondIso,
+  };
+  validateDisks(spec, getAllDisks(spec));
+  const isos = await resolveIsos(deps, { vm: spec, iso, secondIso }, signal);
+  // Only capacity is checked. New rules may exclude the current node, because they apply to the VM's next placement.
+  const isGrowing =
+    memoryBytes > current.memoryBytes || (cpus > current.cpus && deps.config.vms.cpu_overcommit_ratio > 0);
+  if (record.desired === 'running' && isGrowing)
+    await place({ ...getRequirements(spec), node, ignoresRules: true, acceptsOfflineNode: true });
+  else if (isGrowing) requireSizeFits(spec);
+  const updated = withMetadata({ ...record, spec }, input.metadata);
+  return {
+    record: updated,
+    audited: { before: toAuditedVm(record), after: toAuditedVm(updated, isos) },
+    isos,
+    needsJob: typeof iso === 'string' || typeof secondIso === 'string' || listMissingFirmwareKinds(spec).length > 0,
+    warnings: [
+      ...(nics === current.nics ? [] : getCustomNetworkWarnings(spec)),
+      ...getDefaultRouteWarnings(record, nics),
+      ...(nics === current.nics ? [] : await readProxyWarnings(deps, spec, signal)),
+      ...getDeviceWarnings(current.devices, spec.devices),
+      ...(cpus === current.cpus ? [] : getCpuWarnings(updated, nodes)),
+    ],
+    allocationGuard: inventory.allocationGuard,
+  };
+};
+
+/** Provides the volumes that an edit needs, and then plans and writes the edit as the commit. Returns the new spec. */
+const commitEdit = async (deps: VmsDeps, task: CommittingTask, input: UpdateVmInput): Promise<VmSpec> => {
+  const { store } = deps;
+  const { run } = task;
+  const { name } = task.record.spec;
+  const { record, isos } = await planEdit(deps, { record: task.record, input }, run.signal);
+  const { iso, secondIso } = await withInsertedIsos(deps, { record, run }, isos);
+  const firmware = await provideFirmwareForEdit(task, record.spec);
+  for (;;) {
+    const { value: before, modRevision } = await findVm(deps, name, run.signal);
+    if (before.task?.jobId !== run.id) throw supersededError(name);
+    const { record: edited, allocationGuard } = await planEdit(deps, { record: before, input }, run.signal);
+    // The image is recorded before the guest gets it, so that it cannot be deleted while it is in the drive.
+    const after = markTaskCommitted({ ...edited, spec: { ...edited.spec, ...firmware, iso, secondIso } });
+    const { record: admitted, guard } = await admitVm(deps, { before, after, allocationGuard }, run.signal);
+    const compares = [store.unchanged(name, modRevision), ...guard.compares];
+    if (await run.commit({ compares, then: [store.put(admitted), ...guard.then] })) return admitted.spec;
+  }
+};
+
+export const createEditHandlers = (deps: VmsDeps): readonly TaskHandler[] => [
+  defineTaskHandler(deps, {
+    kind: 'vm.edit',
+    shape: { input: UpdateVmInputSchema },
+    work: async ({ input }, task) => {
+      const spec = task.isResumed ? task.record.spec : await commitEdit(deps, task, input);
+      const outcome = `the edit was saved, and takes effect at the next start of VM ${spec.name}`;
+      await failIfRejected(task, { then: 'keep', outcome }, task.call(vmCalls.apply, { ...task.fenced, spec }));
+      return undefined;
+    },
+    undo: (_, task) => removeFirmwareOfEdit(task),
+  }),
+  defineTaskHandler(deps, {
+    kind: 'vm.resize',
+    shape: { disk: z.number(), sizeBytes: z.number() },
+    work: async (resize, task) => {
+      const plannedSpec = withChangedDisk(task.record.spec, resize.disk, { sizeBytes: resize.sizeBytes });
+      await reserveDiskSpace(deps, task, plannedSpec);
+      await commitIfReachable(task);
+      await failIfRejected(task, { then: 'undo' }, task.call(vmCalls.resizeDisk, { ...task.fenced, ...resize }));
+      return defineOnNode(task, plannedSpec);
+    },
+  }),
+];

@@ -1,0 +1,153 @@
+/** Validates requests for new disks, both for a new VM and for a disk that is added later. */
+
+import type { DiskRequest } from '@quorate/core/api/vm-disks';
+import type { DiskSpec, VmRequestSpec } from '@quorate/core/api/vm-spec';
+import { AppError } from '@quorate/core/errors/app-error';
+import { ALLOW_ALL, type ProjectSpec } from '@quorate/core/projects/project';
+import { toBytes } from '@quorate/core/resources/size';
+import { type DiskLimits, getSlot, type PoolLocation, type VmDisk, type VmSpec } from '@quorate/core/vms/vm';
+import { DISK_BUSES, getDiskBus, getDiskSerial } from '@quorate/core/vms/vm-disks';
+import { getVmSettings, type SomeVmSettings } from '@quorate/core/vms/vm-settings';
+import { getDefaultPool } from '../../resources/admission/admission';
+import type { PlacementState } from '../placement/placement-state';
+import type { VmsDeps } from '../state/deps';
+import { getMinDiskBytes, requireDiskFits, requireImage } from './new-vm-image';
+
+const EMPTY_DISK_BYTES = 2 ** 30;
+
+/** A validated disk that has no volume yet. */
+export type PlannedDisk = Omit<VmDisk, 'volume'> & { readonly pool: PoolLocation };
+
+/** Returns the limits, or undefined if none is set. */
+export const normalizeLimits = (limits: DiskLimits | undefined): DiskLimits | undefined =>
+  limits?.bytesPerSecond === undefined && limits?.iops === undefined ? undefined : limits;
+
+/**
+ * Checks that a VM's hardware supports all of its disks, and that the guest can tell them apart.
+ *
+ * @throws AppError `INVALID_INPUT`.
+ */
+export const validateDisks = (vm: SomeVmSettings, disks: readonly Pick<VmDisk, 'bus' | 'serial' | 'slot'>[]): void => {
+  const hasSata = disks.some(({ bus }) => bus === 'sata');
+  if (hasSata && getVmSettings(vm).arch !== 'x86_64')
+    throw new AppError('INVALID_INPUT', {
+      message: 'SATA disks are available only for x86_64 VMs',
+      hint: 'Use the bus "virtio" or "scsi".',
+    });
+  const slotsBySerial = new Map<string, number>();
+  for (const [index, disk] of disks.entries()) {
+    const slot = getSlot(disk, index);
+    const serial = getDiskSerial({ ...disk, slot });
+    const { label, maxSerialLength } = DISK_BUSES[getDiskBus(vm, disk)];
+    if (serial.length > maxSerialLength)
+      throw new AppError('INVALID_INPUT', {
+        message: `the serial number of disk ${slot} has ${serial.length} characters, but a ${label} disk allows ${maxSerialLength}`,
+        hint: 'Use a shorter serial number, or the bus "scsi".',
+      });
+    // Multipath software in the guest would treat the two disks as one.
+    if (slotsBySerial.has(serial))
+      throw new AppError('INVALID_INPUT', {
+        message: `disks ${slotsBySerial.get(serial)} and ${slot} have the same serial number "${serial}"`,
+        hint: 'Give each disk of the VM its own serial number.',
+      });
+    slotsBySerial.set(serial, slot);
+  }
+};
+
+type DiskContext = {
+  readonly cluster: PlacementState;
+  readonly defaultPool: PoolLocation;
+  readonly vm: Pick<VmSpec, 'project' | 'ha'>;
+};
+
+/**
+ * Resolves the image, the size and the pool of a new disk.
+ *
+ * @throws AppError `NOT_FOUND`, `IMAGE_INVALID`, or `INVALID_INPUT` if the size or the pool does not suit the VM.
+ */
+export const planDisk = async (
+  deps: VmsDeps,
+  { request, cluster, defaultPool, vm }: DiskContext & { readonly request: DiskRequest },
+  signal: AbortSignal,
+): Promise<PlannedDisk> => {
+  const { place: pool, isShared } = cluster.pool(request.pool ?? defaultPool.name);
+  if (vm.ha && !isShared)
+    throw new AppError('INVALID_INPUT', {
+      message: `high availability requires a shared storage pool, but pool ${pool.name} is not shared`,
+      hint: 'Use a shared pool for every disk of the VM.',
+    });
+  const name = request.image;
+  const image =
+    name === undefined ? null : await requireImage(deps, { name, kind: 'disk', project: vm.project }, signal);
+  const sizeBytes = request.sizeBytes ?? (getMinDiskBytes(image) || EMPTY_DISK_BYTES);
+  requireDiskFits(sizeBytes, image);
+  const limits = normalizeLimits(request.limits);
+  return {
+    pool,
+    sizeBytes,
+    image: image?.name ?? null,
+    ...(request.bus && { bus: request.bus }),
+    ...(request.serial && { serial: request.serial }),
+    ...(limits && { limits }),
+  };
+};
+
+/** Converts a disk in a spec to the request that adds the disk to a VM. */
+export const toDiskRequest = ({ size, image, pool, bus, serial, limits }: DiskSpec): DiskRequest => ({
+  sizeBytes: toBytes(size),
+  image,
+  pool,
+  bus,
+  serial,
+  limits: limits && { ...limits, bytesPerSecond: toBytes(limits.bytesPerSecond) },
+});
+
+/** Returns a spec whose short forms describe the system disk. The schema rejects a value in both forms. */
+export const withShortForms = (spec: VmRequestSpec): VmRequestSpec => {
+  const { image = spec.image, size: diskSize = spec.diskSize, pool = spec.pool } = spec.disks?.[0] ?? {};
+  return { ...spec, image, diskSize, pool };
+};
+
+type NewVmDisks = {
+  readonly vm: DiskContext['vm'];
+  readonly specs: readonly DiskSpec[] | undefined;
+  readonly settings: SomeVmSettings;
+  readonly cluster: PlacementState;
+  /** The first disk, which the caller has resolved. */
+  readonly first: PlannedDisk;
+};
+
+/** Returns all disks of a new VM, in the order of their slots. Throws the errors of `planDisk` and `validateDisks`. */
+export const planNewVmDisks = async (
+  deps: VmsDeps,
+  { vm, specs = [], settings, cluster, first }: NewVmDisks,
+  signal: AbortSignal,
+): Promise<PlannedDisk[]> => {
+  const requests = specs.map(toDiskRequest);
+  const { bus, serial, limits } = requests[0] ?? {};
+  const disks: PlannedDisk[] = [{ ...first, bus, serial, limits: normalizeLimits(limits) }];
+  for (const request of requests.slice(1))
+    disks.push(await planDisk(deps, { request, cluster, defaultPool: first.pool, vm }, signal));
+  validateDisks(settings, disks);
+  return disks;
+};
+
+/**
+ * Chooses the pool of a new VM. An HA VM defaults to the shared pool with the most free space. Throws `INVALID_INPUT`
+ * if an HA VM would not get a shared pool.
+ */
+export const choosePool = async (
+  { pool: name, ha }: VmRequestSpec,
+  cluster: PlacementState,
+  limits: ProjectSpec,
+): Promise<PoolLocation> => {
+  const chosen =
+    name !== undefined || !ha
+      ? cluster.pool(name ?? getDefaultPool(limits))
+      : await cluster.findEmptiestSharedPool(limits.pools);
+  if (chosen !== undefined && (chosen.isShared || !ha)) return chosen.place;
+  throw new AppError('INVALID_INPUT', {
+    message: `high availability requires a shared storage pool, but ${chosen === undefined ? `the ${limits.pools.includes(ALLOW_ALL) ? 'cluster' : 'project'} has none` : `pool ${chosen.place.name} is not shared`}`,
+    hint: 'Use a shared pool. An administrator can create one with "quorate pool create --shared".',
+  });
+};

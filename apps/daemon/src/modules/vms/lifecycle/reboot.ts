@@ -1,0 +1,87 @@
+/**
+ * Graceful reboot: an ACPI shutdown followed by a start. The VM gets a new QEMU process, so pending configuration
+ * changes take effect.
+ */
+
+import { AppError } from '@quorate/core/errors/app-error';
+import { toVmSubject } from '@quorate/core/events/event';
+import { findBridgeProblem } from '@quorate/core/networks/nic-options';
+import { hasProcess } from '@quorate/core/vms/vm';
+import { vmCalls } from '@quorate/core/vms/vm-calls';
+import { z } from 'zod';
+import type { VmRecord } from '../../resources/definitions/vm';
+import type { VmsDeps } from '../state/deps';
+import { requireNotRunningElsewhere } from '../state/running-elsewhere';
+import { commitIfReachable, defineTaskHandler, failIfRejected, type TaskHandler } from '../state/task-handler';
+
+/**
+ * Checks that a VM can be rebooted.
+ *
+ * @throws AppError `NODE_UNREACHABLE`, or `VM_STATE` if the VM is not running.
+ */
+export const requireRebootable = async (
+  { links }: VmsDeps,
+  { spec, node }: VmRecord,
+  signal: AbortSignal,
+): Promise<void> => {
+  const { vms } = await links.call({ node, call: vmCalls.list }, {}, { signal });
+  if (hasProcess(vms.find(({ id }) => id === spec.id)?.state ?? 'stopped')) return;
+  throw new AppError('VM_STATE', {
+    message: `VM ${spec.name} cannot be rebooted because it is not running`,
+    hint: `Start the VM with "quorate vm start ${spec.name}".`,
+  });
+};
+
+/** Throws `NODE_UNSCHEDULABLE` if the VM could not start again, for example because its network has a larger MTU now. */
+export const requireUsableBridges = async (
+  { networks }: VmsDeps,
+  { spec, node }: VmRecord,
+  signal: AbortSignal,
+): Promise<void> => {
+  if (spec.isolated || spec.nics.every(({ network }) => network.bridge === null)) return;
+  const bridges = await networks.getBridges(node, { maxAgeMs: 0, signal });
+  const problem =
+    bridges === null
+      ? 'did not report its network bridges'
+      : spec.nics.map((nic) => findBridgeProblem(nic, bridges)).find(Boolean);
+  if (!problem) return;
+  throw new AppError('NODE_UNSCHEDULABLE', {
+    message: `cannot reboot VM ${spec.name}, because node ${node} ${problem}`,
+    hint: 'The VM keeps running. Configure the bridge on that node, or migrate the VM to another node first.',
+  });
+};
+
+/**
+ * Creates the handler of reboot jobs. If the guest does not shut down in time, the job fails and the VM keeps running.
+ */
+export const createRebootHandler = (deps: VmsDeps): TaskHandler =>
+  defineTaskHandler(deps, {
+    kind: 'vm.reboot',
+    shape: { waitMs: z.number() },
+    work: async ({ waitMs }, task) => {
+      const { record, run, fenced, call } = task;
+      const { name } = record.spec;
+      await commitIfReachable(task, (current) => ({ ...current, desired: 'running' }));
+      // The shutdown is recorded before the start. Otherwise a retry after a replica crash would reboot the guest
+      // twice.
+      if ((await task.readProgress())?.step !== 'restarting') {
+        run.progress({ percent: null, message: 'waiting for the guest to shut down' });
+        await failIfRejected(task, { then: 'undo' }, call(vmCalls.stop, { ...fenced, waitMs, isForced: false }));
+        await task.updateProgress(() => ({ step: 'restarting' }));
+      }
+      deps.failpoint('reboot.stopped');
+      run.progress({ percent: null, message: 'starting the VM' });
+      const start = async () => {
+        await requireNotRunningElsewhere(deps, task.record, task.run.signal);
+        await call(vmCalls.start, { ...fenced, spec: record.spec });
+      };
+      await failIfRejected(task, { then: 'keep', outcome: `VM ${name} was shut down, but has not started` }, start());
+      deps.failpoint('reboot.started');
+      deps.events.record({
+        type: 'vm.rebooted',
+        ...toVmSubject(record.spec),
+        detail: `VM ${name} was rebooted on node ${record.node}.`,
+      });
+      return (current) => ({ ...current, desired: 'running' });
+    },
+  });

@@ -1,0 +1,45 @@
+/** Adds the method of each migration to a rebalance plan, and leaves out the downtime that was not requested. */
+import type { PlanRebalanceInput, PlanRebalanceOutput } from '@quorate/core/api/placement';
+import { isAppError } from '@quorate/core/errors/app-error';
+import type { RebalancePlan } from '@quorate/core/placement/placement-reports';
+import { isDowntime, type PlannedMigration } from '@quorate/core/vms/downtime';
+import { createRebalancePlanner } from '../placement/placement-queries';
+import type { VmsDeps } from '../state/deps';
+import { findVm } from '../state/tasks';
+import { openMigrationPlanner } from './plan-migration';
+
+/** Only the nodes know the method of a migration, so the plan is repeated without the VMs that they rule out. */
+const MAX_ROUNDS = 3;
+
+/** Plans a rebalance, and changes nothing. */
+export const planRebalanceWithMethods = async (
+  deps: VmsDeps,
+  input: PlanRebalanceInput,
+  signal: AbortSignal,
+): Promise<PlanRebalanceOutput> => {
+  const planner = await openMigrationPlanner(deps, signal);
+  const planPlacement = await createRebalancePlanner(deps, { state: planner.state, input }, signal);
+  const inspect = async ({ name, from, to }: RebalancePlan['migrations'][number]): Promise<PlannedMigration> => {
+    const { value: record } = deps.store.cache.get(name) ?? (await findVm(deps, name, signal));
+    if (record.spec.restore !== undefined)
+      return { name, from, to: null, method: 'stay', reason: 'the VM is still being restored' };
+    return planner.inspect(record, { to, pool: null }).catch((error: unknown) => {
+      if (!isAppError(error, 'NODE_UNSCHEDULABLE')) throw error;
+      return { name, from, to: null, method: 'stay', reason: error.message } as const;
+    });
+  };
+  const skipped = new Map<string, PlannedMigration>();
+  for (let round = 1; ; round += 1) {
+    const plan = planPlacement((name) => skipped.get(name)?.reason ?? null);
+    const migrations: PlanRebalanceOutput['migrations'] = [];
+    for (const migration of plan.migrations) {
+      const inspected = await inspect(migration);
+      const { name, method, reason } = inspected;
+      if (method === 'stay' || (isDowntime(method) && !input.allowDowntime)) skipped.set(name, inspected);
+      else migrations.push({ ...migration, method, methodReason: reason });
+    }
+    const isComplete = migrations.length === plan.migrations.length;
+    if (isComplete || round === MAX_ROUNDS)
+      return { ...plan, migrations, skipped: [...skipped.values()], isTruncated: plan.isTruncated || !isComplete };
+  }
+};

@@ -1,0 +1,35 @@
+import { listReleasedVolumes } from '@quorate/core/vm-backups/instant-restore';
+import type { VmSpec, Volume } from '@quorate/core/vms/vm';
+import { describe, expect, it } from 'vitest';
+import { planPreviousFields } from './restore-in-place-plan';
+
+const toVolume = (name: string): Volume => ({
+  pool: { name: 'local', type: 'dir', path: null },
+  name,
+  format: 'qcow2',
+});
+const toDisks = (name: string) => [{ volume: toVolume(name), sizeBytes: 1, image: null }];
+
+describe.each(['firmwareVars', 'tpmState'] as const)('a second in-place restore that replaces %s', (kind) => {
+  const original = { disks: toDisks('disk'), snapshots: [], seed: null, [kind]: toVolume('old') } as unknown as VmSpec;
+  const restore = (current: VmSpec, id: string, hasFirmware: boolean): VmSpec => {
+    const firmware = hasFirmware ? { [kind]: toVolume(`firmware-${id}`) } : {};
+    const spec = { ...current, disks: toDisks(`disk-${id}`), ...firmware };
+    return { ...spec, restore: { id, backup: id, slots: [0], previous: planPreviousFields(current, spec) } };
+  };
+
+  it.each([
+    ['has replaced', true, ['disk-1', 'firmware-1']],
+    ['has not replaced', false, ['disk-1']],
+  ])('keeps the original volume if the first restore %s it', (_, hasFirmware, released) => {
+    const first = restore(original, '1', hasFirmware);
+    const second = restore(first, '2', true);
+    expect(second.restore?.previous).toMatchObject({ disks: original.disks, [kind]: toVolume('old') });
+    expect(listReleasedVolumes(first, second).map(({ name }) => name)).toEqual(released);
+  });
+
+  it('keeps nothing of a VM that is being restored as a new VM', () => {
+    const incomplete = { ...original, restore: { id: '1', backup: '1', slots: [0] } };
+    expect(restore(incomplete, '2', true).restore?.previous).toBeUndefined();
+  });
+});

@@ -1,0 +1,108 @@
+/** Decides which disks and firmware volumes a VM has after an in-place restore. The functions are pure. */
+import type { DiskChange } from '@quorate/core/api/vm-restore-in-place';
+import type { Warning } from '@quorate/core/api/warnings';
+import { FIRMWARE_VOLUME_SUFFIXES, mapFirmwareKinds } from '@quorate/core/vms/firmware';
+import {
+  getOwnedVolumes,
+  getSlot,
+  getVolumePrefix,
+  includesVolume,
+  type PoolLocation,
+  type VmSpec,
+  type Volume,
+} from '@quorate/core/vms/vm';
+import {
+  FIRST_DISK_SLOT,
+  findDisk,
+  getAllDisks,
+  getAttachedDisks,
+  type SlottedDisk,
+  withDisks,
+} from '@quorate/core/vms/vm-disks';
+import { formatVmSetting, getVmSettings, VM_SETTINGS } from '@quorate/core/vms/vm-settings';
+import { getDiskOptions } from '../../resources/definitions/vm-backup-devices';
+import { requireDisk } from '../lifecycle/disks';
+import type { VmsDeps } from '../state/deps';
+
+type Template = Awaited<ReturnType<VmsDeps['backups']['getVmTemplate']>>;
+type BackupContents = Pick<Template, 'devices' | 'disks' | 'firmwareVolumes' | 'settings'> & {
+  /** The pool for each disk of the backup that the VM no longer has. Default: the pool of the first disk. */
+  readonly originalPools?: readonly (PoolLocation | null)[] | undefined;
+};
+
+/** An installed guest may not boot after one of these settings has changed. */
+const BOOT_SETTINGS = ['profile', 'firmware', 'secureBoot', 'tpm', 'arch'] as const;
+
+/**
+ * Plans an in-place restore. Each disk of the backup replaces the VM's disk in the same slot and pool. The VM's other
+ * disks become unused, as in a snapshot revert.
+ *
+ * @param suffix - Makes the names of the new volumes unique.
+ * @returns `volumes` lists the volumes to create, in the order of the backup: the disks, then the firmware volumes.
+ */
+export const planRestoredSpec = (current: VmSpec, backup: BackupContents, suffix: string) => {
+  const firstPool = requireDisk(current, FIRST_DISK_SLOT).volume.pool;
+  const nameVolume = (part: string, pool: PoolLocation = firstPool): Volume => ({
+    pool,
+    name: `${getVolumePrefix(current)}-${part}-${suffix}.qcow2`,
+    format: 'qcow2',
+  });
+  const disks = backup.disks.map(({ virtualBytes }, index): SlottedDisk => {
+    const options = getDiskOptions(backup.devices, index);
+    const slot = getSlot(options, index);
+    const replaced = findDisk(current, slot);
+    const volume = nameVolume(`disk${slot}`, replaced?.volume.pool ?? backup.originalPools?.[index] ?? firstPool);
+    // The guest depends on the bus and the serial number of the backup, but not on its I/O limits.
+    return { ...options, limits: (replaced ?? options).limits, slot, volume, sizeBytes: virtualBytes, image: null };
+  });
+  const firmware = mapFirmwareKinds(backup.firmwareVolumes, (kind) =>
+    nameVolume(FIRMWARE_VOLUME_SUFFIXES[kind], current[kind]?.pool),
+  );
+  const slots = disks.map(({ slot }) => slot);
+  const isOnlyInVm = ({ slot }: SlottedDisk): boolean => !slots.includes(slot);
+  const allDisks = [...disks, ...getAllDisks(current).filter(isOnlyInVm)];
+  const spec: VmSpec = { ...withDisks(current, allDisks, slots), ...firmware, snapshots: [], restore: undefined };
+
+  const toChange = ({ slot, volume, sizeBytes }: SlottedDisk, action: DiskChange['action']): DiskChange => ({
+    slot,
+    action,
+    pool: volume.pool.name,
+    sizeBytes,
+    currentSizeBytes: findDisk(current, slot)?.sizeBytes ?? null,
+  });
+  const changes = [
+    ...disks.map((disk) => toChange(disk, findDisk(current, disk.slot) === undefined ? 'create' : 'replace')),
+    ...getAttachedDisks(current)
+      .filter(isOnlyInVm)
+      .map((disk) => toChange(disk, 'detach')),
+  ];
+  const volumes = getOwnedVolumes({ disks, ...firmware, seed: null });
+  return { spec, volumes, changes, warnings: getSettingWarnings(current, backup) };
+};
+
+/**
+ * Returns what an instant restore keeps of the spec that it replaces with `restored`. Disks that are incomplete
+ * themselves are no way back, so a second restore keeps what the first one has kept. It also keeps a
+ * firmware volume that the first restore has not replaced, because that volume belongs to the old disks.
+ */
+export const planPreviousFields = (current: VmSpec, restored: VmSpec): NonNullable<VmSpec['restore']>['previous'] => {
+  const { disks, unusedDisks, snapshots, restore } = current;
+  if (restore !== undefined && restore.previous === undefined) return undefined;
+  const kept = restore?.previous;
+  const ifReplaced = (volume?: Volume) =>
+    volume && !includesVolume(getOwnedVolumes(restored), volume) ? volume : undefined;
+  return {
+    ...(kept ?? { disks, unusedDisks, snapshots }),
+    firmwareVars: kept?.firmwareVars ?? ifReplaced(current.firmwareVars),
+    tpmState: kept?.tpmState ?? ifReplaced(current.tpmState),
+  };
+};
+
+const getSettingWarnings = (spec: VmSpec, backup: BackupContents): Warning[] => {
+  const current = getVmSettings(spec);
+  const backedUp = getVmSettings(backup.settings);
+  return BOOT_SETTINGS.filter((name) => current[name] !== backedUp[name]).map((name) => ({
+    code: 'BOOT_SETTING_CHANGED',
+    message: `The setting "${VM_SETTINGS[name].label}" has changed from ${formatVmSetting(backedUp[name])} to ${formatVmSetting(current[name])} since the backup. If the restored guest does not boot, change the setting back.`,
+  }));
+};

@@ -1,0 +1,97 @@
+/**
+ * Pure functions about the latest start, stop or edit in a VM's record: whether the node still has to apply it, what
+ * the node's report means for the record, and how users see its progress. See "Desired state" in DESIGN.md.
+ */
+
+import { AppError } from '@quorate/core/errors/app-error';
+import type { Condition } from '@quorate/core/resources/metadata';
+import { toChangeError } from '@quorate/core/vms/change-result';
+import { type ChangeResult, hasProcess } from '@quorate/core/vms/vm';
+import type { SpecChange, VmRecord, VmReport } from '../../resources/definitions/vm';
+
+const isUnfinished = (change?: SpecChange): boolean => change?.state === 'pending' || change?.state === 'retrying';
+
+/** Returns the change that the VM's node has not applied yet and will still try to apply, or null. */
+export const getOpenChange = ({ change, desired }: VmRecord): SpecChange | null => {
+  if (change === undefined || !isUnfinished(change)) return null;
+  // Reconciliation and failover can give up on a start.
+  return change.power?.state === 'running' && desired === 'stopped' ? null : change;
+};
+
+/** Returns the record without its unfinished change, for a job that decides whether the VM runs. */
+export const withoutOpenChange = (record: VmRecord): VmRecord =>
+  isUnfinished(record.change) ? { ...record, change: undefined } : record;
+
+/** Returns the change of a restored record. An open change fails, because the VM may have changed since the backup. */
+export const failRestoredChange = (record: VmRecord): SpecChange | undefined => {
+  const { change } = record;
+  if (change === undefined || !isUnfinished(change)) return change;
+  const message = 'the cluster was restored or recovered after this change was requested; request the change again';
+  return { ...change, state: 'failed', error: toChangeError(new AppError('CONFLICT', { message })) };
+};
+
+/** Returns the node's result for the open change, or null if the report has no result that the record lacks. */
+export const findNewResult = (record: VmRecord, report: VmReport | null): ChangeResult | null => {
+  const change = getOpenChange(record);
+  const result = report?.node === record.node ? report.change : undefined;
+  if (change === null || result?.id !== change.id) return null;
+  // Messages are not compared, because they can differ in each attempt.
+  return result.state === change.state && result.error?.code === change.error?.code ? null : result;
+};
+
+/**
+ * Returns the record with the result of its open change. A VM's memory stays allocated for as long as the VM has a
+ * process or its start is retried.
+ *
+ * @param state - The VM's state after the attempt.
+ */
+export const withResult = (record: VmRecord, result: ChangeResult, state: VmReport['state']): VmRecord => {
+  const change = getOpenChange(record);
+  if (change === null) return record;
+  const { power } = change;
+  const updated = { ...record, change: { ...change, ...result } };
+  if (power === null || result.state === 'retrying') return updated;
+  // Failover restarts an HA VM whose start has failed.
+  if (power.state === 'running' && record.spec.ha) return updated;
+  if (power.state === 'stopped' && (power.isForced || result.state === 'applied'))
+    return { ...updated, desired: 'stopped' };
+  return { ...updated, desired: hasProcess(state) ? 'running' : 'stopped' };
+};
+
+type Progress = Omit<Condition, 'since' | 'type'>;
+const APPLIED: Progress = { status: 'true', reason: 'Applied', message: 'The node has applied the spec.' };
+
+/** Describes the progress of a change. `isNodeAlive` is false while the VM's node sends no heartbeats. */
+export const describeChange = ({ node }: VmRecord, change: SpecChange, isNodeAlive: boolean): Progress => {
+  const { state, power, error } = change;
+  if (state === 'applied') return APPLIED;
+  if (error !== null) return { status: 'false', reason: getFailureReason(change), message: error.message };
+  if (!isNodeAlive) {
+    const message = `Node ${node} is not responding. The change is applied when the node returns.`;
+    return { status: 'unknown', reason: 'NodeUnreachable', message };
+  }
+  if (power?.state === 'stopped' && power.waitMs > 0)
+    return { status: 'unknown', reason: 'ShuttingDown', message: 'Waiting for the guest to shut down.' };
+  if (power === null) return { status: 'unknown', reason: 'Pending', message: `Node ${node} is applying the spec.` };
+  const [reason, action] = power.state === 'running' ? ['Starting', 'starting'] : ['Stopping', 'powering off'];
+  return { status: 'unknown', reason, message: `Node ${node} is ${action} the VM.` };
+};
+
+const getFailureReason = ({ power, error }: SpecChange): string => {
+  if (power === null) return 'UpdateFailed';
+  if (power.state === 'running') return 'StartFailed';
+  return error?.code === 'VM_SHUTDOWN_TIMEOUT' ? 'ShutdownTimeout' : 'StopFailed';
+};
+
+/** Returns the `Converged` condition, or null while a job is unfinished, because the job has its own progress. */
+export const toConvergedCondition = (record: VmRecord, isNodeAlive: boolean): Omit<Condition, 'since'> | null => {
+  const { change, task, desired } = record;
+  const type = 'Converged';
+  if (task?.isDone === false) return null;
+  const open = getOpenChange(record);
+  if (open !== null) return { type, ...describeChange(record, open, isNodeAlive) };
+  // A failure no longer matters after a later job, or once the guest has shut down after all.
+  const hasStopped = change?.power?.state === 'stopped' && !change.power.isForced && desired === 'stopped';
+  if (change?.state !== 'failed' || task !== null || hasStopped) return { type, ...APPLIED };
+  return { type, ...describeChange(record, change, isNodeAlive) };
+};

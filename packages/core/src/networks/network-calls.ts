@@ -1,0 +1,77 @@
+/** The calls that a replica makes to a node's agent about networks. */
+import { z } from 'zod';
+import { agentRequest, nodeCall } from '../nodes/link';
+import { ForwardSchema } from '../vms/forward';
+import { VmIdSchema } from '../vms/vm';
+import { BalancerReportSchema } from './load-balancer';
+import { EnforcementProblemSchema, NetworkReportSchema } from './network-report';
+import { ProtectionSchema } from './network-rules';
+import { NetworkIdSchema, StateUpdateSchema, StateVersionSchema } from './network-state';
+
+/**
+ * One replica's input for a node's packet filter. `members` lists all replicas, and the node discards the reports of
+ * former members.
+ */
+export const FilterUpdateSchema = z.object({
+  replica: z.string(),
+  members: z.array(z.string()),
+  protection: ProtectionSchema,
+  version: StateVersionSchema.pick({ clusterId: true, generation: true, revision: true }),
+  /** The ID of a restore that awaits acceptance. The node then also protects the endpoints that it knew before. */
+  hold: StateVersionSchema.shape.hold,
+});
+export type FilterUpdate = z.infer<typeof FilterUpdateSchema>;
+
+const StateResponseSchema = z.object({
+  /** If this is false, nothing has changed, and the replica must send the whole state. */
+  isBaseKnown: z.boolean(),
+  /**
+   * True if the node enforces this state or a later one. Without a `problem`, false means that it is still applying.
+   */
+  isEnforced: z.boolean(),
+  problem: EnforcementProblemSchema.nullable().default(null),
+});
+export type StateResponse = z.infer<typeof StateResponseSchema>;
+
+export const networkCalls = {
+  /**
+   * Each replica sends this when a link starts and after every change. Resolves when the node has stored the update.
+   */
+  filter: nodeCall('network.filter', FilterUpdateSchema, z.object({})),
+  /** Updates the state of one network. The response to the last page waits briefly until the node enforces it. */
+  state: nodeCall('network.state', StateUpdateSchema, StateResponseSchema),
+  /** Each replica calls this periodically and before a VM starts, so it must not wait for a VM or a probe. */
+  report: nodeCall('network.report', z.object({}), NetworkReportSchema),
+  /** Returns the first of the TCP ports that the node can forward now. */
+  findFreePort: nodeCall(
+    'network.find-free-port',
+    z.object({ ports: z.array(ForwardSchema.shape.hostPort).max(64) }),
+    z.object({ port: ForwardSchema.shape.hostPort.nullable() }),
+  ),
+  /** Returns the state of the load balancers on the node. Only the owner of a load balancer lists its backends. */
+  balancers: nodeCall(
+    'network.balancers',
+    z.object({}),
+    z.object({ balancers: z.array(BalancerReportSchema).max(1_000) }),
+  ),
+  /** Lists the network bridges that currently exist on the host. */
+  bridges: nodeCall(
+    'network.bridges',
+    z.object({}),
+    z.object({
+      bridges: z.array(z.string()),
+      details: z.array(z.object({ name: z.string(), mtu: z.number(), isVlanAware: z.boolean() })),
+    }),
+  ),
+};
+
+export const networkRequests = {
+  /** Resolves after the replica has sent states of these networks that include every acknowledged change. */
+  refresh: agentRequest('network.refresh', z.object({ networks: z.array(NetworkIdSchema).max(16) }), z.object({})),
+  /** Lists the VMs whose records are confirmed on the calling node, and have not changed since `revision`. */
+  managedVms: agentRequest(
+    'network.managed-vms',
+    StateVersionSchema.pick({ revision: true }),
+    z.object({ ids: z.array(VmIdSchema) }),
+  ),
+};

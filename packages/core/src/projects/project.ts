@@ -1,0 +1,106 @@
+/** The spec of a project, which limits what the project may use, and the usage that counts toward its quota. */
+
+import { z } from 'zod';
+import { sizeSchema, toBytes } from '../resources/size';
+import { LOCAL_POOL } from '../storage/pool-types';
+import { ComputeNameSchema } from '../vms/vm';
+import { BudgetOverridesSchema } from './budgets';
+
+/** The entry in a list of pools or bridge networks that allows all of them. */
+export const ALLOW_ALL = '*';
+const DEFAULT_BACKUP_RETENTION_DAYS = 7;
+
+const limit = (description: string) =>
+  z.number().int().min(0).nullable().default(null).describe(`${description} Null means unlimited.`);
+
+const AllowedNamesSchema = z
+  .array(
+    z
+      .string()
+      .refine(
+        (name) => name === ALLOW_ALL || ComputeNameSchema.safeParse(name).success,
+        `must be a name, or "${ALLOW_ALL}" for all`,
+      ),
+  )
+  .max(256);
+
+const rangeList = (max: number, example: string) => {
+  const isRange = (range: string): boolean => {
+    const [first = 0, last = first] = range.split('-').map(Number);
+    return /^\d+(-\d+)?$/.test(range) && first >= 1 && first <= last && last <= max;
+  };
+  const message = `must be numbers or ranges from 1 to ${max}, separated by commas, such as "${example}"`;
+  const text = z
+    .string(message)
+    .max(1_024)
+    .overwrite((list) =>
+      list
+        .split(',')
+        .map((range) => range.trim())
+        .join(),
+    )
+    .refine((list) => list === '' || list.split(',').every(isRange), message);
+  // YAML reads a list that has only one entry as a number.
+  return z
+    .preprocess((value: string | number) => (typeof value === 'number' ? String(value) : value), text)
+    .prefault('');
+};
+
+const sizeLimit = (description: string) =>
+  sizeSchema(z.number().int().min(0)).nullable().default(null).describe(`${description} Null means unlimited.`);
+
+export const ProjectQuotaSchema = z.strictObject({
+  vms: limit('Maximum number of VMs.'),
+  cpus: limit('Maximum number of vCPUs of all VMs, including stopped VMs.'),
+  memory: sizeLimit('Maximum memory of all VMs, including stopped VMs, such as `64GiB`.'),
+  disk: sizeLimit('Maximum size of all VM disks, snapshots and private images, such as `1TiB`.'),
+});
+
+/** Converts a quota to the fields of `ProjectUsage`. Null means unlimited. */
+export const toQuotaLimits = ({ memory, disk, ...counts }: ProjectSpec['quota']) => ({
+  ...counts,
+  memoryBytes: toBytes(memory),
+  diskBytes: toBytes(disk),
+});
+export type QuotaLimits = ReturnType<typeof toQuotaLimits>;
+
+/** What a project may use. The defaults are those of a new project. */
+export const ProjectSpecSchema = z.strictObject({
+  quota: ProjectQuotaSchema.prefault({}),
+  budgets: BudgetOverridesSchema.prefault({}).describe('Budgets that differ from their defaults.'),
+  pools: AllowedNamesSchema.default([LOCAL_POOL]).describe(
+    'Storage pools for disks, images and backups. `*` allows all pools.',
+  ),
+  bridges: AllowedNamesSchema.default([]).describe('Bridge networks that VMs may use. `*` allows all of them.'),
+  vlans: rangeList(4_094, '10,100-199').describe('VLAN tags that a NIC may set, such as `10,100-199`.'),
+  publishedPorts: rangeList(65_535, '443,22000-22099').describe(
+    'Node ports for port forwards and published load balancers, such as `443,22000-22099`.',
+  ),
+  backupRetentionDays: z
+    .number()
+    .int()
+    .min(0)
+    .max(3_650)
+    .default(DEFAULT_BACKUP_RETENTION_DAYS)
+    .describe('Minimum number of days for which only an administrator can delete a new VM backup.'),
+});
+export type ProjectSpec = z.output<typeof ProjectSpecSchema>;
+
+/** The spec of the project `default` until an administrator changes it. */
+export const UNRESTRICTED_PROJECT_SPEC: ProjectSpec = {
+  quota: { vms: null, cpus: null, memory: null, disk: null },
+  budgets: {},
+  pools: [ALLOW_ALL],
+  bridges: [ALLOW_ALL],
+  vlans: '1-4094',
+  publishedPorts: '1-65535',
+  backupRetentionDays: DEFAULT_BACKUP_RETENTION_DAYS,
+};
+
+export const ProjectUsageSchema = z.object({
+  vms: z.number(),
+  cpus: z.number(),
+  memoryBytes: z.number(),
+  diskBytes: z.number(),
+});
+export type ProjectUsage = z.infer<typeof ProjectUsageSchema>;
