@@ -7,7 +7,6 @@ import { toVmSubject } from '@quorate/core/events/event';
 import type { Payload } from '@quorate/core/jobs/payload-secrets';
 import { repositoryCalls } from '@quorate/core/vm-backups/repository-calls';
 import { withTimeout } from '@quorate/kit/abort';
-import { commit } from '../../platform/store/txn';
 import type { CommittingRun, JobRun } from '../jobs/job-kind';
 import { hasSnapshot, type StoredVmBackup, type VmBackupRecord } from '../resources/definitions/vm-backup';
 import { type BackupOwner, toSeries } from '../resources/definitions/vm-backup-index';
@@ -80,13 +79,13 @@ export const updateBackupRecord = async <R extends VmBackupRecord | null>(
   signal: AbortSignal,
 ): Promise<R | undefined> => {
   const { store } = deps;
-  for (;;) {
-    const found = await store.get(id, signal);
-    const next = found?.value.fence === fence ? change(found.value) : undefined;
-    if (found === null || next === undefined) return undefined;
-    const then = [next === null ? store.remove(id) : store.put(id, next)];
-    if ((await commit(deps, { compares: [store.unchanged(id, found.modRevision)], then }, { signal })).ok) return next;
-  }
+  let next: R | undefined;
+  const decide = (found: VmBackupRecord | null) => {
+    next = found !== null && found.fence === fence ? change(found) : undefined;
+    return next === undefined ? null : { value: next };
+  };
+  await store.modify(id, decide, { signal });
+  return next;
 };
 
 const releaseBackup = async (deps: BackupsDeps, record: VmBackupRecord, signal: AbortSignal): Promise<void> => {

@@ -11,7 +11,6 @@ import {
   repositoryCalls,
   type S3Destination,
 } from '@quorate/core/vm-backups/repository-calls';
-import { commit } from '../../platform/store/txn';
 import type { JobRun } from '../jobs/job-kind';
 import type { RepositoryRecord } from '../resources/definitions/vm-backup';
 import { removeStaleLocksFor, watchReader, watchTrust, watchVmOnNode } from './access-watch';
@@ -138,13 +137,7 @@ export const updateRepository = async (
   signal: AbortSignal,
 ): Promise<void> => {
   const { repositories } = deps;
-  for (;;) {
-    const found = await repositories.get(id, signal);
-    if (found === null) return;
-    const then = [repositories.put(id, { ...found.value, ...change(found.value) })];
-    if ((await commit(deps, { compares: [repositories.unchanged(id, found.modRevision)], then }, { signal })).ok)
-      return;
-  }
+  await repositories.modify(id, (found) => found && { value: { ...found, ...change(found) } }, { signal });
 };
 
 /** Returns false for a repository of another lineage, or at a location that is no longer part of the cluster. */
@@ -231,29 +224,22 @@ const recordRepository = async (
 ): Promise<RepositoryRecord> => {
   const { repositories } = deps;
   const key = getProjectKey(deps, { project });
-  for (;;) {
-    const found = await repositories.get(id, signal);
-    if (found !== null) return found.value;
-    const record: RepositoryRecord = {
-      v: 1,
-      id,
-      project,
-      lineage,
-      place,
-      url,
-      password: encryptPassword(password ?? randomBytes(32).toString('hex'), key),
-      keySalt: randomBytes(32).toString('hex'),
-      createdAt: new Date(deps.clock.now()).toISOString(),
-      sizeBytes: 0,
-      prunedAt: null,
-      lastCheck: null,
-    };
-    await commit(
-      deps,
-      { compares: [repositories.unchanged(id, 0n)], then: [repositories.put(id, record)] },
-      { signal },
-    );
-  }
+  const record: RepositoryRecord = {
+    v: 1,
+    id,
+    project,
+    lineage,
+    place,
+    url,
+    password: encryptPassword(password ?? randomBytes(32).toString('hex'), key),
+    keySalt: randomBytes(32).toString('hex'),
+    createdAt: new Date(deps.clock.now()).toISOString(),
+    sizeBytes: 0,
+    prunedAt: null,
+    lastCheck: null,
+  };
+  const { before } = await repositories.modify(id, (found) => (found === null ? { value: record } : null), { signal });
+  return before ?? record;
 };
 
 /**

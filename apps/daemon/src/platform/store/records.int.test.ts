@@ -7,7 +7,7 @@ import { z } from 'zod';
 import { createCaStore } from '../../modules/cluster/certificates/ca-store';
 import { createReplicasStore, type ReplicaRecord } from '../../modules/cluster/definitions/replica';
 import { keys } from './keys';
-import { createRecords } from './records';
+import { createRecords, modifyRecord } from './records';
 
 let server: ServiceEtcd;
 beforeAll(async () => {
@@ -21,6 +21,34 @@ const schema = z.object({ v: z.literal(1), name: z.string() });
 /** Creates a store with its own prefix, so that tests do not share keys. */
 const createTestStore = (name: string) =>
   createRecords(server.client, { schema, prefix: `${name}/`, getKey: (id) => `${name}/${id}` });
+
+describe('modifyRecord', () => {
+  it('decides again after a concurrent write, so that neither change is lost', async () => {
+    const store = createTestStore('modified');
+    const result = await store.modify('a', async (current) => {
+      if (current === null) await store.create('a', { v: 1, name: 'other' });
+      return { value: { v: 1, name: `${current?.name}, own` } };
+    });
+    expect(result).toMatchObject({ before: { name: 'other' }, after: { name: 'other, own' } });
+    expect(await store.get('a')).toMatchObject({ value: result.after, modRevision: result.revision });
+  });
+
+  it('writes nothing, not even the extra operations, when it deletes a missing record', async () => {
+    const store = createTestStore('missing');
+    const extraOps = [{ kind: 'put', key: 'missing-event', value: bytes('deleted') } as const];
+    expect((await store.modify('a', () => ({ value: null, extraOps }))).revision).toBeNull();
+    expect(await server.client.get('missing-event')).toBeNull();
+  });
+
+  it('replaces an unreadable record only if the caller allows it', async () => {
+    const store = createTestStore('damaged');
+    await putRaw('damaged/a', 'not JSON');
+    const replace = () => ({ value: { v: 1 as const, name: 'repaired' } });
+    await expect(store.modify('a', replace)).rejects.toMatchObject({ code: 'RECORD_UNREADABLE' });
+    await modifyRecord(server.client, { key: 'damaged/a', codec: store.codec, ifUnreadable: null }, replace);
+    expect((await store.get('a'))?.value.name).toBe('repaired');
+  });
+});
 
 describe('createRecords', () => {
   it('creates a record once, and returns false for a second create', async () => {

@@ -9,7 +9,14 @@ import { isEtcdFailure } from '@quorate/etcd/errors';
 import { systemClock } from '@quorate/kit/clock';
 import type { z } from 'zod';
 import { confirmedRead } from './confirmed-read';
-import { type CommitOptions, commitOrDefer, type DeferrableCommitOptions, grantLease, type WriteOutcome } from './txn';
+import {
+  type CommitOptions,
+  commit,
+  commitOrDefer,
+  type DeferrableCommitOptions,
+  grantLease,
+  type WriteOutcome,
+} from './txn';
 
 export type RecordsEtcd = Pick<EtcdClient, 'txn' | 'status' | 'range' | 'get'>;
 
@@ -47,7 +54,7 @@ type RecordsOptions<S extends z.ZodType> = {
  *
  * All writes are compare-and-swap: `create` requires that the key is absent, and `replace` requires the revision that
  * the caller read. Both resolve to false on a conflict. `createOrDefer` and `replaceOrDefer` can instead pass the write
- * to a larger transaction.
+ * to a larger transaction. `modify` reads, decides and retries.
  */
 export const createRecords = <S extends z.ZodType>(etcd: RecordsEtcd, options: RecordsOptions<S>) => {
   type T = z.output<S>;
@@ -96,6 +103,9 @@ export const createRecords = <S extends z.ZodType>(etcd: RecordsEtcd, options: R
       }
       return { records, unreadable };
     },
+    /** Changes one record. See `modifyRecord`. */
+    modify: (id: string, decide: DecideChange<T>, write: CommitOptions = {}): Promise<Modified<T>> =>
+      modifyRecord(etcd, { key: options.getKey(id), codec, ...write }, decide),
     createOrDefer,
     replaceOrDefer,
     /** Resolves to true if the record was written, and to false if it already exists. */
@@ -105,6 +115,52 @@ export const createRecords = <S extends z.ZodType>(etcd: RecordsEtcd, options: R
     replace: (id: string, change: Replacement<T>, write: RecordWrite = {}): Promise<boolean> =>
       replaceOrDefer(id, change, write).then(isCommitted),
   };
+};
+
+/** The write of one record. Null in `value` deletes the record. Without `lease`, the record has none afterward. */
+export type RecordChange<T> = Pick<RecordWrite, 'extraOps'> & {
+  readonly value: T | null;
+  readonly lease?: bigint;
+  /** Operations after the write, for those that cannot be a witness, such as the deletion of a range. */
+  readonly finalOps?: readonly Op[];
+};
+/** Returns the change to the current record, which is null if there is none. Returns null to write nothing. */
+export type DecideChange<T> = (current: T | null) => RecordChange<T> | null | Promise<RecordChange<T> | null>;
+/** The record that `decide` last saw, and the resulting one. `revision` is null if nothing was written. */
+export type Modified<T> = { readonly before: T | null; readonly after: T | null; readonly revision: bigint | null };
+
+type ModifyOptions<T> = CommitOptions & {
+  readonly key: string;
+  readonly codec: Codec<T>;
+  /** The value that stands for an unreadable record, which the write then replaces. */
+  readonly ifUnreadable?: T | null;
+};
+
+/**
+ * Reads a record, calls `decide`, and commits the change if the record is still the same. After a conflict, all three
+ * steps are repeated, so `decide` must be safe to call again. The deletion of a missing record writes nothing. The model
+ * is `UpdateWithConflicts` of COSI (`pkg/state/wrap.go`).
+ *
+ * @throws The errors of `decide`, `confirmedRead` and `commit`, or AppError `RECORD_UNREADABLE` without `ifUnreadable`.
+ */
+export const modifyRecord = async <T>(
+  etcd: Pick<EtcdClient, 'txn' | 'status' | 'get'>,
+  { key, codec, ifUnreadable, ...write }: ModifyOptions<T>,
+  decide: DecideChange<T>,
+): Promise<Modified<T>> => {
+  const decode = (kv: KeyValue): T | null =>
+    ifUnreadable === undefined ? codec.decode(kv).value : (tryDecode(codec, kv) ?? ifUnreadable);
+  for (;;) {
+    const kv = await confirmedRead(etcd, () => etcd.get(key, write.signal ? { signal: write.signal } : {}));
+    const before = kv && decode(kv);
+    const change = await decide(before);
+    if (change === null || (change.value === null && kv === null)) return { before, after: before, revision: null };
+    const { value, lease, extraOps = [], finalOps = [] } = change;
+    const op: Op = value === null ? { kind: 'delete', key } : put(key, codec.encode(value), lease);
+    const compares = [{ kind: 'mod-revision', key, equals: kv?.modRevision ?? 0n } as const];
+    const result = await commit({ etcd }, { compares, then: [...extraOps, op, ...finalOps] }, write);
+    if (result.ok) return { before, after: value, revision: result.revision };
+  }
 };
 
 const isCommitted = (outcome: WriteOutcome): boolean => outcome === 'committed';

@@ -4,7 +4,7 @@ import type { Compare, EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
 import { z } from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys } from '../../../platform/store/keys';
-import { createCodec, type RecordsEtcd, type Stored } from '../../../platform/store/records';
+import { createCodec, modifyRecord, type RecordsEtcd, type Stored } from '../../../platform/store/records';
 import { type CommitOptions, commit, grantLease } from '../../../platform/store/txn';
 
 /** The consecutive failed attempts and the lockout of one account. Times are in Unix milliseconds. */
@@ -86,16 +86,9 @@ export const createThrottleStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseG
   clear: async (accountIds: readonly string[], options: CommitOptions): Promise<void> => {
     for (const id of accountIds) {
       const key = keys.accountLockout(id);
-      for (;;) {
-        const kv = await confirmedRead(etcd, () => etcd.get(key, options.signal ? { signal: options.signal } : {}));
-        if (!kv) break;
-        const { ok } = await commit(
-          { etcd },
-          { compares: [{ kind: 'mod-revision', key, equals: kv.modRevision }], then: [{ kind: 'delete', key }] },
-          options,
-        );
-        if (ok) break;
-      }
+      await modifyRecord(etcd, { key, codec: accountLockoutCodec, ifUnreadable: null, ...options }, () => ({
+        value: null,
+      }));
     }
   },
 });

@@ -17,7 +17,7 @@ import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys } from '../../../platform/store/keys';
 import { type EtcdLock, type LockEtcd, tryLock } from '../../../platform/store/lock';
 import { createMirror } from '../../../platform/store/mirror';
-import { createCodec, readAll, tryDecode } from '../../../platform/store/records';
+import { createCodec, modifyRecord, readAll, tryDecode } from '../../../platform/store/records';
 import { type CommitOptions, commit } from '../../../platform/store/txn';
 
 // @stored etcd/backups/deletions
@@ -98,14 +98,11 @@ const createStateStore = (etcd: BackupsEtcd) => {
       options: CommitOptions & { readonly signal: AbortSignal },
     ): Promise<BackupState | null> => {
       const key = keys.backupState(replica);
-      for (;;) {
-        const found = await readState(replica, options.signal);
-        const after = edit(found?.state ?? null);
-        if (after === undefined) return found?.state ?? null;
-        const op = { kind: 'put', key, value: states.encode(after) } as const;
-        if ((await commit({ etcd }, { compares: [unchanged(key, found?.modRevision ?? 0n)], then: [op] }, options)).ok)
-          return after;
-      }
+      const { after } = await modifyRecord(etcd, { key, codec: states, ifUnreadable: null, ...options }, (before) => {
+        const value = edit(before);
+        return value === undefined ? null : { value };
+      });
+      return after;
     },
 
     /** Deletes the backup state of a removed replica. */

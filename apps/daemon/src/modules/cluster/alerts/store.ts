@@ -7,11 +7,18 @@ import {
   MuteRecordSchema,
 } from '@quorate/core/alerts/channel';
 import { type Incident, IncidentSchema, toAlertKey } from '@quorate/core/alerts/incident';
-import type { EtcdClient, Op } from '@quorate/etcd/api';
+import type { EtcdClient } from '@quorate/etcd/api';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys, keysForKind } from '../../../platform/store/keys';
-import { type Codec, createCodec, type RecordsEtcd, tryDecode } from '../../../platform/store/records';
-import { type CommitOptions, commit, grantLease } from '../../../platform/store/txn';
+import {
+  type Codec,
+  createCodec,
+  type DecideChange,
+  modifyRecord,
+  type RecordsEtcd,
+  tryDecode,
+} from '../../../platform/store/records';
+import { type CommitOptions, grantLease } from '../../../platform/store/txn';
 
 export const CHANNELS = keysForKind('alerts/channels');
 const MUTES = keysForKind('alerts/mutes');
@@ -29,13 +36,8 @@ export type StoredAlerts = {
   readonly incidents: ReadonlyMap<string, Incident>;
 };
 
-/** A change to one record. A null `value` deletes the record, and `extraOps` are added to the same transaction. */
-type RecordChange<T> = { readonly value: T | null; readonly extraOps?: readonly Op[]; readonly lease?: bigint };
-/**
- * Computes the change from the current record, or returns null for no change. It is called again after a write
- * conflict.
- */
-type Decide<T> = (before: T | undefined) => Promise<RecordChange<T> | null> | RecordChange<T> | null;
+/** Like `DecideChange`, but a missing or unreadable record is undefined. */
+type Decide<T> = (before: T | undefined) => ReturnType<DecideChange<T>>;
 type WriteOptions = CommitOptions & { readonly signal: AbortSignal };
 
 /** Creates the store for channels, mutes and incidents. There are few enough of them to read in one request. */
@@ -45,22 +47,7 @@ export const createAlertsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGra
     decide: Decide<T>,
     write: WriteOptions,
   ): Promise<void> => {
-    for (;;) {
-      const kv = await confirmedRead(etcd, () => etcd.get(key, { signal: write.signal }));
-      const changed = await decide(kv === null ? undefined : (tryDecode(codec, kv) ?? undefined));
-      if (changed === null) return;
-      const { value, extraOps = [], lease = 0n } = changed;
-      const then: Op[] = [
-        ...extraOps,
-        value === null ? { kind: 'delete', key } : { kind: 'put', key, value: codec.encode(value), lease },
-      ];
-      const { ok } = await commit(
-        { etcd },
-        { compares: [{ kind: 'mod-revision', key, equals: kv?.modRevision ?? 0n }], then },
-        write,
-      );
-      if (ok) return;
-    }
+    await modifyRecord(etcd, { key, codec, ifUnreadable: null, ...write }, (before) => decide(before ?? undefined));
   };
   return {
     read: async (call: { readonly signal: AbortSignal; readonly serializable?: boolean }): Promise<StoredAlerts> => {

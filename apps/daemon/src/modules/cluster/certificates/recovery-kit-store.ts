@@ -32,15 +32,9 @@ export const createRecoveryKitStore = (etcd: RecordsEtcd) => {
       (await records.get('', read))?.value ?? null,
     /** Writes the record, unless another replica has just recorded a newer kit. A much later date is wrong. */
     put: async (record: RecoveryKitRecord, write: CommitOptions = {}): Promise<void> => {
-      for (;;) {
-        const existing = await records.get('', { signal: write.signal });
-        if (pastOrZero(existing?.value.createdAtMs ?? 0, record.createdAtMs) > record.createdAtMs) return;
-        const isDone =
-          existing === null
-            ? await records.create('', record, write)
-            : await records.replace('', { value: record, expected: existing.modRevision }, write);
-        if (isDone) return;
-      }
+      const isOlder = (existing: RecoveryKitRecord | null) =>
+        pastOrZero(existing?.createdAtMs ?? 0, record.createdAtMs) > record.createdAtMs;
+      await records.modify('', (existing) => (isOlder(existing) ? null : { value: record }), write);
     },
   };
 };

@@ -3,8 +3,7 @@ import { isAppError } from '@quorate/core/errors/app-error';
 import type { Op } from '@quorate/etcd/api';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys } from '../../../platform/store/keys';
-import { createCodec, type RecordsEtcd } from '../../../platform/store/records';
-import { commit } from '../../../platform/store/txn';
+import { createCodec, modifyRecord, type RecordsEtcd } from '../../../platform/store/records';
 
 /** The new duties, and further operations to commit in the same transaction. */
 type DutiesUpdate = { readonly duties: Duties; readonly extraOps?: readonly Op[] };
@@ -20,12 +19,11 @@ export const createDutiesStore = (etcd: RecordsEtcd) => {
     try {
       return {
         duties: kv === null ? NO_DUTIES : codec.decode(kv).value,
-        revision: kv?.modRevision ?? 0n,
         unreadable: [],
       };
     } catch (error) {
       if (!isAppError(error, 'RECORD_UNREADABLE')) throw error;
-      return { duties: NO_DUTIES, revision: kv?.modRevision ?? 0n, unreadable: [keys.duties] };
+      return { duties: NO_DUTIES, unreadable: [keys.duties] };
     }
   };
   return {
@@ -36,25 +34,15 @@ export const createDutiesStore = (etcd: RecordsEtcd) => {
      * change nothing. Resolves to the resulting duties.
      */
     change: async (decide: (duties: Duties) => Promise<DutiesUpdate | null>, signal: AbortSignal): Promise<Duties> => {
-      for (;;) {
-        const { duties, revision } = await read({ signal });
-        const update = await decide(duties);
-        if (update === null) return duties;
-        const then: Op[] = [
-          ...(update.extraOps ?? []),
-          { kind: 'put', key: keys.duties, value: codec.encode(update.duties) },
-        ];
-        if (
-          (
-            await commit(
-              { etcd },
-              { compares: [{ kind: 'mod-revision', key: keys.duties, equals: revision }], then },
-              { signal },
-            )
-          ).ok
-        )
-          return update.duties;
-      }
+      const { after } = await modifyRecord(
+        etcd,
+        { key: keys.duties, codec, ifUnreadable: null, signal },
+        async (before) => {
+          const update = await decide(before ?? NO_DUTIES);
+          return update && { value: update.duties, extraOps: update.extraOps ?? [] };
+        },
+      );
+      return after ?? NO_DUTIES;
     },
   };
 };

@@ -1,7 +1,7 @@
 import { MemberIdSchema } from '@quorate/core/cluster/member';
 import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
-import { createRecords, type ReadOptions, type RecordsEtcd } from '../../../platform/store/records';
+import { createRecords, modifyRecord, type ReadOptions, type RecordsEtcd } from '../../../platform/store/records';
 import type { CommitOptions } from '../../../platform/store/txn';
 
 /** How long a replica's former public URL is remembered. A dashboard page from that URL can stay open for a session. */
@@ -48,36 +48,22 @@ export const createReplicasStore = (etcd: RecordsEtcd) => {
      * Earlier certificate serials and public URLs are carried over.
      */
     save: async (local: Omit<ReplicaRecord, 'formerUrls'>, write: CommitOptions = {}): Promise<void> => {
-      for (;;) {
-        const existing = await etcd.get(keys.replica(local.memberId), write.signal ? { signal: write.signal } : {});
-        const before = existing === null ? null : nullOnError(() => records.codec.decode(existing).value);
+      const key = keys.replica(local.memberId);
+      await modifyRecord(etcd, { key, codec: records.codec, ifUnreadable: null, ...write }, (before) => {
         const formerUrls = updateFormerUrls(before, local);
-        const certificates = [...new Set([...(local.certificates ?? []), ...(before?.certificates ?? [])])].slice(
-          0,
-          MAX_CERTIFICATE_SERIALS,
-        );
-        const record = {
+        const serials = new Set([...(local.certificates ?? []), ...(before?.certificates ?? [])]);
+        const certificates = [...serials].slice(0, MAX_CERTIFICATE_SERIALS);
+        const value = {
           ...local,
           ...(certificates.length === 0 ? {} : { certificates }),
           ...(formerUrls.length === 0 ? {} : { formerUrls }),
         };
-        const saved = existing
-          ? await records.replace(record.memberId, { value: record, expected: existing.modRevision }, write)
-          : await records.create(record.memberId, record, write);
-        if (saved) return;
-      }
+        return { value };
+      });
     },
   };
 };
 export type ReplicasStore = ReturnType<typeof createReplicasStore>;
-
-const nullOnError = (read: () => ReplicaRecord): ReplicaRecord | null => {
-  try {
-    return read();
-  } catch {
-    return null;
-  }
-};
 
 type FormerUrls = NonNullable<ReplicaRecord['formerUrls']>;
 

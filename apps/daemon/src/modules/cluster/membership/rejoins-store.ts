@@ -30,18 +30,13 @@ export const createRejoinsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGr
       decide: (record: RejoinRecord | null) => RejoinRecord | null,
       write: CommitOptions = {},
     ): Promise<RejoinRecord | null> => {
-      for (;;) {
-        const stored = await records.get(name, write.signal ? { signal: write.signal } : {});
-        const value = decide(stored?.value ?? null);
-        if (value === null) return stored?.value ?? null;
+      const plan = async (before: RejoinRecord | null) => {
+        const value = decide(before);
+        if (value === null) return null;
         const ttlSeconds = TTL_SECONDS[value.state];
-        const lease = ttlSeconds === null ? {} : { lease: await grantLease({ etcd }, ttlSeconds, write) };
-        const isWritten =
-          stored === null
-            ? await records.create(name, value, { ...write, ...lease })
-            : await records.replace(name, { value, expected: stored.modRevision, ...lease }, write);
-        if (isWritten) return value;
-      }
+        return ttlSeconds === null ? { value } : { value, lease: await grantLease({ etcd }, ttlSeconds, write) };
+      };
+      return (await records.modify(name, plan, write)).after;
     },
   };
 };

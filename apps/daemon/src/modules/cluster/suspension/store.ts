@@ -7,7 +7,7 @@ import type { EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
 import { z } from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys } from '../../../platform/store/keys';
-import { createCodec, tryDecode } from '../../../platform/store/records';
+import { createCodec, modifyRecord, tryDecode } from '../../../platform/store/records';
 import { type CommitOptions, commit } from '../../../platform/store/txn';
 
 // @stored etcd/suspension/moved
@@ -55,20 +55,15 @@ export const createSuspensionStore = (etcd: Etcd) => ({
     write: WriteOptions,
     clearsMoved = false,
   ): Promise<SuspensionRecord> => {
-    for (;;) {
-      const found = await confirmedRead(etcd, () => etcd.get(keys.suspensionState, { signal: write.signal }));
-      const before = decodeRecord(found);
-      const after = edit(before);
-      if (after === undefined) return before;
-      const then: Op[] = [
-        { kind: 'put', key: keys.suspensionState, value: recordCodec.encode(after) },
-        ...(clearsMoved
-          ? [{ kind: 'delete' as const, key: keys.movedReplicas, through: `${keys.movedReplicas}\u{10ffff}` }]
-          : []),
-      ];
-      const unchanged = { kind: 'mod-revision' as const, key: keys.suspensionState, equals: found?.modRevision ?? 0n };
-      if ((await commit({ etcd }, { compares: [unchanged], then }, write)).ok) return before;
-    }
+    const finalOps: Op[] = clearsMoved
+      ? [{ kind: 'delete', key: keys.movedReplicas, through: `${keys.movedReplicas}\u{10ffff}` }]
+      : [];
+    const options = { key: keys.suspensionState, codec: recordCodec, ifUnreadable: UNREADABLE, ...write };
+    const { before } = await modifyRecord(etcd, options, (current) => {
+      const value = edit(current ?? ORIGINAL_CLUSTER);
+      return value === undefined ? null : { value, finalOps };
+    });
+    return before ?? ORIGINAL_CLUSTER;
   },
   /**
    * Yields the current state, and then the state after each change. If the watch throws, the caller must start again.
@@ -133,18 +128,11 @@ export const createSuspensionStore = (etcd: Etcd) => ({
   },
   /** Remembers the nonce of an owner mark. Call this before the mark is written to the location. */
   addMark: async (locationName: string, nonce: string, write: WriteOptions): Promise<void> => {
-    for (;;) {
-      const kv = await confirmedRead(etcd, () => etcd.get(keys.destinationMarker, { signal: write.signal }));
-      const storedMarks = kv === null ? null : tryDecode(marksCodec, kv);
-      const nonces = [...(storedMarks?.place === locationName ? storedMarks.nonces : []), nonce].slice(-MAX_MARKS);
-      const put: Op = {
-        kind: 'put',
-        key: keys.destinationMarker,
-        value: marksCodec.encode({ v: 1, place: locationName, nonces }),
-      };
-      const unchanged = { kind: 'mod-revision' as const, key: keys.destinationMarker, equals: kv?.modRevision ?? 0n };
-      if ((await commit({ etcd }, { compares: [unchanged], then: [put] }, write)).ok) return;
-    }
+    const options = { key: keys.destinationMarker, codec: marksCodec, ifUnreadable: null, ...write };
+    await modifyRecord(etcd, options, (marks) => {
+      const nonces = [...(marks?.place === locationName ? marks.nonces : []), nonce].slice(-MAX_MARKS);
+      return { value: { v: 1 as const, place: locationName, nonces } };
+    });
   },
 });
 export type SuspensionStore = ReturnType<typeof createSuspensionStore>;

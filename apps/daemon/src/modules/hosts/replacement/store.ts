@@ -44,12 +44,12 @@ export const createReplacementsStore = (etcd: RecordsEtcd) => {
       decide: (record: ReplacementRecord | null) => Promise<Update>,
       signal: AbortSignal,
     ): Promise<ReplacementRecord> => {
-      for (;;) {
-        const found = await records.get(name, { signal });
-        const { value, extraOps = [] } = await decide(found?.value ?? null);
-        const change = { value, expected: found?.modRevision ?? 0n };
-        if (value === found?.value || (await records.replace(name, change, { signal, extraOps }))) return value;
-      }
+      const plan = async (current: ReplacementRecord | null) => {
+        const update = await decide(current);
+        return update.value === current ? null : update;
+      };
+      // `decide` always returns a record.
+      return (await records.modify(name, plan, { signal })).after as ReplacementRecord;
     },
   };
 };

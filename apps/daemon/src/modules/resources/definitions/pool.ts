@@ -148,6 +148,7 @@ export const createRecordStore = <S extends z.ZodType>(
     get: (id: string, signal: AbortSignal) => records.get(id, { signal }),
     /** Returns all readable records. */
     all: async (signal: AbortSignal) => (await records.list({ signal })).records,
+    modify: records.modify,
     /** Compares a record's revision. A revision of 0 means that the record must not exist. */
     unchanged: (id: string, equals: bigint): Compare => ({ kind: 'mod-revision', key: getKey(id), equals }),
     put: (id: string, record: z.output<S>): Op => ({

@@ -12,7 +12,6 @@ import { type Change, createIndexedCopy } from '../../../platform/resources/inde
 import type { Resources } from '../../../platform/resources/resource-store';
 import { keysForKind } from '../../../platform/store/keys';
 import { tryDecode } from '../../../platform/store/records';
-import { commit } from '../../../platform/store/txn';
 import { createVmsStore } from './vm';
 import {
   createVmBackupsStore,
@@ -206,11 +205,10 @@ export const renameVmInBackups = async (
   signal: AbortSignal,
 ): Promise<void> => {
   const store = createVmBackupsStore(resources.etcd);
+  const rename = (backup: VmBackupRecord | null) =>
+    backup === null || backup.vm.name === vm.name
+      ? null
+      : { value: { ...backup, vm: { ...backup.vm, name: vm.name } } };
   for (const { name: id } of await getVmBackupIndex(resources).listSeries(toSeries(vm), signal))
-    for (;;) {
-      const found = await store.get(id, signal);
-      if (found === null || found.value.vm.name === vm.name) break;
-      const then = [store.put(id, { ...found.value, vm: { ...found.value.vm, name: vm.name } })];
-      if ((await commit(resources, { compares: [store.unchanged(id, found.modRevision)], then }, { signal })).ok) break;
-    }
+    await store.modify(id, rename, { signal });
 };

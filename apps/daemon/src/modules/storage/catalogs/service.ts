@@ -249,16 +249,16 @@ const setCatalog = async (
 const removeCatalog = async (deps: CatalogsDeps, name: string, mutation: AuditedMutationContext) => {
   const { store } = deps;
   const { audit, idempotency, signal } = mutation;
-  for (;;) {
-    const found = await store.get(name, signal);
-    if (found === null && idempotency.isRetry) return { name };
-    if (found === null)
+  const decide = (before: unknown) => {
+    if (before === null && idempotency.isRetry) return null;
+    if (before === null)
       throw new AppError('NOT_FOUND', {
         message: `there is no custom catalog or mirror named ${name}`,
         hint: 'Built-in catalogs cannot be deleted. Run "quorate image catalog list -o wide" to list the catalogs.',
       });
-    audit.change({ target: name, before: found.value });
-    const txn = { compares: [store.unchanged(name, found.modRevision)], then: [store.remove(name)] };
-    if ((await commit(deps, txn, { signal })).ok) return { name };
-  }
+    audit.change({ target: name, before });
+    return { value: null };
+  };
+  await store.modify(name, decide, { signal });
+  return { name };
 };

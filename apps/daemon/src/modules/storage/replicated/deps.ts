@@ -59,13 +59,13 @@ export const updateRecord = async (
   { fsid, edit }: { readonly fsid: string; readonly edit: (record: StorageRecord) => Partial<StorageRecord> },
   signal: AbortSignal,
 ): Promise<StorageRecord> => {
-  for (;;) {
-    const stored = await readRecord(deps, signal);
-    if (stored?.value.fsid !== fsid)
+  const plan = (stored: StorageRecord | null) => {
+    if (stored?.fsid !== fsid)
       throw new AppError('CONFLICT', { message: 'the replicated storage was changed by another request' });
-    const change = { value: { ...stored.value, ...edit(stored.value) }, expected: stored.modRevision };
-    if (await createStorageStore(deps.etcd).replace('', change, { signal })) return change.value;
-  }
+    return { value: { ...stored, ...edit(stored) } };
+  };
+  // `plan` always writes a record.
+  return (await createStorageStore(deps.etcd).modify('', plan, { signal })).after as StorageRecord;
 };
 
 export const isJobRunning = async ({ queue }: StorageDeps, { job }: StorageRecord, signal: AbortSignal) =>

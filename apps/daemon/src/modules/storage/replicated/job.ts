@@ -2,8 +2,6 @@
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { UpdateAction } from '@quorate/core/hosts/updates';
 import { z } from 'zod';
-import { keys } from '../../../platform/store/keys';
-import { commit } from '../../../platform/store/txn';
 import type { CommittingRun, UndoRun } from '../../jobs/job-kind';
 import { defineVmJobKind } from '../../resources/vm-job';
 import { listNodes, readMemberships, readRecord, type StorageDeps, updateRecord } from './deps';
@@ -56,16 +54,16 @@ export const createStorageJobKind = (deps: StorageDeps) =>
 
 /** A failed set-up keeps its record, so that the status shows the job. Lost storage is reported as lost again. */
 const forgetCanceledSetUp = async (deps: StorageDeps, { id, cause, signal }: UndoRun): Promise<void> => {
-  for (;;) {
-    const stored = await readRecord(deps, signal);
-    if (cause !== 'canceled' || stored?.value.job?.id !== id || stored.value.hosts.length > 0) return;
-    const key = keys.hostStorage;
-    const compares = [{ kind: 'mod-revision', key, equals: stored.modRevision } as const];
-    const { lostFsid: fsid, lostNetwork: network = null } = stored.value.setUp ?? {};
-    const value = fsid && createStorageStore(deps.etcd).codec.encode({ ...stored.value, fsid, network, setUp: null });
-    const op = value ? ({ kind: 'put', key, value } as const) : ({ kind: 'delete', key } as const);
-    if ((await commit(deps, { compares, then: [op] }, { signal })).ok) return;
-  }
+  if (cause !== 'canceled') return;
+  await createStorageStore(deps.etcd).modify(
+    '',
+    (stored) => {
+      if (stored?.job?.id !== id || stored.hosts.length > 0) return null;
+      const { lostFsid: fsid, lostNetwork: network = null } = stored.setUp ?? {};
+      return { value: fsid ? { ...stored, fsid, network, setUp: null } : null };
+    },
+    { signal },
+  );
 };
 
 const runJob = async (deps: StorageDeps, payload: StoragePayload, run: CommittingRun): Promise<void> => {

@@ -48,11 +48,7 @@ export const createSshKeysService = ({ etcd, clock }: Pick<ServiceContext, 'etcd
   const update = async ({ actor, signal }: MutationContext, change: (keys: SshKey[]) => SshKey[]): Promise<void> => {
     await requireOwnerRoles(actor, signal);
     const owner = await getOwner(actor, signal);
-    for (;;) {
-      const found = await store.get(owner, { signal });
-      const value = { ...found?.value, v: 1 as const, keys: change(found?.value.keys ?? []) };
-      if (await store.replace(owner, { value, expected: found?.modRevision ?? 0n }, { signal })) return;
-    }
+    await store.modify(owner, (found) => ({ value: { ...found, v: 1, keys: change(found?.keys ?? []) } }), { signal });
   };
 
   return {
