@@ -29,6 +29,6 @@ describe('validateRecord', () => {
 
   it('accepts a key that does not belong to Quorate, and a kind without a schema', () => {
     expect(validateRecord(kv('/registry/pods/a', new Uint8Array([0xff])))).toBeNull();
-    expect(validateRecord(kv(keys.jobs.lane('n1'), '{}'))).toBeNull();
+    expect(validateRecord(kv(keys.jobs.channel('n1'), '{}'))).toBeNull();
   });
 });

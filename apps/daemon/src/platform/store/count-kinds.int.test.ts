@@ -24,11 +24,11 @@ describe('countKinds', () => {
       keys.admins,
       keys.event('1'),
       `${keys.root}jobs`,
-      keys.jobs.lane('n1'),
+      keys.jobs.channel('n1'),
     ])
       await put(key);
     for (const key of ['/foreign', '/quorate/v2/x', 'zz']) await put(key);
-    const { revision } = await put(keys.jobs.lane('n2'));
+    const { revision } = await put(keys.jobs.channel('n2'));
     await put(keys.user('late'));
     const counts = await countKinds(etcd.client, revision, signal);
     expect(Object.fromEntries(counts)).toEqual({

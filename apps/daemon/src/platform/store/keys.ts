@@ -233,27 +233,27 @@ export const keys = {
     decision: (id: string) => `${JOBS}/decisions/${id}`,
     queues: `${JOBS}/queues/`,
     queue: (queueId: string) => `${JOBS}/queues/${queueId}`,
-    /** Updated whenever classes are marked for removal or removed. Every write of a lane compares it. */
+    /** Updated whenever classes are marked for removal or removed. Every write of a channel compares it. */
     classEpoch: `${JOBS}/class-epoch`,
     /** Updated by every claim from a queue that has a cluster-wide concurrency limit. */
     limit: (queue: string) => `${JOBS}/limits/${queue}`,
     freedPrefix: `${JOBS}/freed/`,
     /** Updated when jobs of a queue with a cluster-wide concurrency limit finish. */
     freed: (queue: string) => `${JOBS}/freed/${queue}`,
-    lanes: `${JOBS}/lanes/`,
-    lane: (lane: string) => `${JOBS}/lanes/${lane}`,
+    channels: `${JOBS}/lanes/`,
+    channel: (channel: string) => `${JOBS}/lanes/${channel}`,
     counts: `${JOBS}/counts/`,
-    laneCountsPrefix: (lane: string) => `${JOBS}/counts/${lane}/`,
-    count: (lane: string, queueId: string) => `${JOBS}/counts/${lane}/${queueId}`,
+    channelCountsPrefix: (channel: string) => `${JOBS}/counts/${channel}/`,
+    count: (channel: string, queueId: string) => `${JOBS}/counts/${channel}/${queueId}`,
     /** The index of a class's successful or unsuccessful jobs, in the order in which they finished. */
     history: (queueId: string, group: string) => `${JOBS}/history/${queueId}/${group}/`,
-    vacatedPrefix: `${JOBS}/vacated/`,
+    tombstonesPrefix: `${JOBS}/vacated/`,
     /** Marks a job that has left its page, until its line has been erased. */
-    vacated: (id: string) => `${JOBS}/vacated/${id}`,
+    tombstone: (id: string) => `${JOBS}/vacated/${id}`,
     /** The time of the last eviction from a class. */
     evicted: (queueId: string) => `${JOBS}/evicted/${queueId}`,
     /** Only the jobs that finished before this key was last written may be evicted. */
-    evictionHorizon: `${JOBS}/eviction-horizon`,
+    evictionWatermark: `${JOBS}/eviction-horizon`,
     /** A job's log, in chunks that are keyed by the number of their first line. */
     logs: (id: string) => `${JOBS}/log/${id}/`,
     logChunk: (id: string, seq: number) => `${JOBS}/log/${id}/${encodeTime(seq)}`,

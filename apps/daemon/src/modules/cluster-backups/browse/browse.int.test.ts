@@ -82,7 +82,7 @@ beforeAll(async () => {
   save(SECOND);
   await put(keys.user('bob'), user('bob', 'Bobby'));
   await put(keys.credentials('bob'), credentials('bob', '$scrypt$two'));
-  await put(keys.jobs.lane('n1'));
+  await put(keys.jobs.channel('n1'));
   save(THIRD);
   await remove(keys.user('bob'));
   await writeFile(join(directory, CORRUPT), 'not a snapshot');

@@ -26,14 +26,14 @@ describe('describing a record from a backup', () => {
   });
 
   it('shows the value as JSON, as text or as base64', () => {
-    expect(show(keys.jobs.lane('n'), '{"v":1}')).toMatchObject({
+    expect(show(keys.jobs.channel('n'), '{"v":1}')).toMatchObject({
       form: 'json',
       value: { v: 1 },
       isRedacted: false,
       problem: null,
     });
-    expect(show(keys.jobs.lane('n'), 'abc')).toMatchObject({ form: 'text', value: 'abc' });
-    expect(show(keys.jobs.lane('n'), new Uint8Array([0xff, 0]))).toMatchObject({ form: 'binary', value: '/wA=' });
+    expect(show(keys.jobs.channel('n'), 'abc')).toMatchObject({ form: 'text', value: 'abc' });
+    expect(show(keys.jobs.channel('n'), new Uint8Array([0xff, 0]))).toMatchObject({ form: 'binary', value: '/wA=' });
   });
 
   it('shows an invalid record together with its problem', () => {

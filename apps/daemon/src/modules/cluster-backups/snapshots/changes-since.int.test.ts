@@ -31,7 +31,7 @@ describe('scanForChanges', () => {
   it('ignores bookkeeping keys, and continues from the last examined revision', async () => {
     const before = await put(keys.ca);
     await put(keys.backupState('n1'), `${keys.root}events/1`);
-    const now = await put(keys.jobs.lane('n1-e0'));
+    const now = await put(keys.jobs.channel('n1-e0'));
     expect(await scan(before + 1n)).toEqual({ isChanged: false, upTo: now });
     await put(keys.backupState('n1'), keys.user('a'));
     expect(await scan(now + 1n)).toMatchObject({ isChanged: true });

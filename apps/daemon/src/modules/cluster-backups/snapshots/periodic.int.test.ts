@@ -96,7 +96,7 @@ describe('scheduled backups', () => {
     for (const key of [
       `${keys.root}events/1`,
       keys.backupState('n2'),
-      keys.jobs.lane('n1-e0'),
+      keys.jobs.channel('n1-e0'),
       keys.jobs.worker('n1-abc'),
     ])
       await put(key);

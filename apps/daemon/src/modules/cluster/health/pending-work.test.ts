@@ -21,7 +21,7 @@ const queue = (name: string, kind: string | null, queued: number): QueueCounts =
   bytes: { backlogBytes: 100 * queued, succeededBytes: 0, failedBytes: 0, logBytes: 0 },
   changedAtRevision: 0n,
 });
-const roster = (kinds: readonly string[], queues?: readonly string[]) => ({
+const workerList = (kinds: readonly string[], queues?: readonly string[]) => ({
   workers: ['n1'],
   requests: new Map([['x-1', { kinds, queues }]]),
 });
@@ -31,7 +31,7 @@ const createMonitor = (deps: Partial<PendingWorkDeps>) =>
     rejoins: async () => [],
     failures: async () => [],
     queues: async () => [],
-    workers: async () => roster([]),
+    workers: async () => workerList([]),
     claims: async () => [],
     now: () => 1_200_000,
     ...deps,
@@ -50,7 +50,7 @@ it('detects a job kind without a worker immediately, and reports it as a health 
       queue('night', 'report.make', 3),
       queue('night', 'video.encode', 1),
     ],
-    workers: async () => roster(workerKinds),
+    workers: async () => workerList(workerKinds),
   });
   await monitor.poll(NEVER);
   expect([monitor.idleKinds(), monitor.idleKinds('default'), monitor.idleKinds('other'), monitor.boundWork()]).toEqual([
@@ -74,7 +74,7 @@ it('detects a job kind without a worker immediately, and reports it as a health 
 
 it('reports a worker that runs the kind in other queues', async () => {
   const queues = async () => [queue('mail', 'send', 2), queue('bulk', 'send', 1)];
-  const monitor = await pollFourTimes(createMonitor({ queues, workers: async () => roster(['send'], ['bulk']) }));
+  const monitor = await pollFourTimes(createMonitor({ queues, workers: async () => workerList(['send'], ['bulk']) }));
   expect([monitor.idleKinds('mail'), monitor.idleKinds('bulk')]).toEqual([['send'], []]);
   expect(monitor.boundWork().map((work) => buildHealthCheck('JOBS_WITHOUT_WORKER', work).evidence)).toEqual([
     '2 waiting jobs in the queue mail; the workers for this kind read only bulk',
@@ -91,7 +91,7 @@ const withRules = (rules: Partial<QueueCounts['record']>): Partial<PendingWorkDe
       { ...defaultClass, record: { ...defaultClass.record, ...rules } },
       { ...queue('mail', 'send', 2), queueId: 'classid' },
     ],
-    workers: async () => roster(['send']),
+    workers: async () => workerList(['send']),
   };
 };
 

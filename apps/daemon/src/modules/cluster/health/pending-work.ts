@@ -14,7 +14,7 @@ import type { SchedulesStore } from '../../jobs/schedules/store';
 import { getBacklog, sumUserBacklog } from '../../jobs/store/history-store';
 import { createQueuesReader, type QueueCounts, sumClasses } from '../../jobs/store/read-store';
 import { readFailures } from '../../jobs/store/settled-store';
-import { readClaims, readRoster } from '../../jobs/store/worker-store';
+import { readClaims, readWorkerList } from '../../jobs/store/worker-store';
 import type { WithJobsStores } from '../../jobs/stores';
 import type { WithClusterStores } from '../stores';
 import { createWaitingJobsTracker, type WaitingJobsDeps } from './waiting-jobs';
@@ -178,7 +178,7 @@ export const createPendingWorkService = ({
     highKeyShare: () => findHighKeyShare(etcd, getDatabaseBudgets(config.etcd.quota_backend_bytes).idempotency),
     rejoins: (signal) => stores.rejoins.list({ signal }),
     failures: (signal) => readFailures(etcd, signal),
-    workers: (signal) => readRoster(etcd, signal),
+    workers: (signal) => readWorkerList(etcd, signal),
     claims: async (signal) => (await readClaims(etcd, {}, signal)).claims,
     now: () => clock.now(),
   });

@@ -5,19 +5,19 @@ import { isDefaultClass } from '@quorate/core/jobs/job-class';
 import { getJobQueueId } from '@quorate/core/jobs/job-id';
 import type { BoundWork } from '@quorate/core/jobs/waits-for';
 import type { QueueCounts } from '../../jobs/store/read-store';
-import type { FoundClaim, WorkerRoster } from '../../jobs/store/worker-store';
+import type { FoundClaim, WorkerList } from '../../jobs/store/worker-store';
 
 export type WaitingJobsDeps = {
-  readonly workers: (signal: AbortSignal) => Promise<Pick<WorkerRoster, 'workers' | 'requests'>>;
+  readonly workers: (signal: AbortSignal) => Promise<Pick<WorkerList, 'workers' | 'requests'>>;
   readonly claims: (signal: AbortSignal) => Promise<readonly Claim[]>;
   /** Returns the time in Unix milliseconds. */
   readonly now: () => number;
 };
 type Claim = Pick<FoundClaim, 'key' | 'worker' | 'modRevision' | 'claimedAtMs' | 'jobs'>;
-type Roster = Awaited<ReturnType<WaitingJobsDeps['workers']>>;
+type Workers = Awaited<ReturnType<WaitingJobsDeps['workers']>>;
 type Observation = {
   readonly classes: readonly QueueCounts[];
-  readonly roster: Roster;
+  readonly workerList: Workers;
   readonly claims: readonly Claim[];
 };
 /** Why the ready jobs of one class wait. `claims` hold the running jobs that the class waits for. */
@@ -35,7 +35,7 @@ const BUILT_IN_QUEUES: readonly string[] = [...SYSTEM_QUEUES, FAILOVER_QUEUE];
 /** Creates the tracker. Its getters return the result of the last poll. */
 export const createWaitingJobsTracker = (deps: WaitingJobsDeps) => {
   let waits: (Wait & { readonly state: string; readonly polls: number })[] = [];
-  let requests: Roster['requests'] = new Map();
+  let requests: Workers['requests'] = new Map();
   const lasting = () => waits.filter(({ polls }) => polls >= POLLS_BEFORE_REPORT);
   return {
     poll: async (classes: readonly QueueCounts[], signal: AbortSignal): Promise<void> => {
@@ -44,11 +44,11 @@ export const createWaitingJobsTracker = (deps: WaitingJobsDeps) => {
         waits = [];
         return;
       }
-      const [roster, claims] = await Promise.all([deps.workers(signal), deps.claims(signal)]);
+      const [workerList, claims] = await Promise.all([deps.workers(signal), deps.claims(signal)]);
       const earlier = new Map(waits.map(({ state, polls }) => [state, polls]));
-      requests = roster.requests;
+      requests = workerList.requests;
       waits = ready.flatMap((jobClass) => {
-        const wait = decideWait(jobClass, { classes, roster, claims });
+        const wait = decideWait(jobClass, { classes, workerList, claims });
         if (wait === null) return [];
         // A claim changes whenever one of its jobs ends, so an equal state means that no job has started or ended.
         const revisions = wait.claims.map(({ key, modRevision }) => `${key}@${modRevision}`);
@@ -106,11 +106,11 @@ const listIdleKinds = (waits: readonly Wait[]): string[] =>
   toSortedSet(waits.flatMap(({ reason, jobClass }) => (reason === 'no-worker' ? (jobClass.record.kind ?? []) : [])));
 
 /** Returns null if nothing is known to hold back the jobs of the class. */
-const decideWait = (jobClass: QueueCounts, { classes, roster, claims }: Observation): Wait | null => {
+const decideWait = (jobClass: QueueCounts, { classes, workerList, claims }: Observation): Wait | null => {
   const { name, kind, replica } = jobClass.record;
   const ofQueue = classes.filter(({ record }) => record.name === name);
   const rules = ofQueue.find(({ record }) => isDefaultClass(record))?.record;
-  const workers = kind === undefined ? roster.workers : findExternalWorkers(roster, { kind, queue: name });
+  const workers = kind === undefined ? workerList.workers : findExternalWorkers(workerList, { kind, queue: name });
   if (kind !== undefined && workers.length === 0) return { jobClass, reason: 'no-worker', claims: [] };
   if (rules?.isPaused) return { jobClass, reason: 'paused', claims: [] };
   if (kind === undefined && (BUILT_IN_QUEUES.includes(name) || replica !== undefined)) return null;
@@ -119,14 +119,14 @@ const decideWait = (jobClass: QueueCounts, { classes, roster, claims }: Observat
     .map((claim) => ({ ...claim, jobs: claim.jobs.filter(({ id }) => classIds.has(getJobQueueId(id))) }))
     .filter(({ jobs }) => jobs.length > 0);
   const running = inQueue.reduce((sum, { jobs }) => sum + jobs.length, 0);
-  const replicaLimit = (rules?.replicaLimit ?? Number.POSITIVE_INFINITY) * Math.max(1, roster.workers.length);
+  const replicaLimit = (rules?.replicaLimit ?? Number.POSITIVE_INFINITY) * Math.max(1, workerList.workers.length);
   const limit = Math.min(rules?.clusterLimit ?? Number.POSITIVE_INFINITY, replicaLimit);
   if (running >= limit) return { jobClass, reason: 'limited', claims: inQueue };
   const held = claims.filter(({ worker }) => workers.includes(worker));
   return held.length === 0 ? null : { jobClass, reason: 'busy', claims: held };
 };
 
-const findExternalWorkers = ({ requests }: Roster, { kind, queue }: Record<'kind' | 'queue', string>): string[] =>
+const findExternalWorkers = ({ requests }: Workers, { kind, queue }: Record<'kind' | 'queue', string>): string[] =>
   [...requests]
     .filter(([, { kinds, queues }]) => kinds.includes(kind) && queues?.includes(queue) !== false)
     .map(([id]) => id);

@@ -15,11 +15,11 @@ import { createClaim, type LoadedClaim, loadClaim } from '../lifecycle/claim';
 import type { ClaimCache } from '../lifecycle/claim-cache';
 import { readySinceMs } from '../lifecycle/job-metrics';
 import type { JobsEngine } from '../queue/engine';
+import { createChannelMutex } from '../store/channel-mutex';
 import { type ExternalRegistry, type ExternalWorker, unknownWorkerError } from '../store/external-registry';
-import type { Lane } from '../store/lane';
-import { createLaneMutex } from '../store/lane-mutex';
 import { unchanged } from '../store/records';
 import { type FoundClaim, getFencingToken, type JobsEtcd, readClaims, readJobValues } from '../store/worker-store';
+import type { WriteChannel } from '../store/write-channel';
 import type { ClaimTurn, ClaimTurns } from './claim-turns';
 import { acceptNewJobs, type ExternalPickDeps, pickForRequest } from './external-pick';
 
@@ -37,8 +37,8 @@ type ExternalClaimDeps = ExternalPickDeps & {
   readonly registry: Pick<ExternalRegistry, 'renew'>;
   readonly turns: ClaimTurns;
   readonly claimCache: Pick<ClaimCache, 'set'>;
-  /** The lane that all requests on this replica share, so that their claims never conflict with each other. */
-  readonly lane: Lane;
+  /** The channel that all requests on this replica share, so that their claims never conflict with each other. */
+  readonly channel: WriteChannel;
   /**
    * Ends an attempt that is not delivered to its worker. Never throws, because an outcome that cannot be written now is
    * handled again later.
@@ -74,19 +74,19 @@ export const createExternalClaim = (deps: ExternalClaimDeps) => {
   const { clock, registry } = deps;
   const { queueCache } = deps.engine;
   const claim = createClaim({ ...deps, queueCache });
-  const withLane = createLaneMutex(deps.lane);
+  const withChannel = createChannelMutex(deps.channel);
 
   /** Returns true if the worker has sent a newer request or is no longer registered. */
   const isSuperseded = ({ input, turn: { calledAt } }: ClaimRequest): boolean =>
-    queueCache.roster().revision > calledAt && queueCache.roster().external.get(input.id) !== calledAt;
+    queueCache.workerList().revision > calledAt && queueCache.workerList().external.get(input.id) !== calledAt;
   const isFinished = (request: ClaimRequest): boolean =>
     request.signal.aborted || request.closing.aborted || isSuperseded(request) || request.shouldReturn?.() === true;
 
   const claimQueued = (request: ClaimRequest): Promise<readonly ClaimedAttempt[]> =>
     deliver(deps, request, (timeout) =>
-      withLane(async (lane) => {
+      withChannel(async (channel) => {
         const picked = request.signal.aborted || timeout.aborted ? [] : pickForRequest(deps, request.input).picked;
-        return picked.length === 0 ? null : claim(lane, picked, toClaimant(request));
+        return picked.length === 0 ? null : claim(channel, picked, toClaimant(request));
       }),
     );
 
@@ -115,7 +115,7 @@ export const createExternalClaim = (deps: ExternalClaimDeps) => {
         const added = pending ? await deliver(deps, request, () => pending) : [];
         if (added.length > 0) return added;
       }
-      if (isSuperseded(request) && !queueCache.roster().external.has(input.id)) throw unknownWorkerError(input.id);
+      if (isSuperseded(request) && !queueCache.workerList().external.has(input.id)) throw unknownWorkerError(input.id);
       return [];
     } finally {
       unsubscribe();

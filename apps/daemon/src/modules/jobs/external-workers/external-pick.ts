@@ -22,7 +22,7 @@ const getClasses = (
   { kinds, queues }: ClaimJobsInput,
 ): PickOptions['classes'] => {
   const { queueCache } = engine;
-  if (!canClaim() || queueCache.roster().workers.length === 0) return [];
+  if (!canClaim() || queueCache.workerList().workers.length === 0) return [];
   return [...queueCache.classes()]
     .filter(([, { name, kind }]) => kind !== undefined && kinds.includes(kind) && queues?.includes(name) !== false)
     .map(([queueId, { name }]) => ({

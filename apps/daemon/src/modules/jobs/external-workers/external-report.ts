@@ -7,12 +7,12 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
 import type { SpaceCheck } from '../queue/space-check';
 import type { ExternalWorker } from '../store/external-registry';
-import { LANE_BYTES_MAX, LANE_OPS_MAX, type Lane, type LaneWrite } from '../store/lane';
 import { EMPTY_LOG, planAppend, sizeOfLine } from '../store/log-plan';
 import { readLogTail } from '../store/log-store';
 import { type Progress, putProgress, readProgress } from '../store/progress-store';
 import { joinWrites, unchanged } from '../store/records';
 import { type FoundClaim, type JobsEtcd, mapJobsToClaims, readClaims, registered } from '../store/worker-store';
+import { type QueueWrite, WRITE_BYTES_MAX, WRITE_OPS_MAX, type WriteChannel } from '../store/write-channel';
 import { createPendingLines, PENDING_MAX_BYTES } from '../worker/log-buffer';
 
 /** The maximum number of conflicts. A write conflicts if another request changes the worker's claim or a job's log. */
@@ -24,11 +24,11 @@ export type ExternalReportDeps = {
   readonly etcd: JobsEtcd;
   readonly clock: Pick<Clock, 'now'>;
   readonly admitOutput: SpaceCheck['admitOutput'];
-  readonly withLane: <T>(work: (lane: Lane) => Promise<T>) => Promise<T>;
+  readonly withChannel: <T>(work: (channel: WriteChannel) => Promise<T>) => Promise<T>;
 };
 type Report = Omit<ReportProgressInput, 'id'>;
 type HeldReport = { readonly report: Report; readonly claim: FoundClaim; readonly attempt: number };
-type PlannedReport = HeldReport & LaneWrite;
+type PlannedReport = HeldReport & QueueWrite;
 
 /** Returns true if a report changes the progress of its job. */
 export const hasProgress = ({ percent, message }: Report): boolean => percent !== undefined || message !== undefined;
@@ -58,7 +58,7 @@ export const createExternalReport =
       const write = joinWrites([{ compares: [registered(registration), ...claimsUnchanged] }, ...planned]);
       const isWritten =
         write.ops.length === 0 ||
-        (await deps.withLane((lane) => lane.write(write, { signal, retryUntilKnown: false }))).ok;
+        (await deps.withChannel((channel) => channel.write(write, { signal, retryUntilKnown: false }))).ok;
       remaining = held.slice(isWritten ? planned.length : 0).map(({ report }) => report);
       if (!isWritten && ++conflicts >= MAX_CONFLICTS)
         throw new AppError('CONFLICT', {
@@ -107,7 +107,7 @@ const takeWithinLimits = (planned: readonly PlannedReport[]): readonly PlannedRe
     used.compares += compares.length;
     used.ops += ops.length + counts.length;
     for (const op of ops) if (op.kind === 'put') used.bytes += op.value.length;
-    return Math.max(used.ops, used.compares + claims.size) > LANE_OPS_MAX || used.bytes > LANE_BYTES_MAX;
+    return Math.max(used.ops, used.compares + claims.size) > WRITE_OPS_MAX || used.bytes > WRITE_BYTES_MAX;
   });
   return firstOverLimit < 0 ? planned : planned.slice(0, Math.max(1, firstOverLimit));
 };

@@ -21,11 +21,11 @@ import { getJob } from '../queue/get-job';
 import { toJob } from '../queue/job-view';
 import type { SpaceCheck } from '../queue/space-check';
 import { readCancelRequests } from '../store/changes-store';
+import { createChannelPool } from '../store/channel-mutex';
 import { createExternalRegistry, type ExternalRegistry, newWorkerView } from '../store/external-registry';
 import { estimateJsonBytes } from '../store/job-bytes';
-import { createLane, type Lane } from '../store/lane';
-import { createLanePool } from '../store/lane-mutex';
 import { getFencingToken, type JobsEtcd, readClaims, unregisterWorker } from '../store/worker-store';
+import { createWriteChannel, type WriteChannel } from '../store/write-channel';
 import { createClaimTurns } from './claim-turns';
 import { type ClaimedAttempt, createExternalClaim } from './external-claim';
 import { checkResultSize, rejectBuiltInKinds } from './external-input';
@@ -66,30 +66,41 @@ export type ExternalWorkers = {
   readonly unregister: (id: string, signal: AbortSignal) => Promise<void>;
 };
 
-const REPORT_LANES = 4;
-const OUTCOME_LANES = 2;
+const REPORT_CHANNELS = 4;
+const OUTCOME_CHANNELS = 2;
 
 export const createExternalWorkers = (deps: ExternalWorkersDeps): ExternalWorkers => {
   const { etcd, clock, random, engine, replica, signal: serviceSignal, canClaim = () => true } = deps;
-  const lane = (name: string): Lane => createLane(etcd, `${replica}-${name}`);
+  const channel = (name: string): WriteChannel => createWriteChannel(etcd, `${replica}-${name}`);
   const registry = createExternalRegistry({ etcd, clock });
-  const outcomeLanes = Array.from({ length: OUTCOME_LANES }, (_, index) => lane(`x${index}`));
+  const outcomeChannels = Array.from({ length: OUTCOME_CHANNELS }, (_, index) => channel(`x${index}`));
   const turns = createClaimTurns(registry, clock);
   const claimCache = createClaimCache(clock);
   const outcomeWriter = createExternalOutcomeWriter({
     local: { claimCache, limits: engine.queueCache.limits, onEnded: turns.recordEnd },
     etcd,
-    lanes: outcomeLanes,
+    channels: outcomeChannels,
     vault: engine.vault,
     clock,
     random,
     signal: serviceSignal,
     metrics: engine.metrics,
   });
-  const withLane = createLanePool(Array.from({ length: REPORT_LANES }, (_, index) => lane(`y${index}`)));
+  const withChannel = createChannelPool(Array.from({ length: REPORT_CHANNELS }, (_, index) => channel(`y${index}`)));
 
   const claim = createExternalClaim({
-    ...{ etcd, clock, random, signal: serviceSignal, engine, registry, turns, claimCache, lane: lane('w0'), canClaim },
+    ...{
+      etcd,
+      clock,
+      random,
+      signal: serviceSignal,
+      engine,
+      registry,
+      turns,
+      claimCache,
+      channel: channel('w0'),
+      canClaim,
+    },
     end: (worker, { id, fence }, end) =>
       void outcomeWriter.end({ worker, jobId: id, fence, end }).then(
         () => engine.dependents.notifyFinished([id]),
@@ -97,7 +108,7 @@ export const createExternalWorkers = (deps: ExternalWorkersDeps): ExternalWorker
       ),
   });
   const { admitOutput = async () => true } = deps;
-  const report = createExternalReport({ etcd, clock, withLane, admitOutput });
+  const report = createExternalReport({ etcd, clock, withChannel, admitOutput });
 
   return {
     register: async (input, signal) => newWorkerView(await registry.register(input, signal)),
@@ -151,7 +162,7 @@ export const createExternalWorkers = (deps: ExternalWorkersDeps): ExternalWorker
 };
 
 const toClaimedJob = ({ id, attempt, fence, record, claim, payload }: ClaimedAttempt): ClaimedJob => ({
-  job: { ...toJob({ id, phase: 'running', record, over: null, claim }), payload },
+  job: { ...toJob({ id, phase: 'running', record, finishedRecord: null, claim }), payload },
   attempt,
   fence,
   timeoutMs: record.timeoutMs ?? null,

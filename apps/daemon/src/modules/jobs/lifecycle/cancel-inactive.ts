@@ -8,9 +8,9 @@ import type { Clock } from '@quorate/kit/clock';
 import { keys } from '../../../platform/store/keys';
 import type { AnyJobKind, UndoRun } from '../job-kind';
 import { cancelInactiveJob, skipDelay } from '../store/changes-store';
-import type { LaneWrite } from '../store/lane';
 import type { FoundJob } from '../store/read-store';
 import { deleteOp, joinWrites, unchanged } from '../store/records';
+import type { QueueWrite } from '../store/write-channel';
 
 type CancelDeps = {
   readonly kinds: ReadonlyMap<string, AnyJobKind>;
@@ -23,7 +23,11 @@ const UNDO_TIMEOUT_MS = 3_000;
  * Returns the write that cancels an unfinished job, or that leaves the job to a worker for its undo. The request of a
  * job that has never run is undone here, so that the cancellation needs no free worker and works in a paused queue.
  */
-export const prepareCancellation = async (deps: CancelDeps, job: FoundJob, signal: AbortSignal): Promise<LaneWrite> => {
+export const prepareCancellation = async (
+  deps: CancelDeps,
+  job: FoundJob,
+  signal: AbortSignal,
+): Promise<QueueWrite> => {
   const dropRequest = { compares: [unchanged(job.kv)], ops: [deleteOp(keys.jobs.cancel(job.id))] };
   if (hasCommitPoint(job.record.kind) && job.isReadable) {
     // The request is left from before a user retried the job.

@@ -8,11 +8,11 @@ import { isRetryableEtcdWrite } from '@quorate/etcd/errors';
 import { createBackoff } from '@quorate/kit/backoff';
 import type { Clock } from '@quorate/kit/clock';
 import { keys } from '../../../platform/store/keys';
-import type { Lane } from '../store/lane';
 import { getEntryJobs, takeFromEntries } from '../store/open-store';
 import { createLoader, getStorageKey, type LoadedJob } from '../store/pages';
 import { joinWrites } from '../store/records';
 import { absent, type FoundClaim, type JobRef, type JobsEtcd, putClaim, readJobValues } from '../store/worker-store';
+import type { WriteChannel } from '../store/write-channel';
 import type { Admission } from './limits';
 import type { Picked } from './pick-jobs';
 import type { QueueCache } from './queue-cache';
@@ -83,7 +83,11 @@ export const createClaim = (deps: ClaimDeps) => {
     }
   };
 
-  const write = async (lane: Lane, admission: Admission<Picked>, claimant: Claimant): Promise<LoadedClaim | null> => {
+  const write = async (
+    channel: WriteChannel,
+    admission: Admission<Picked>,
+    claimant: Claimant,
+  ): Promise<LoadedClaim | null> => {
     const updates = admission.admitted.map(({ entry, count, queueId }) => {
       const slots = listSlots(entry.slots);
       return {
@@ -100,7 +104,7 @@ export const createClaim = (deps: ClaimDeps) => {
       { queueId, phase: 'queued' as const, by: -length },
       { queueId, phase: 'running' as const, by: length },
     ]);
-    const result = await lane.write(
+    const result = await channel.write(
       joinWrites([claim.write, admission.guard, takeFromEntries(updates), { ops: reads, counts }]),
       { signal, retryUntilKnown: true },
     );
@@ -114,13 +118,13 @@ export const createClaim = (deps: ClaimDeps) => {
     return claim.onCommitted(result.revision, values);
   };
 
-  return async (lane: Lane, picked: readonly Picked[], claimant: Claimant): Promise<LoadedClaim | null> => {
+  return async (channel: WriteChannel, picked: readonly Picked[], claimant: Claimant): Promise<LoadedClaim | null> => {
     for (const { offer } of picked) offer.isBusy = true;
     try {
       const admission = await queueCache.limits.admit(picked).catch(() => null);
       // The queue is on hold until it has free capacity.
       if (admission?.admitted.length === 0) return null;
-      const claimed = admission && (await write(lane, admission, claimant));
+      const claimed = admission && (await write(channel, admission, claimant));
       if (claimed === null) await clock.sleep(backoff.next(), signal).catch(() => undefined);
       else backoff.reset();
       return claimed;

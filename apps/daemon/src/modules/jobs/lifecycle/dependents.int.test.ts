@@ -14,9 +14,9 @@ import { keys } from '../../../platform/store/keys';
 import { defineJobKind, type JobRun } from '../job-kind';
 import { createJobsEngine } from '../queue/engine';
 import { createJobsService, type JobsService } from '../queue/jobs-service';
-import { createLane } from '../store/lane';
 import { findJob } from '../store/read-store';
 import { joinWrites, putFinished } from '../store/records';
+import { createWriteChannel } from '../store/write-channel';
 
 const NEVER = new AbortController().signal;
 const poll = { timeout: 15_000, interval: 20 };
@@ -234,7 +234,7 @@ describe('releasing dependent jobs', () => {
     if (found === null) throw new Error('no such job');
     const shutdown = { ...found.record, phase, startedAtMs: 1, endedAtMs: Date.now(), result: null, fence: '1' };
     const step = joinWrites([{ ops: [{ kind: 'delete', key: found.kv.key }], counts: [] }, putFinished(id, shutdown)]);
-    await createLane(server.client, `dead-${id}`).write(step, { signal: NEVER, retryUntilKnown: false });
+    await createWriteChannel(server.client, `dead-${id}`).write(step, { signal: NEVER, retryUntilKnown: false });
   };
 
   it('happens once, in the sweep, if the worker crashes right after the dependency finishes', async () => {

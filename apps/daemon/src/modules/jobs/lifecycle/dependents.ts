@@ -21,9 +21,9 @@ import {
   readWaiting,
   watchEdges,
 } from '../store/dependents-store';
-import { LANE_BYTES_MAX, LANE_OPS_MAX, type Lane, type LaneWrite } from '../store/lane';
 import { joinWrites } from '../store/records';
 import type { JobsEtcd } from '../store/worker-store';
+import { type QueueWrite, WRITE_BYTES_MAX, WRITE_OPS_MAX, type WriteChannel } from '../store/write-channel';
 
 export type Dependents = {
   readonly isAnyWaiting: () => boolean;
@@ -44,7 +44,7 @@ type DependentsDeps = {
   readonly etcd: JobsEtcd;
   readonly clock: Clock;
   readonly logger: Pick<Logger, 'warn'>;
-  readonly withLane: <T>(work: (lane: Lane) => Promise<T>) => Promise<T>;
+  readonly withChannel: <T>(work: (channel: WriteChannel) => Promise<T>) => Promise<T>;
 };
 
 /** The number of jobs that are checked in one batch. */
@@ -155,7 +155,7 @@ export const createDependents = (deps: DependentsDeps, signal: AbortSignal): Dep
       for (const { dependency } of finishedEdges) finishedJobs.add(dependency);
       for (const edge of finishedEdges)
         if ((await readWaiting(etcd, edge.id, until)) === null)
-          await deps.withLane((lane) => lane.write(dropEdge(edge), { signal: until, retryUntilKnown: false }));
+          await deps.withChannel((channel) => channel.write(dropEdge(edge), { signal: until, retryUntilKnown: false }));
       start();
     },
   };
@@ -191,7 +191,7 @@ const keepWatching = async (
   }
 };
 
-type Decision = { readonly id: string; readonly write: LaneWrite; readonly isCanceled: boolean };
+type Decision = { readonly id: string; readonly write: QueueWrite; readonly isCanceled: boolean };
 
 type UpdateResult = {
   /** The jobs that were canceled. */
@@ -216,7 +216,7 @@ const updateDependents = async (
     // After a conflict, write each job separately, so that one conflicting job does not block the others.
     for (const batch of tries === 0 ? splitIntoBatches(decisions) : decisions.map((decision) => [decision])) {
       const write = joinWrites(batch.map((decision) => decision.write));
-      const { ok } = await deps.withLane((lane) => lane.write(write, { signal, retryUntilKnown: false }));
+      const { ok } = await deps.withChannel((channel) => channel.write(write, { signal, retryUntilKnown: false }));
       for (const { id, isCanceled } of batch) {
         if (!ok) failed.push(id);
         else if (isCanceled) canceled.push(id);
@@ -267,14 +267,14 @@ export const formatDependencyError = (id: string, state: DependencyState | undef
 /** Groups decisions into batches that each fit in one transaction. */
 const splitIntoBatches = (decisions: readonly Decision[]): readonly (readonly Decision[])[] => {
   const batches: Decision[][] = [];
-  let ops = LANE_OPS_MAX;
+  let ops = WRITE_OPS_MAX;
   let bytes = 0;
   for (const decision of decisions) {
     // Each job can update the counters of two phases in a different queue.
     ops += decision.write.ops.length + 2;
     const size = decision.write.ops.reduce((sum, op) => sum + (op.kind === 'put' ? op.value.length : 0), 0);
     bytes += size;
-    if (ops > LANE_OPS_MAX || bytes > LANE_BYTES_MAX) {
+    if (ops > WRITE_OPS_MAX || bytes > WRITE_BYTES_MAX) {
       batches.push([]);
       bytes = size;
       ops = decision.write.ops.length + 2;

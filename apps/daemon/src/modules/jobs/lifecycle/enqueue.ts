@@ -8,10 +8,10 @@ import { FAILOVER_QUEUE } from '@quorate/core/jobs/built-in-kinds';
 import type { Compare, Op } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
 import { createBatcher } from '../store/batcher';
-import { LANE_OPS_MAX, type Lane, type LaneWrite } from '../store/lane';
 import { createBudget, type TxnBudget } from '../store/outcome-store';
 import { joinWrites } from '../store/records';
 import { absent, type JobRef, type JobsEtcd } from '../store/worker-store';
+import { type QueueWrite, WRITE_OPS_MAX, type WriteChannel } from '../store/write-channel';
 import type { ClassIds } from './class-ids';
 import type { JobMetricsSink } from './job-metrics';
 import type { OutcomeBatch } from './outcome-writer';
@@ -45,7 +45,7 @@ export type KeyGuard = Pick<Guard, 'ops'> & { readonly absentKeys: readonly stri
  * A claim that is written in the same transaction as its jobs. Exactly one of the three callbacks is called afterward.
  */
 export type ImmediateClaim = {
-  readonly write: Partial<LaneWrite>;
+  readonly write: Partial<QueueWrite>;
   /** Called when the claim was committed. */
   readonly onCommitted: (revision: bigint, values: ReadonlyMap<string, Uint8Array>) => void;
   /** Called when the claim was not written and never will be. */
@@ -82,7 +82,7 @@ export type Writer = Enqueuer & { readonly setWorker: (worker: LocalWorker | nul
 /** The operations and compares that are reserved for an immediate claim. */
 const SPARE_OPS = 9;
 /** The maximum number of operations for new jobs and their keys in one transaction. */
-export const ENQUEUE_OPS_MAX = LANE_OPS_MAX - SPARE_OPS;
+export const ENQUEUE_OPS_MAX = WRITE_OPS_MAX - SPARE_OPS;
 
 type EnqueueCall = Guard &
   KeyGuard & {
@@ -102,8 +102,10 @@ type Batch = {
 
 type WriterDeps = {
   readonly etcd: Pick<JobsEtcd, 'txn'>;
-  /** Failover jobs and calls with a `Guard` use the separate lanes, so that they never wait for the jobs of users. */
-  readonly lanes: { readonly shared: readonly Lane[]; readonly separate: readonly Lane[] };
+  /**
+   * Failover jobs and calls with a `Guard` use the separate channels, so that they never wait for the jobs of users.
+   */
+  readonly channels: { readonly shared: readonly WriteChannel[]; readonly separate: readonly WriteChannel[] };
   readonly clock: Pick<Clock, 'now'>;
   readonly signal: AbortSignal;
   readonly random: () => number;
@@ -152,22 +154,22 @@ export const createWriter = (deps: WriterDeps): Writer => {
     return toBatch(calls, outcomes);
   };
 
-  const send = async (lane: Lane, batch: Batch): Promise<void> => {
+  const send = async (channel: WriteChannel, batch: Batch): Promise<void> => {
     const endBatchWait = (): void => {
       clearTimeout(multiCallBatches.get(batch));
       if (multiCallBatches.delete(batch)) sharedBatcher.wake();
     };
     if (batch.calls.length > 1) multiCallBatches.set(batch, setTimeout(endBatchWait, BATCHING.ms));
     try {
-      await commitBatch(lane, batch);
+      await commitBatch(channel, batch);
     } catch (error) {
       for (const { reject } of batch.calls) reject(error);
     }
     endBatchWait();
   };
 
-  const sharedBatcher = createBatcher(deps.lanes.shared, { next: nextShared, send });
-  const separateBatcher = createBatcher(deps.lanes.separate, {
+  const sharedBatcher = createBatcher(deps.channels.shared, { next: nextShared, send });
+  const separateBatcher = createBatcher(deps.channels.separate, {
     next: () => toBatch(separate.splice(0, 1), null),
     send,
   });
@@ -253,12 +255,13 @@ const createCommitter = (deps: WriterDeps) => {
 
   /**
    * Commits a batch and resolves its calls. After a rejection, the calls whose guards hold are written again on the
-   * same lane, without the claim, the outcomes or any newer call, so that other callers cannot make them fail forever.
+   * same channel, without the claim, the outcomes or any newer call, so that other callers cannot make them fail
+   * forever.
    */
-  const commitBatch = async (lane: Lane, first: Batch): Promise<void> => {
+  const commitBatch = async (channel: WriteChannel, first: Batch): Promise<void> => {
     let batch = first;
     const prepare = (epoch: bigint) => deps.confirmClasses(batch.drafts, epoch);
-    while (!(await writeBatch(batch, (write) => lane.write(write, { signal, retryUntilKnown: false, prepare })))) {
+    while (!(await writeBatch(batch, (write) => channel.write(write, { signal, retryUntilKnown: false, prepare })))) {
       const rejected = new Set(await findRejectedCalls(deps, batch));
       for (const { resolve } of rejected) resolve(null);
       const calls = batch.calls.filter((call) => !rejected.has(call));
@@ -287,7 +290,7 @@ const findRejectedCalls = async ({ etcd, signal }: WriterDeps, batch: Batch): Pr
 };
 
 /** Returns true if the outcomes release a unique key that a call creates. etcd rejects both in one transaction. */
-const releasesKeyOf = (calls: readonly EnqueueCall[], outcomes: Partial<LaneWrite>): boolean => {
+const releasesKeyOf = (calls: readonly EnqueueCall[], outcomes: Partial<QueueWrite>): boolean => {
   const written = new Set(outcomes.ops?.map(({ key }) => key));
   return written.size > 0 && calls.some(({ absentKeys }) => absentKeys.some((key) => written.has(key)));
 };
@@ -295,7 +298,7 @@ const releasesKeyOf = (calls: readonly EnqueueCall[], outcomes: Partial<LaneWrit
 /** Sends a batch once, and reports the result to its claim and its outcomes. Returns false if nothing was written. */
 const writeBatch = async (
   { calls, drafts, immediateClaim, outcomes }: Batch,
-  write: (write: LaneWrite) => ReturnType<Lane['write']>,
+  write: (write: QueueWrite) => ReturnType<WriteChannel['write']>,
 ): Promise<boolean> => {
   let isSent = false;
   try {

@@ -18,11 +18,11 @@ import {
   readHistoryEntries,
   type StoredEntry,
 } from '../store/history-store';
-import type { LaneResult, LaneWrite } from '../store/lane';
 import { createQueuesReader } from '../store/read-store';
 import { joinWrites } from '../store/records';
 import { readReportedIds } from '../store/settled-store';
 import type { JobsEtcd } from '../store/worker-store';
+import type { QueueWrite, QueueWriteResult } from '../store/write-channel';
 import type { Dependents } from './dependents';
 import { createClassRemover } from './unused-classes';
 
@@ -35,7 +35,7 @@ type EvictorDeps = {
   /** Without it, the history has no byte budget. */
   readonly space?: JobSpace | undefined;
   readonly dependents: Pick<Dependents, 'updateNow'>;
-  readonly write: (write: LaneWrite) => Promise<LaneResult>;
+  readonly write: (write: QueueWrite) => Promise<QueueWriteResult>;
   readonly signal: AbortSignal;
 };
 

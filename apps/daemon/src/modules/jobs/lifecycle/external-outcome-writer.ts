@@ -11,7 +11,6 @@ import type { Clock } from '@quorate/kit/clock';
 import { createBatcher } from '../store/batcher';
 import type { ExternalWorker } from '../store/external-registry';
 import { findEvicted, jobEvictedError } from '../store/history-store';
-import { LANE_OPS_MAX, type Lane } from '../store/lane';
 import { readFreedStep } from '../store/limits-store';
 import { createBudget, fitOutcomes, planOutcomes } from '../store/outcome-store';
 import { type PayloadVault, redactFailure } from '../store/payload-vault';
@@ -26,6 +25,7 @@ import {
   readJobValues,
   registered,
 } from '../store/worker-store';
+import { WRITE_OPS_MAX, type WriteChannel } from '../store/write-channel';
 import { type LoadedClaim, loadClaim } from './claim';
 import type { ClaimCache } from './claim-cache';
 import type { JobMetricsSink } from './job-metrics';
@@ -52,7 +52,7 @@ const MAX_PROGRESS_DELETES = 50;
 
 export type ExternalOutcomeWriterDeps = {
   readonly etcd: JobsEtcd;
-  readonly lanes: readonly Lane[];
+  readonly channels: readonly WriteChannel[];
   readonly clock: Pick<Clock, 'now'>;
   readonly random: () => number;
   readonly signal: AbortSignal;
@@ -96,10 +96,10 @@ export const createExternalOutcomeWriter = (deps: ExternalOutcomeWriterDeps): Ex
     return [...selected];
   };
 
-  const send = async (lane: Lane, batch: readonly PendingOutcome[]): Promise<void> => {
+  const send = async (channel: WriteChannel, batch: readonly PendingOutcome[]): Promise<void> => {
     const id = batch[0]?.worker.registration.id ?? '';
     try {
-      const remaining = await writeOutcomes({ ...deps, lane }, batch);
+      const remaining = await writeOutcomes({ ...deps, channel }, batch);
       const message = `could not update the jobs claimed by worker ${id} because of repeated concurrent changes`;
       for (const { tries, reject } of remaining) if (tries >= MAX_TRIES) reject(new AppError('CONFLICT', { message }));
       waiting = [...remaining.filter(({ tries }) => tries < MAX_TRIES), ...waiting];
@@ -110,7 +110,7 @@ export const createExternalOutcomeWriter = (deps: ExternalOutcomeWriterDeps): Ex
     }
   };
 
-  const batcher = createBatcher(deps.lanes, { next, send });
+  const batcher = createBatcher(deps.channels, { next, send });
   let isWakeScheduled = false;
   const wake = (): void => {
     isWakeScheduled = false;
@@ -162,10 +162,10 @@ const redactEnd = ({ vault }: ExternalOutcomeWriterDeps, end: AttemptEnd, record
 
 /** Writes as many outcomes as possible in one transaction, and returns the outcomes that must be retried. */
 const writeOutcomes = async (
-  deps: ExternalOutcomeWriterDeps & { readonly lane: Lane },
+  deps: ExternalOutcomeWriterDeps & { readonly channel: WriteChannel },
   batch: readonly PendingOutcome[],
 ): Promise<readonly PendingOutcome[]> => {
-  const { etcd, lane, local, signal } = deps;
+  const { etcd, channel, local, signal } = deps;
   const ids = batch.map(({ jobId }) => jobId);
   const [{ claims, cached }, withProgress] = await Promise.all([
     findClaims(deps, batch),
@@ -180,7 +180,7 @@ const writeOutcomes = async (
   });
   const unloaded = reported.flatMap(({ claim, jobs }) => (cached.has(claim.key) ? [] : jobs));
   const values = await readJobValues(etcd, { jobs: unloaded }, signal);
-  const budget = createBudget(LANE_OPS_MAX - Math.min(withProgress.size, MAX_PROGRESS_DELETES));
+  const budget = createBudget(WRITE_OPS_MAX - Math.min(withProgress.size, MAX_PROGRESS_DELETES));
   const endedAtMs = deps.clock.now();
   const parts = reported.flatMap(({ claim, jobs }) => {
     const reportedIds = new Set(jobs.map(({ id }) => id));
@@ -212,7 +212,7 @@ const writeOutcomes = async (
     local !== undefined && cached.size > 0 ? local.limits.freed(queues) : await readFreedStep(etcd, queues, signal),
   ]);
   for (const { claim } of parts) local?.claimCache.delete(claim);
-  const result = await lane.write(write, { signal, retryUntilKnown: true });
+  const result = await channel.write(write, { signal, retryUntilKnown: true });
   if (!result.ok) {
     for (const { item } of included) item.tries += 1;
     return [...included.map(({ item }) => item), ...deferred];

@@ -44,10 +44,10 @@ const READ_PAGE_SIZE = 512;
 const RETRY_DELAY_MS = 200;
 
 /**
- * The cached entries of one class. Keys after `horizon` are not cached, and null means that all keys are.
+ * The cached entries of one class. Keys after `lastKey` are not cached, and null means that all keys are.
  * `bufferedEvents` collects the watch events during a read.
  */
-type Window = { readonly offers: Offer[]; horizon: string | null; bufferedEvents: WatchEvent[] | null };
+type Window = { readonly offers: Offer[]; lastKey: string | null; bufferedEvents: WatchEvent[] | null };
 
 /** Returns the index at which the key is, or would be inserted. */
 const findIndex = (offers: readonly Offer[], key: string): number =>
@@ -61,8 +61,8 @@ const applyEntry = (
   { key, modRevision }: Pick<KeyValue, 'key' | 'modRevision'>,
   latest: Pick<Offer, 'entry' | 'sinceMs'> | null,
 ): void => {
-  const { offers, horizon } = window;
-  if (horizon !== null && key > horizon) return;
+  const { offers, lastKey } = window;
+  if (lastKey !== null && key > lastKey) return;
   const index = findIndex(offers, key);
   const cached = offers[index]?.entry.key === key ? offers[index] : undefined;
   if (cached !== undefined && cached.entry.modRevision >= modRevision) return;
@@ -71,7 +71,7 @@ const applyEntry = (
   else offers.splice(index, 0, { entry: latest.entry, sinceMs: latest.sinceMs, isBusy: false });
   if (offers.length <= OFFERS_MAX) return;
   offers.pop();
-  window.horizon = offers.at(-1)?.entry.key ?? null;
+  window.lastKey = offers.at(-1)?.entry.key ?? null;
 };
 
 /** Creates the cache for `open/`. Each class is read on first use. */
@@ -80,7 +80,7 @@ export const createOpenOffers = ({ etcd, clock, signal, changed, failed }: Offer
   let windows: Map<string, Window> | null = null;
 
   const applyEvent = (window: Window, { kind, kv }: WatchEvent): void => {
-    if (window.horizon !== null && kv.key > window.horizon) return;
+    if (window.lastKey !== null && kv.key > window.lastKey) return;
     const entry = kind === 'put' ? parseOpenEntry(kv) : null;
     applyEntry(window, kv, entry && { entry, sinceMs: clock.monotonic() });
   };
@@ -91,8 +91,8 @@ export const createOpenOffers = ({ etcd, clock, signal, changed, failed }: Offer
     try {
       const { kvs, more, revision } = await readOpen(etcd, { queueId, after, limit: READ_PAGE_SIZE }, signal);
       // Entries were evicted during the read, so using the result would leave a gap.
-      if (window.horizon !== after) return;
-      window.horizon = more ? (kvs.at(-1)?.key ?? null) : null;
+      if (window.lastKey !== after) return;
+      window.lastKey = more ? (kvs.at(-1)?.key ?? null) : null;
       for (const kv of kvs) applyEvent(window, { kind: 'put', kv });
       for (const event of bufferedEvents) if (event.kv.modRevision > revision) applyEvent(window, event);
     } catch (error) {
@@ -107,24 +107,24 @@ export const createOpenOffers = ({ etcd, clock, signal, changed, failed }: Offer
   return {
     of: (queueId) => {
       const window = windows?.get(queueId);
-      return { offers: window?.offers ?? [], isComplete: window?.horizon === null };
+      return { offers: window?.offers ?? [], isComplete: window?.lastKey === null };
     },
     loadMore: (queueId) => {
       const window = windows?.get(queueId) ?? {
         offers: [],
-        horizon: keys.jobs.queueOpenPrefix(queueId),
+        lastKey: keys.jobs.queueOpenPrefix(queueId),
         bufferedEvents: null,
       };
       if (
         windows === null ||
-        window.horizon === null ||
+        window.lastKey === null ||
         window.bufferedEvents !== null ||
         window.offers.length >= OFFERS_MAX
       )
         return;
       windows.set(queueId, window);
       // `readMore` never rejects.
-      void readMore(queueId, window, window.horizon);
+      void readMore(queueId, window, window.lastKey);
     },
     applyEvents: (events) => {
       if (events === null) windows = new Map();

@@ -5,8 +5,7 @@
 import { isRetryableEtcdWrite } from '@quorate/etcd/errors';
 import type { Clock } from '@quorate/kit/clock';
 import { keys } from '../../../platform/store/keys';
-import type { Lane, LaneWrite } from '../store/lane';
-import { createLaneMutex } from '../store/lane-mutex';
+import { createChannelMutex } from '../store/channel-mutex';
 import {
   type AttemptOutcome,
   fitOutcomes,
@@ -17,12 +16,13 @@ import {
 } from '../store/outcome-store';
 import { joinWrites } from '../store/records';
 import { type FoundClaim, type JobsEtcd, type Registration, registered } from '../store/worker-store';
+import type { QueueWrite, WriteChannel } from '../store/write-channel';
 import type { JobMetricsSink } from './job-metrics';
 import type { Limits } from './limits';
 
 /** A batch of outcomes that the writer has taken. The writer then calls either `onWritten` or `writeSeparately`. */
 export type OutcomeBatch = {
-  readonly prepare: () => Promise<LaneWrite>;
+  readonly prepare: () => Promise<QueueWrite>;
   readonly onWritten: (revision: bigint) => void;
   /**
    * Called if the shared transaction was rejected or its result is unknown. The outcomes are then retried in their own
@@ -36,7 +36,7 @@ export type ActiveClaim = { claim: FoundClaim; outcomes: AttemptOutcome[]; isBus
 
 type OutcomeWriterDeps = OutcomeDeps & {
   readonly etcd: Pick<JobsEtcd, 'txn'>;
-  readonly lane: Lane;
+  readonly channel: WriteChannel;
   readonly worker: Registration;
   readonly clock: Pick<Clock, 'sleep'>;
   readonly limits: Pick<Limits, 'freed'>;
@@ -56,7 +56,7 @@ const RETRY_DELAY_MS = 1_000;
 export const createOutcomeWriter = (deps: OutcomeWriterDeps) => {
   const { etcd, worker, signal } = deps;
   const dirty = new Set<ActiveClaim>();
-  const withLane = createLaneMutex(deps.lane);
+  const withChannel = createChannelMutex(deps.channel);
 
   /**
    * Explains a rejected write and returns the claim's revision. Only a built-in worker changes its own claims while it
@@ -74,7 +74,7 @@ export const createOutcomeWriter = (deps: OutcomeWriterDeps) => {
 
   const createBatch = (parts: readonly ClaimOutcomes[]): OutcomeBatch => {
     let plans: readonly OutcomePlan[] | null = null;
-    const prepare = async (): Promise<LaneWrite> => {
+    const prepare = async (): Promise<QueueWrite> => {
       plans ??= parts.map(({ activeClaim, outcomes }) => planOutcomes(deps, activeClaim.claim, outcomes));
       const queues = new Set<string>();
       for (const { outcomes } of parts) for (const { job } of outcomes) queues.add(job.record?.queue ?? '');
@@ -101,10 +101,10 @@ export const createOutcomeWriter = (deps: OutcomeWriterDeps) => {
      * Retries until the outcomes are stored, because the jobs' work is already done. Throws if they can never be
      * stored.
      */
-    const retryUntilWritten = async (lane: Lane): Promise<void> => {
+    const retryUntilWritten = async (channel: WriteChannel): Promise<void> => {
       for (;;) {
         try {
-          const result = await lane.write(await prepare(), { signal, retryUntilKnown: true });
+          const result = await channel.write(await prepare(), { signal, retryUntilKnown: true });
           return onWritten(result.ok ? result.revision : await confirmEarlierWrite(parts));
         } catch (error) {
           if (signal.aborted || !isRetryableEtcdWrite(error)) throw error;
@@ -112,7 +112,7 @@ export const createOutcomeWriter = (deps: OutcomeWriterDeps) => {
         }
       }
     };
-    return { prepare, onWritten, writeSeparately: () => void withLane(retryUntilWritten).catch(deps.lost) };
+    return { prepare, onWritten, writeSeparately: () => void withChannel(retryUntilWritten).catch(deps.lost) };
   };
 
   return {

@@ -6,11 +6,11 @@ import { MAX_JOBS_PER_PAGE } from '@quorate/core/jobs/slots';
 import type { Op } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
 import { getBacklogBytes, measurePayload, serializePayload } from '../store/job-bytes';
-import type { LaneWrite } from '../store/lane';
 import { encodePage, fitsPage, getStorageKey, isSameHead, PAGE_CHARS, textInPage } from '../store/pages';
 import { encodeJson, putOpen, putReady, putWaiting } from '../store/records';
 import { putWaitingPage } from '../store/waiting-pages';
 import type { JobRef } from '../store/worker-store';
+import type { QueueWrite } from '../store/write-channel';
 
 /** A validated job that has no ID yet. */
 export type NewJob = {
@@ -130,7 +130,7 @@ export const putDraft = ({ page, record, texts }: PageDraft): Extract<Op, { kind
 });
 
 /** Builds the write that stores the jobs of a draft without claiming them. */
-export const putUnclaimed = (draft: PageDraft): Partial<LaneWrite> => {
+export const putUnclaimed = (draft: PageDraft): Partial<QueueWrite> => {
   const { page, queueId, record, count, runTimes } = draft;
   if (draft.texts === null)
     return isReady(record) ? putReady(idInPage(page, 0), record) : putWaiting(idInPage(page, 0), record, 'scheduled');

@@ -11,12 +11,12 @@ import { watchCancelRequests } from '../store/changes-store';
 import { watchFreed } from '../store/limits-store';
 import { watchClaimable } from '../store/open-store';
 import { type KnownQueue, watchQueues } from '../store/queues-store';
-import { type JobsEtcd, type WorkerRoster, watchRoster } from '../store/worker-store';
+import { type JobsEtcd, type WorkerList, watchWorkerList } from '../store/worker-store';
 import { createLimits } from './limits';
 import { createOpenOffers } from './offers';
 
 const RETRY_DELAY_MS = 200;
-const EMPTY_ROSTER: WorkerRoster = {
+const NO_WORKERS: WorkerList = {
   workers: [],
   longWorkers: [],
   external: new Map(),
@@ -39,7 +39,7 @@ export type QueueCache = ReturnType<typeof createQueueCache>;
  */
 export const createQueueCache = ({ etcd, clock, logger, signal, fenceOffset }: QueueCacheDeps, self: () => string) => {
   const listeners = new Set<() => void>();
-  let roster = EMPTY_ROSTER;
+  let workerList = NO_WORKERS;
   let classes: ReadonlyMap<string, KnownQueue> = new Map();
   let cancelRequests: ReadonlyMap<string, bigint> = new Map();
   let isWatching = false;
@@ -64,10 +64,10 @@ export const createQueueCache = ({ etcd, clock, logger, signal, fenceOffset }: Q
       }
     })();
 
-  const limits = createLimits({ etcd, clock, signal, self, workerIds: () => roster.workers, wake: changed });
+  const limits = createLimits({ etcd, clock, signal, self, workerIds: () => workerList.workers, wake: changed });
   const open = createOpenOffers({ etcd, clock, signal, changed, failed });
-  const onRoster = (latest: WorkerRoster): void => {
-    if (latest.revision >= roster.revision) roster = latest;
+  const onWorkerList = (latest: WorkerList): void => {
+    if (latest.revision >= workerList.revision) workerList = latest;
     changed();
   };
   const onQueues = (latest: typeof classes): void => {
@@ -85,7 +85,7 @@ export const createQueueCache = ({ etcd, clock, logger, signal, fenceOffset }: Q
     open,
     /** The fencing offset for the next claim. */
     fenceOffset,
-    roster: () => roster,
+    workerList: () => workerList,
     /** Returns the job classes by ID. */
     classes: () => classes,
     /** Returns the cancel requests, as a map from job ID to revision. */
@@ -96,7 +96,7 @@ export const createQueueCache = ({ etcd, clock, logger, signal, fenceOffset }: Q
     listen: (listener: () => void): (() => void) => {
       listeners.add(listener);
       if (!isWatching) {
-        keepWatching(() => watchRoster(etcd, signal), onRoster);
+        keepWatching(() => watchWorkerList(etcd, signal), onWorkerList);
         keepWatching(() => watchQueues(etcd, signal), onQueues);
         keepWatching(() => watchFreed(etcd, signal), limits.onFreed);
         keepWatching(() => watchCancelRequests(etcd, signal), onCancelRequests);

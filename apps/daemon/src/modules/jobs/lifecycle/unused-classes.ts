@@ -7,22 +7,22 @@ import type { QueueRecord } from '@quorate/core/jobs/job-record';
 import type { KeyValue, Op } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
 import { keys } from '../../../platform/store/keys';
-import { LANE_OPS_MAX, type LaneResult, type LaneWrite, parseCounter } from '../store/lane';
 import { type QueueCounts, readClasses } from '../store/read-store';
 import { deleteOp, encodeJson, joinWrites, queueCodec, readOrNull, unchanged } from '../store/records';
 import type { JobsEtcd } from '../store/worker-store';
+import { parseCounter, type QueueWrite, type QueueWriteResult, WRITE_OPS_MAX } from '../store/write-channel';
 
 type RemoverDeps = {
   readonly etcd: JobsEtcd;
   readonly clock: Pick<Clock, 'monotonic'>;
-  readonly write: (write: LaneWrite) => Promise<LaneResult>;
+  readonly write: (write: QueueWrite) => Promise<QueueWriteResult>;
   readonly signal: AbortSignal;
 };
 type ClassRecord = Pick<QueueCounts, 'queueId' | 'record'>;
 
 /**
- * A removal makes every lane read its state again, so removals are batched. One starts when a class has been unused for
- * twice this time, and includes the classes that have been unused for this time.
+ * A removal makes every channel read its state again, so removals are batched. One starts when a class has been unused
+ * for twice this time, and includes the classes that have been unused for this time.
  */
 const UNUSED_MS = 3_600_000;
 const CLASSES_PER_ROUND = 50;
@@ -43,7 +43,7 @@ export const createClassRemover = (deps: RemoverDeps): ((classes: readonly Queue
     const due = [...unused].filter(([, { sinceMs }]) => nowMs - sinceMs >= UNUSED_MS);
     if (!due.some(([, { sinceMs }]) => nowMs - sinceMs >= 2 * UNUSED_MS)) return;
     const queueIds = due.slice(0, CLASSES_PER_ROUND).map(([queueId]) => queueId);
-    // A class whose removal fails waits again, so that it cannot interrupt the lanes in every round.
+    // A class whose removal fails waits again, so that it cannot interrupt the channels in every round.
     for (const queueId of queueIds) unused.delete(queueId);
     await removeClasses(deps, queueIds);
   };
@@ -68,7 +68,7 @@ const removeClasses = async (deps: RemoverDeps, queueIds: readonly string[]): Pr
   const { etcd, write, signal } = deps;
   const putEpoch: Op = { kind: 'put', key: keys.jobs.classEpoch, value: encodeJson({ v: 1 }) };
   const records = await readExisting(deps, queueIds.map(keys.jobs.queue));
-  const marks = records.flatMap((kv): Partial<LaneWrite>[] => {
+  const marks = records.flatMap((kv): Partial<QueueWrite>[] => {
     const record = readOrNull(kv, queueCodec.decode);
     if (record === null) return [];
     const value = queueCodec.encode({ ...record, isRemoving: true });
@@ -79,19 +79,19 @@ const removeClasses = async (deps: RemoverDeps, queueIds: readonly string[]): Pr
 
   // These reads show every job that was written before the mark. Any later write of a job clears the mark first.
   const classes = await readClasses(etcd, signal, { skipsUnreadable: true });
-  const { kvs } = await etcd.range({ prefix: keys.jobs.lanes, keysOnly: true }, { signal });
-  const lanes = kvs.map(({ key }) => key.slice(keys.jobs.lanes.length));
+  const { kvs } = await etcd.range({ prefix: keys.jobs.channels, keysOnly: true }, { signal });
+  const channels = kvs.map(({ key }) => key.slice(keys.jobs.channels.length));
   const isRemovable = createRemovableCheck(classes);
   let removal = joinWrites([{ ops: [putEpoch] }]);
   for (const { queueId, record } of classes) {
     if (!queueIds.includes(queueId) || record.isRemoving === undefined || !isRemovable(record)) continue;
-    const counterKeys = lanes.map((lane) => keys.jobs.count(lane, queueId));
+    const counterKeys = channels.map((channel) => keys.jobs.count(channel, queueId));
     const counters = await readExisting(deps, counterKeys);
     if (!sumsToZero(counters)) continue;
     const key = keys.jobs.queue(queueId);
     const limitKeys = isDefaultClass(record) ? [keys.jobs.limit(record.name), keys.jobs.freed(record.name)] : [];
     const ops = [key, keys.jobs.evicted(queueId), ...limitKeys, ...counters.map((kv) => kv.key)].map(deleteOp);
-    if (removal.ops.length + ops.length > LANE_OPS_MAX) break;
+    if (removal.ops.length + ops.length > WRITE_OPS_MAX) break;
     removal = joinWrites([removal, { compares: [unchanged({ key, modRevision: marked.revision })], ops }]);
   }
   if (removal.compares.length > 0) await write(removal);

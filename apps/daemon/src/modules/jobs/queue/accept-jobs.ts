@@ -100,7 +100,10 @@ export const loadJobViews = async (
   for (const { id, created } of accepted) {
     if (created === null) continue;
     const { record } = created;
-    views.set(id, toJob({ id, phase: isReady(record) ? 'queued' : 'scheduled', record, over: null, claim: null }));
+    views.set(
+      id,
+      toJob({ id, phase: isReady(record) ? 'queued' : 'scheduled', record, finishedRecord: null, claim: null }),
+    );
   }
   const existingIds = new Set(accepted.flatMap(({ id }) => (views.has(id) ? [] : [id])));
   for (const found of await findJobs(etcd, [...existingIds], signal)) views.set(found.id, toJob(found));

@@ -22,12 +22,12 @@ import {
   requestUndo,
   retryInactiveJob,
 } from '../store/changes-store';
-import { createLane, type LaneWrite } from '../store/lane';
-import { createLaneMutex } from '../store/lane-mutex';
+import { createChannelMutex } from '../store/channel-mutex';
 import { planLogDeletion } from '../store/log-store';
 import { type FoundJob, findJob } from '../store/read-store';
 import { joinWrites } from '../store/records';
 import type { JobsEtcd } from '../store/worker-store';
+import { createWriteChannel, type QueueWrite } from '../store/write-channel';
 import type { JobsEngine } from './engine';
 import { toJob, waitsForReplica } from './job-view';
 
@@ -60,7 +60,7 @@ type ChangeRequest = { readonly id: string; readonly action: JobAction; readonly
 export type ChangeOptions = Partial<Pick<Idempotency, 'isRetry'>>;
 
 /** Commits a write. Returns false if something has changed since the job was read. */
-type Write = (write: LaneWrite) => Promise<boolean>;
+type Write = (write: QueueWrite) => Promise<boolean>;
 
 /**
  * Creates the operations on one job. They throw AppError `NOT_FOUND` for an unknown job, `JOB_NOT_ALLOWED` if the job's
@@ -68,7 +68,7 @@ type Write = (write: LaneWrite) => Promise<boolean>;
  * repeated conflicts.
  */
 export const createChangeJobs = ({ etcd, clock, engine, replica }: ChangeDeps) => {
-  const withLane = createLaneMutex(createLane(etcd, `${replica}-a0`));
+  const withChannel = createChannelMutex(createWriteChannel(etcd, `${replica}-a0`));
 
   const find = async (id: string, signal: AbortSignal): Promise<FoundJob> => {
     const job = parseJobId(id) === null ? null : await findJob(etcd, id, signal);
@@ -78,20 +78,20 @@ export const createChangeJobs = ({ etcd, clock, engine, replica }: ChangeDeps) =
 
   /**
    * Applies a change, retrying on conflicts, and returns the job as it was before. The job is read while holding the
-   * lane, because the jobs of one page share their keys.
+   * channel, because the jobs of one page share their keys.
    */
   const change = async (
     { id, action, signal, isRetry }: ChangeRequest & ChangeOptions,
     apply: (job: FoundJob, write: Write, tries: number) => Promise<boolean>,
   ): Promise<FoundJob> => {
     for (let tries = 0; tries < MAX_TRIES; tries += 1) {
-      const changed = await withLane(async (lane) => {
+      const changed = await withChannel(async (channel) => {
         const job = await find(id, signal);
         if (isRetry && PHASES_AFTER_ACTION[action]?.includes(job.phase)) return job;
         if (!(PHASES_BY_JOB_ACTION[action] as readonly JobPhase[]).includes(job.phase)) throw notAllowed(job, action);
         return (await apply(
           job,
-          async (write) => (await lane.write(write, { signal, retryUntilKnown: false })).ok,
+          async (write) => (await channel.write(write, { signal, retryUntilKnown: false })).ok,
           tries,
         ))
           ? job
@@ -107,7 +107,7 @@ export const createChangeJobs = ({ etcd, clock, engine, replica }: ChangeDeps) =
     const job = await findJob(etcd, id, signal);
     if (job?.decision === undefined || job.phase === 'running') return;
     const write = await prepareCancellation({ kinds: engine.kinds, clock }, job, signal);
-    await withLane((lane) => lane.write(write, { signal, retryUntilKnown: false }));
+    await withChannel((channel) => channel.write(write, { signal, retryUntilKnown: false }));
   };
 
   const cancel = async (id: string, signal: AbortSignal, { isRetry = false }: ChangeOptions = {}): Promise<Job> => {
@@ -130,7 +130,7 @@ export const createChangeJobs = ({ etcd, clock, engine, replica }: ChangeDeps) =
     const before = await change({ id, action: 'retry', signal, isRetry }, async (job, write) => {
       requireRetryable(job, engine.generation);
       // A job that is waiting or quarantined is already part of the backlog.
-      const problem = job.over === null ? null : await engine.backlog.check([job]);
+      const problem = job.finishedRecord === null ? null : await engine.backlog.check([job]);
       if (problem !== null) throw problem;
       if (job.isReadable) return write(retryInactiveJob(job));
       throw new AppError('JOB_NOT_ALLOWED', {

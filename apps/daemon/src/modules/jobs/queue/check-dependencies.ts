@@ -4,7 +4,7 @@ import type { Compare } from '@quorate/etcd/api';
 import { formatDependencyError } from '../lifecycle/dependents';
 import type { NewJob } from '../lifecycle/page-drafts';
 import { readStates } from '../store/dependents-store';
-import { findEvicted, jobEvictedError, readHorizonCompare } from '../store/history-store';
+import { findEvicted, jobEvictedError, readWatermarkCompare } from '../store/history-store';
 import type { JobsEtcd } from '../store/worker-store';
 
 export type DependencyCheck = {
@@ -12,7 +12,7 @@ export type DependencyCheck = {
   /** The reason why the jobs cannot be enqueued, or null. */
   readonly problem: AppError | null;
   /** The write must include this comparison, so that no dependency is evicted before its edge exists. */
-  readonly horizon?: Compare;
+  readonly watermark?: Compare;
 };
 
 /**
@@ -26,7 +26,7 @@ export const resolveDependencies = async (
 ): Promise<DependencyCheck> => {
   const dependencyIds = [...new Set(jobs.flatMap(({ record }) => record.after ?? []))];
   if (dependencyIds.length === 0) return { jobs, problem: null };
-  const horizon = await readHorizonCompare(etcd, signal);
+  const watermark = await readWatermarkCompare(etcd, signal);
   const states = await readStates(etcd, dependencyIds, signal);
   for (const id of dependencyIds) {
     const state = states.get(id);
@@ -49,7 +49,7 @@ export const resolveDependencies = async (
   }
   return {
     problem: null,
-    horizon,
+    watermark,
     jobs: jobs.map((job) => {
       const awaits = (job.record.after ?? []).filter((id) => states.get(id) !== 'succeeded');
       return awaits.length === 0 ? job : { ...job, record: { ...job.record, awaits } };

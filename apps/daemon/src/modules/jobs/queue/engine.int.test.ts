@@ -119,11 +119,11 @@ describe('createJobsEngine', () => {
     await expect.poll(() => readPhase(id), poll).toBe('failed');
     expect(tries).toEqual([1, 2, 3]);
     const job = await findJob(server.client, id, NEVER);
-    expect(job?.over).toMatchObject({
+    expect(job?.finishedRecord).toMatchObject({
       attempts: 3,
       error: { message: 'an unexpected internal error occurred: no luck' },
     });
-    expect(job?.over?.history?.map(({ outcome }) => outcome)).toEqual(['failed', 'failed', 'failed']);
+    expect(job?.finishedRecord?.history?.map(({ outcome }) => outcome)).toEqual(['failed', 'failed', 'failed']);
     expect(await readCounts()).toMatchObject({ queued: 0, running: 0, retrying: 0, failed: 1 });
   });
 
@@ -133,7 +133,7 @@ describe('createJobsEngine', () => {
     const id = await enqueue(engine, 1, { runAtMs });
     expect(await readPhase(id)).toBe('scheduled');
     await expect.poll(() => readPhase(id), poll).toBe('succeeded');
-    expect((await findJob(server.client, id, NEVER))?.over?.endedAtMs).toBeGreaterThanOrEqual(runAtMs);
+    expect((await findJob(server.client, id, NEVER))?.finishedRecord?.endedAtMs).toBeGreaterThanOrEqual(runAtMs);
   });
 
   it("reassigns the job of a lost worker after its lease expires and ignores that worker's result", async () => {
@@ -146,8 +146,8 @@ describe('createJobsEngine', () => {
     await expect.poll(() => readPhase(id), poll).toBe('succeeded');
     unblock('by n1');
     const job = await findJob(server.client, id, NEVER);
-    expect(job?.over).toMatchObject({ result: 'by n2', attempts: 2 });
-    expect(job?.over?.history?.map(({ outcome, replica }) => [outcome, replica])).toEqual([
+    expect(job?.finishedRecord).toMatchObject({ result: 'by n2', attempts: 2 });
+    expect(job?.finishedRecord?.history?.map(({ outcome, replica }) => [outcome, replica])).toEqual([
       ['worker-lost', 'n1'],
       ['succeeded', 'n2'],
     ]);
@@ -170,7 +170,7 @@ describe('createJobsEngine', () => {
     });
     start('n2', async (_, { attempt }) => attempt);
     await expect.poll(() => readPhase(id), poll).toBe('succeeded');
-    expect((await findJob(server.client, id, NEVER))?.over).toMatchObject({ result: 1, attempts: 1 });
+    expect((await findJob(server.client, id, NEVER))?.finishedRecord).toMatchObject({ result: 1, attempts: 1 });
   });
 
   it('quarantines an unreadable record and continues', async () => {

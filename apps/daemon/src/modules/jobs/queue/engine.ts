@@ -19,10 +19,10 @@ import { createDependents, type Dependents } from '../lifecycle/dependents';
 import { createWriter, type Enqueuer } from '../lifecycle/enqueue';
 import { type JobMetricsSink, NOOP_METRICS } from '../lifecycle/job-metrics';
 import { createQueueCache, type QueueCache } from '../lifecycle/queue-cache';
-import { createLane } from '../store/lane';
-import { createLaneMutex } from '../store/lane-mutex';
+import { createChannelMutex } from '../store/channel-mutex';
 import { type PayloadVault, plaintextVault } from '../store/payload-vault';
 import { formatWorkerId, type JobsEtcd } from '../store/worker-store';
+import { createWriteChannel } from '../store/write-channel';
 import { runWorkerSession, type WorkPass } from '../worker/worker';
 import type { WorkerDeps } from '../worker/worker-deps';
 
@@ -139,18 +139,18 @@ export const createJobsEngine = (deps: EngineDeps, options: EngineOptions): Jobs
   const { replica } = options;
   const kinds = new Map(options.kinds.map((kind) => [kind.kind, kind]));
   const failureLease = createSharedLease(etcd, FAILURE_KEPT_SECONDS);
-  const lane = (index: number) => createLane(etcd, `${replica}-e${index}`);
-  // Two shared lanes are enough. More lanes would only make each batch smaller.
-  const lanes = { shared: [0, 1].map(lane), separate: [2, 3, 4, 5].map(lane) };
+  const channel = (index: number) => createWriteChannel(etcd, `${replica}-e${index}`);
+  // Two shared channels are enough. More channels would only make each batch smaller.
+  const channels = { shared: [0, 1].map(channel), separate: [2, 3, 4, 5].map(channel) };
   let workerId = '';
   const fenceOffset = () => deps.fenceOffset?.() ?? NO_FENCE_OFFSET;
   const queueCache = createQueueCache({ etcd, clock, logger, signal, fenceOffset }, () => workerId);
   const dependents = createDependents(
-    { etcd, clock, logger, withLane: createLaneMutex(createLane(etcd, `${replica}-d0`)) },
+    { etcd, clock, logger, withChannel: createChannelMutex(createWriteChannel(etcd, `${replica}-d0`)) },
     signal,
   );
   const classIds = createClassIds({ etcd, clock, signal });
-  const writer = createWriter({ etcd, lanes, clock, signal, random, metrics, confirmClasses: classIds.confirm });
+  const writer = createWriter({ etcd, channels, clock, signal, random, metrics, confirmClasses: classIds.confirm });
 
   const { findProject = withDefaultBudgets } = deps;
   const runSessions = createSessionRunner(

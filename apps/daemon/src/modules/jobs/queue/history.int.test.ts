@@ -15,9 +15,9 @@ import { keys } from '../../../platform/store/keys';
 import { defineJobKind } from '../job-kind';
 import { createEvictor, type JobSpace } from '../lifecycle/evictor';
 import { createClassRemover } from '../lifecycle/unused-classes';
-import { createLane, type LaneWrite } from '../store/lane';
 import { readQueues } from '../store/read-store';
 import { readFailures } from '../store/settled-store';
+import { createWriteChannel, type QueueWrite } from '../store/write-channel';
 import { resolveDependencies } from './check-dependencies';
 import { createJobsEngine } from './engine';
 import { createJobsService } from './jobs-service';
@@ -82,8 +82,8 @@ const start = ({ hasWorker = true, space }: { hasWorker?: boolean; space?: JobSp
   const readQueue = async () => (await jobs.queues(NEVER))[0];
   const expectCounts = (counts: object) =>
     expect.poll(async () => (await readQueue())?.counts, POLL).toMatchObject(counts);
-  const lane = createLane(server.client, 'evictor');
-  const write = (change: LaneWrite) => lane.write(change, { signal: NEVER, retryUntilKnown: false });
+  const channel = createWriteChannel(server.client, 'evictor');
+  const write = (change: QueueWrite) => channel.write(change, { signal: NEVER, retryUntilKnown: false });
   /** Evicts after `aheadMs` have passed. With `isJump`, only the wall clock changes. */
   const evict = async (aheadMs: number, { isJump = false, ...options }: EvictOptions = {}) => {
     let offsetMs = 0;
@@ -232,7 +232,7 @@ describe('a dependency', () => {
     const checked = await resolveDependencies(server.client, [job], NEVER);
     await jobs.cancel(first, NEVER);
     await evict(31 * DAY_MS);
-    const compares = checked.horizon === undefined ? [] : [checked.horizon];
+    const compares = checked.watermark === undefined ? [] : [checked.watermark];
     expect(await engine.enqueuer.enqueue(checked.jobs, { compares, ops: () => [] })).toBeNull();
     await expect(enqueue([{ after: [first] }])).rejects.toMatchObject({ code: 'JOB_EVICTED' });
   });

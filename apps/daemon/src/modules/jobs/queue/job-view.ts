@@ -22,7 +22,14 @@ export const waitsForReplica = ({ phase, record }: Pick<FoundJob, 'phase' | 'rec
  * Converts a stored job to an API job, without progress or wait reason. A running attempt is included in the attempt
  * count and the history.
  */
-export const toJob = ({ id, phase, record, over, claim, decision }: Omit<FoundJob, 'kv' | 'isReadable'>): Job => ({
+export const toJob = ({
+  id,
+  phase,
+  record,
+  finishedRecord,
+  claim,
+  decision,
+}: Omit<FoundJob, 'kv' | 'isReadable'>): Job => ({
   id,
   kind: record.kind,
   queue: record.queue,
@@ -39,14 +46,14 @@ export const toJob = ({ id, phase, record, over, claim, decision }: Omit<FoundJo
   createdAt: new Date(record.createdAtMs).toISOString(),
   createdBy: record.createdBy,
   runAt: timeOrNull(record.runAtMs),
-  startedAt: timeOrNull(over?.startedAtMs ?? claim?.claimedAtMs),
-  endedAt: timeOrNull(over?.endedAtMs),
+  startedAt: timeOrNull(finishedRecord?.startedAtMs ?? claim?.claimedAtMs),
+  endedAt: timeOrNull(finishedRecord?.endedAtMs),
   uniqueKey: record.uniqueKey ?? null,
   after: [...(record.after ?? [])],
   replica: record.replica ?? null,
   waitsFor: null,
   progress: null,
-  result: over?.result ?? null,
+  result: finishedRecord?.result ?? null,
   error: getJobError({ id, phase, record }),
   history: [
     ...(record.history ?? []).map((attempt) => ({

@@ -124,7 +124,7 @@ describe('the result of a finished job', () => {
     await client.defragment({ timeoutMs: 60_000 });
     await client.disarm({ memberId, kind: 'NOSPACE' });
     await expect.poll(async () => (await readJob(server, id))?.phase, poll).toBe('succeeded');
-    expect((await readJob(server, id))?.over).toMatchObject({
+    expect((await readJob(server, id))?.finishedRecord).toMatchObject({
       attempts: 1,
       result: 'one is done',
       history: [{ outcome: 'succeeded' }],
@@ -144,8 +144,8 @@ describe('the result of a finished job', () => {
     await expect.poll(() => runs, poll).toEqual(['one', 'two', 'two']);
     finish('two');
     await expect.poll(async () => (await readJob(server, two))?.phase, poll).toBe('succeeded');
-    expect((await readJob(server, one))?.over).toMatchObject({ attempts: 1, result: 'one is done' });
-    expect((await readJob(server, two))?.over?.history?.map(({ outcome }) => outcome)).toEqual([
+    expect((await readJob(server, one))?.finishedRecord).toMatchObject({ attempts: 1, result: 'one is done' });
+    expect((await readJob(server, two))?.finishedRecord?.history?.map(({ outcome }) => outcome)).toEqual([
       'released',
       'succeeded',
     ]);

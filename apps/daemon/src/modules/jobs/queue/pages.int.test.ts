@@ -17,8 +17,8 @@ import { validateRecord } from '../../../main/records';
 import { keys } from '../../../platform/store/keys';
 import { defineJobKind, type JobResult, type JobRun } from '../job-kind';
 import { OFFERS_MAX } from '../lifecycle/offers';
-import { createLane } from '../store/lane';
 import { releaseDue } from '../store/maintenance-store';
+import { createWriteChannel } from '../store/write-channel';
 import { createJobsEngine } from './engine';
 import { createJobsService } from './jobs-service';
 
@@ -112,17 +112,17 @@ describe('jobs in pages', () => {
 
   it('from concurrent callers are batched behind an in-flight transaction, but do not wait for a stalled one', async () => {
     const resume = new AbortController();
-    const lost = { isNext: false, lane: '' };
+    const lost = { isNext: false, channel: '' };
     const txn: EtcdClient['txn'] = async (one, call) => {
-      if (lost.isNext) Object.assign(lost, { isNext: false, lane: one.then[0]?.key });
-      if (one.then[0]?.key === lost.lane) await untilAborted(resume.signal);
+      if (lost.isNext) Object.assign(lost, { isNext: false, channel: one.then[0]?.key });
+      if (one.then[0]?.key === lost.channel) await untilAborted(resume.signal);
       return server.client.txn(one, call);
     };
     const { enqueue } = start('n1', null, { etcd: { ...server.client, txn } });
     await enqueue(1);
     lost.isNext = true;
     const first = Promise.all([enqueue(1), enqueue(1)]);
-    await expect.poll(() => lost.lane, { interval: 1 }).toContain('lanes');
+    await expect.poll(() => lost.channel, { interval: 1 }).toContain('lanes');
     const later = (await Promise.all([enqueue(1), enqueue(1), enqueue(1)])).flat();
     expect([new Set(later.map(getPageName)).size, (await readPrefix(keys.jobs.pages)).length]).toEqual([1, 2]);
     resume.abort();
@@ -219,7 +219,7 @@ describe('delayed jobs', () => {
     const { jobs, enqueue, listAll, expectCounts } = start('n1', null);
     const firstAtMs = Date.now() + 3_600_000;
     const ids = await enqueue(4, (n) => ({ runAt: new Date(firstAtMs + 1_000 * (3 - n)).toISOString() }));
-    const deps = { etcd: server.client, lane: createLane(server.client, 'releaser') };
+    const deps = { etcd: server.client, channel: createWriteChannel(server.client, 'releaser') };
     const releaseAt = async (nowMs: number) => {
       await releaseDue(deps, { nowMs, signal: NEVER });
       return toIds(await listAll('queued'));
@@ -360,7 +360,7 @@ describe('a page', () => {
     const kept = [await two(0), await two(1), await two(2, { replica: 'away' }), await two(2, { delay: '1h' })];
     await n1.jobs.cancel(await two(2, { replica: 'away' }), NEVER);
     await n1.expectCounts({ cancelled: 5 });
-    await expect.poll(() => readPrefix(keys.jobs.vacatedPrefix), poll).toEqual([]);
+    await expect.poll(() => readPrefix(keys.jobs.tombstonesPrefix), poll).toEqual([]);
     const pages = await readPrefix(keys.jobs.pages);
     expect(pages.map(({ key }) => key)).toEqual(kept.map((id) => keys.jobs.page(getPageName(id))));
     expect(pages.map(({ value }) => Buffer.from(value).toString().includes('\n[1]\n'))).toEqual([

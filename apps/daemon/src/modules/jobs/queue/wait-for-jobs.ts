@@ -196,6 +196,6 @@ const toOutcome = (job: FoundJob): WaitForJobsOutput['jobs'][number] => ({
   id: job.id,
   kind: job.record.kind,
   phase: job.phase,
-  result: job.over?.result ?? null,
+  result: job.finishedRecord?.result ?? null,
   error: getJobError(job),
 });

@@ -10,10 +10,10 @@ import { keys } from '../../../platform/store/keys';
 import { ENQUEUE_OPS_MAX, type KeyGuard } from '../lifecycle/enqueue';
 import { createCostEstimator, type NewJob } from '../lifecycle/page-drafts';
 import { encodeUnique, findIdempotencyRecords, putIdempotencyRecord } from '../store/changes-store';
-import { LANE_BYTES_MAX } from '../store/lane';
 import { getUniqueKey } from '../store/records';
 import { findUniqueHolders } from '../store/unique-keys';
 import { absent, type JobsEtcd } from '../store/worker-store';
+import { WRITE_BYTES_MAX } from '../store/write-channel';
 import { resolveDependencies } from './check-dependencies';
 import type { JobsEngine } from './engine';
 import type { ItemResult } from './item-results';
@@ -84,7 +84,7 @@ export const splitIntoTransactions = <T extends PendingJob>(items: readonly T[],
     keyCount += keysOfJob;
     const last = transactions.at(-1);
     // One operation remains for the idempotency record of the request.
-    const fits = ops + keyCount < ENQUEUE_OPS_MAX && bytes <= LANE_BYTES_MAX;
+    const fits = ops + keyCount < ENQUEUE_OPS_MAX && bytes <= WRITE_BYTES_MAX;
     if (last !== undefined && fits && !hasDependencies(item) && !hasDependencies(last[0])) {
       last.push(item);
       continue;
@@ -199,7 +199,7 @@ const toId = (source: string | number, ids: readonly string[]): string =>
 const tryWrite = async (deps: AcceptDeps, round: Round, signal: AbortSignal): Promise<AppError | null> => {
   const plan = planWrite(round);
   if (round.backlogError !== null && plan.jobs.length > 0) return round.backlogError;
-  const { jobs, problem, horizon } = await resolveDependencies(deps.etcd, plan.jobs, signal);
+  const { jobs, problem, watermark } = await resolveDependencies(deps.etcd, plan.jobs, signal);
   if (problem !== null) return problem;
   const leases = new Map<string, bigint>();
   for (const name of plan.names) leases.set(name, await deps.leases.take(getRecordKeyKind(name)));
@@ -215,7 +215,7 @@ const tryWrite = async (deps: AcceptDeps, round: Round, signal: AbortSignal): Pr
     ],
   };
   const fullGuard =
-    horizon === undefined ? guard : { compares: [horizon, ...guard.absentKeys.map(absent)], ops: guard.ops };
+    watermark === undefined ? guard : { compares: [watermark, ...guard.absentKeys.map(absent)], ops: guard.ops };
   const ids = jobs.length + guard.absentKeys.length === 0 ? [] : await deps.engine.enqueuer.enqueue(jobs, fullGuard);
   if (ids === null) return null;
   deps.engine.backlog.add(jobs);

@@ -2,7 +2,7 @@ import { setMaxListeners } from 'node:events';
 import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../../platform/context';
 import type { JobQueue } from '../service';
-import { watchRoster } from '../store/worker-store';
+import { watchWorkerList } from '../store/worker-store';
 import type { WithJobsStores } from '../stores';
 import { startScheduler } from './scheduler';
 import { createSchedules, type Schedules } from './schedules';
@@ -46,7 +46,7 @@ export const startSchedulesService = (
       everyMs: WATCH_RETRY_MS,
       run: async () => {
         // A worker ID is the replica's name, a hyphen and a suffix without hyphens.
-        for await (const { workers } of watchRoster(etcd, signal)) {
+        for await (const { workers } of watchWorkerList(etcd, signal)) {
           const worker = workers[0] ?? '';
           const wasPrimary = isPrimary;
           isPrimary = worker.slice(0, worker.lastIndexOf('-') + 1) === localWorkerPrefix;

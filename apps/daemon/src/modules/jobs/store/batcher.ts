@@ -1,7 +1,8 @@
 /**
- * Sends batches over a set of lanes. Whenever a lane is free, all work that has accumulated is sent as one transaction.
+ * Sends batches over a set of channels. Whenever a channel is free, all work that has accumulated is sent as one
+ * transaction.
  */
-import type { Lane } from './lane';
+import type { WriteChannel } from './write-channel';
 
 export type Batcher = {
   /** Signals that there may be new work. Work from the same event loop iteration is batched together. */
@@ -10,22 +11,22 @@ export type Batcher = {
 
 /** Creates a batcher. `work.next` returns the next batch or null, and `work.send` must never reject. */
 export const createBatcher = <T>(
-  lanes: readonly Lane[],
-  work: { readonly next: () => T | null; readonly send: (lane: Lane, batch: T) => Promise<void> },
+  channels: readonly WriteChannel[],
+  work: { readonly next: () => T | null; readonly send: (channel: WriteChannel, batch: T) => Promise<void> },
 ): Batcher => {
-  const busy = new Set<Lane>();
+  const busy = new Set<WriteChannel>();
   let isScheduled = false;
 
   const flush = (): void => {
     isScheduled = false;
-    for (const lane of lanes) {
-      if (busy.has(lane)) continue;
+    for (const channel of channels) {
+      if (busy.has(channel)) continue;
       const batch = work.next();
       if (batch === null) break;
-      busy.add(lane);
+      busy.add(channel);
       // `send` reports results and errors to the callers itself.
-      void work.send(lane, batch).finally(() => {
-        busy.delete(lane);
+      void work.send(channel, batch).finally(() => {
+        busy.delete(channel);
         wake();
       });
     }

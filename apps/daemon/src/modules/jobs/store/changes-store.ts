@@ -13,7 +13,6 @@ import { createCodec } from '../../../platform/store/records';
 import { CANCELED, putDecision } from './decision-store';
 import { dropHistoryEntry, getFinishedEntry } from './history-index';
 import { removeCompletions } from './history-store';
-import type { LaneWrite } from './lane';
 import { parseOpenEntry, takeFromEntries } from './open-store';
 import { getStorageKey, pageWithout } from './pages';
 import type { FoundJob } from './read-store';
@@ -27,26 +26,30 @@ import {
   joinWrites,
   putFinished,
   putReady,
-  putVacated,
+  putTombstone,
   unchanged,
 } from './records';
 import { dropFromWaitingPage } from './waiting-pages';
 import { absent, type JobsEtcd } from './worker-store';
+import type { QueueWrite } from './write-channel';
 
 /**
  * Builds the write that removes a queued, waiting, quarantined or finished job from its current location, provided that
  * the location is unchanged.
  */
-const removeFromLocation = ({ id, phase, record, over, kv, storage }: FoundJob): LaneWrite => {
+const removeFromLocation = ({ id, phase, record, finishedRecord, kv, storage }: FoundJob): QueueWrite => {
   const compares = [unchanged(kv)];
   if (phase === 'scheduled' && storage === 'page') {
     const ops = dropFromWaitingPage(kv, getJobSlot(id));
     return { compares, ops, counts: [{ queueId: getJobQueueId(id), phase, by: -1 }] };
   }
   if (phase === 'scheduled' || phase === 'retrying') return { compares, ...dropWaiting(id, record) };
-  if (over !== null && storage !== undefined) return removeCompletions(kv, [getJobSlot(id)]);
-  if (over !== null)
-    return joinWrites([{ compares, ops: [deleteOp(kv.key)] }, dropHistoryEntry(getFinishedEntry(id, over, kv.value))]);
+  if (finishedRecord !== null && storage !== undefined) return removeCompletions(kv, [getJobSlot(id)]);
+  if (finishedRecord !== null)
+    return joinWrites([
+      { compares, ops: [deleteOp(kv.key)] },
+      dropHistoryEntry(getFinishedEntry(id, finishedRecord, kv.value)),
+    ]);
   const counts = [{ queueId: getJobQueueId(id), phase, by: -1 }];
   if (storage === undefined) return { compares, counts, ops: [deleteOp(kv.key)] };
   const entry = parseOpenEntry(kv);
@@ -59,21 +62,21 @@ const removeFromLocation = ({ id, phase, record, over, kv, storage }: FoundJob):
 };
 
 /** Like `removeFromLocation`, but also releases the job's line in its page and its bytes in the backlog. */
-const removeJob = (job: FoundJob): LaneWrite =>
+const removeJob = (job: FoundJob): QueueWrite =>
   joinWrites([
     removeFromLocation(job),
     {
-      ops: job.storage === 'page' ? [putVacated(job.id)] : [],
-      counts: job.over === null ? [countBacklog(getJobQueueId(job.id), job.record, -1)] : [],
+      ops: job.storage === 'page' ? [putTombstone(job.id)] : [],
+      counts: job.finishedRecord === null ? [countBacklog(getJobQueueId(job.id), job.record, -1)] : [],
     },
   ]);
 
 /** Builds the write that removes a job from its location and queues it with this record. */
-const requeue = (job: FoundJob, record: JobRecord): LaneWrite =>
+const requeue = (job: FoundJob, record: JobRecord): QueueWrite =>
   joinWrites([removeJob(job), putReady(job.id, record), { counts: [countBacklog(getJobQueueId(job.id), record, 1)] }]);
 
 /** Builds the write that cancels a job that is not running and deletes its cancel request. */
-export const cancelInactiveJob = (job: FoundJob, options: { nowMs: number }): LaneWrite =>
+export const cancelInactiveJob = (job: FoundJob, options: { nowMs: number }): QueueWrite =>
   joinWrites([
     removeJob(job),
     putFinished(job.id, cancelledRecord(job.record, options.nowMs)),
@@ -85,7 +88,7 @@ export const cancelInactiveJob = (job: FoundJob, options: { nowMs: number }): La
  * job has committed or has moved since it was read. A job that is already being undone keeps its decision. Pass a
  * committed job only if it is not running, because its decision is replaced.
  */
-export const requestUndo = (job: FoundJob, options: { nowMs: number }): LaneWrite => {
+export const requestUndo = (job: FoundJob, options: { nowMs: number }): QueueWrite => {
   const { id, claim, kv, decision } = job;
   return joinWrites([
     { compares: [unchanged(claim ?? kv), ...(decision === undefined ? [absent(keys.jobs.decision(id))] : [])] },
@@ -95,7 +98,7 @@ export const requestUndo = (job: FoundJob, options: { nowMs: number }): LaneWrit
 };
 
 /** Builds the write that queues a waiting job now, and keeps its attempts. */
-export const skipDelay = (job: FoundJob): LaneWrite => {
+export const skipDelay = (job: FoundJob): QueueWrite => {
   const { runAtMs: _runAtMs, awaits: _awaits, ...record } = job.record;
   return requeue(job, record);
 };
@@ -104,11 +107,11 @@ export const skipDelay = (job: FoundJob): LaneWrite => {
  * Builds the write that queues a job again with zero attempts and its history intact. For a finished job, the write
  * fails if another unfinished job has the same unique key.
  */
-export const retryInactiveJob = (job: FoundJob): LaneWrite => {
-  const { id, record, over } = job;
+export const retryInactiveJob = (job: FoundJob): QueueWrite => {
+  const { id, record, finishedRecord } = job;
   const key = getUniqueKey(record);
   const unique =
-    over !== null && record.uniqueKey !== undefined
+    finishedRecord !== null && record.uniqueKey !== undefined
       ? [{ compares: [absent(key)], ops: [{ kind: 'put' as const, key, value: encodeUnique(id) }] }]
       : [];
   return joinWrites([requeue(job, resetForRetry(record)), { ops: [deleteOp(keys.jobs.cancel(id))] }, ...unique]);
@@ -119,13 +122,13 @@ export const deleteInactiveJob = async (
   etcd: Pick<JobsEtcd, 'get'>,
   job: FoundJob,
   signal: AbortSignal,
-): Promise<LaneWrite> => {
+): Promise<QueueWrite> => {
   const unique = {
-    ops: job.over === null && job.record.uniqueKey !== undefined ? [deleteOp(getUniqueKey(job.record))] : [],
+    ops: job.finishedRecord === null && job.record.uniqueKey !== undefined ? [deleteOp(getUniqueKey(job.record))] : [],
   };
   const page = await etcd.get(keys.jobs.page(getPageName(job.id)), { signal });
   // Only an unreadable job can be quarantined with a decision.
-  const decision = { ops: job.over === null ? [deleteOp(keys.jobs.decision(job.id))] : [] };
+  const decision = { ops: job.finishedRecord === null ? [deleteOp(keys.jobs.decision(job.id))] : [] };
   if (page === null) return joinWrites([removeJob(job), unique, decision]);
   const value = pageWithout(page.value, [getJobSlot(job.id)]);
   return joinWrites([
@@ -225,7 +228,7 @@ export const findIdempotencyRecords = async (
  * Builds the write that stores a cancel request for a job that is running or may be claimed soon. The job's worker
  * watches these requests.
  */
-export const putCancelRequest = (id: string, options: { nowMs: number }): LaneWrite =>
+export const putCancelRequest = (id: string, options: { nowMs: number }): QueueWrite =>
   joinWrites([
     {
       ops: [

@@ -4,8 +4,8 @@ import { describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
 import { cancelWaitingJob, dropEdge, meetDependencies, type WaitingJob } from './dependents-store';
 import { getBacklogBytes } from './job-bytes';
-import type { LaneWrite } from './lane';
 import { encodeJson, putWaiting } from './records';
+import type { QueueWrite } from './write-channel';
 
 const makeId = (n: number) =>
   makeJobId({ queueId: 'abc1234', shard: '05', priority: 5, nowMs: 1, tail: `0000000${n}` });
@@ -33,7 +33,7 @@ const makeWaitingJob = (overrides: Partial<JobRecord> = {}): WaitingJob => {
     kv: { key: keys.jobs.waiting(ID), value: encodeJson(stored), createRevision: 3n, modRevision: 7n, lease: 0n },
   };
 };
-const summarize = ({ ops, counts }: LaneWrite) => ({
+const summarize = ({ ops, counts }: QueueWrite) => ({
   puts: Object.fromEntries(
     ops.flatMap((op) => (op.kind === 'put' ? [[op.key, JSON.parse(new TextDecoder().decode(op.value))]] : [])),
   ),

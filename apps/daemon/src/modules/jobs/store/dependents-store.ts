@@ -7,7 +7,6 @@ import type { FinishedJobRecord } from '@quorate/core/jobs/job-record';
 import { FINISHED_JOB_PHASES } from '@quorate/core/jobs/phase';
 import type { KeyValue, Op } from '@quorate/etcd/api';
 import { keys } from '../../../platform/store/keys';
-import type { LaneWrite } from './lane';
 import { atOneRevision, locateJobs } from './read-store';
 import {
   cancelledRecord,
@@ -24,6 +23,7 @@ import {
   unchanged,
 } from './records';
 import type { JobsEtcd } from './worker-store';
+import type { QueueWrite } from './write-channel';
 
 /** The number of jobs that are looked up in one read. Each job has eight possible keys and a record of up to 500 KB. */
 const LOOKUP_BATCH_SIZE = 5;
@@ -121,7 +121,7 @@ export const readWaiting = async (
 /**
  * Builds the write that deletes an edge whose job is no longer waiting, because it was quarantined or manually deleted.
  */
-export const dropEdge = ({ dependency, id }: Edge): LaneWrite => ({
+export const dropEdge = ({ dependency, id }: Edge): QueueWrite => ({
   compares: [{ kind: 'mod-revision', key: keys.jobs.waiting(id), equals: 0n }],
   ops: [{ kind: 'delete', key: keys.jobs.dependent(dependency, id) }],
   counts: [],
@@ -135,7 +135,7 @@ export const meetDependencies = (
   { id, kv, record, awaits }: WaitingJob,
   met: readonly string[],
   nowMs: number,
-): LaneWrite => {
+): QueueWrite => {
   const { awaits: _awaits, ...rest } = record;
   const remaining = awaits.filter((dependency) => !met.includes(dependency));
   if (remaining.length > 0) {
@@ -158,7 +158,7 @@ export const meetDependencies = (
 export const cancelWaitingJob = (
   { id, kv, record }: WaitingJob,
   options: { error: FinishedJobRecord['error']; nowMs: number },
-): LaneWrite => {
+): QueueWrite => {
   const finished = cancelledRecord(record, options.nowMs);
   return writeIfUnchanged(kv, [
     dropWaiting(id, record),
@@ -167,5 +167,5 @@ export const cancelWaitingJob = (
   ]);
 };
 
-const writeIfUnchanged = (kv: KeyValue, steps: readonly Step[]): LaneWrite =>
+const writeIfUnchanged = (kv: KeyValue, steps: readonly Step[]): QueueWrite =>
   joinWrites([{ compares: [unchanged(kv)] }, ...steps]);

@@ -17,15 +17,15 @@ import {
   removeCompletions,
   type StoredEntry,
 } from './history-store';
-import { LANE_BYTES_MAX, LANE_OPS_MAX, type LaneResult, type LaneWrite } from './lane';
 import { dropLog } from './log-store';
 import { pageWithout } from './pages';
-import { deleteOp, encodeJson, endsCodec, joinWrites, putVacated, readOrNull, unchanged } from './records';
+import { deleteOp, encodeJson, endsCodec, joinWrites, putTombstone, readOrNull, unchanged } from './records';
 import { type JobsEtcd, readClaims } from './worker-store';
+import { type QueueWrite, type QueueWriteResult, WRITE_BYTES_MAX, WRITE_OPS_MAX } from './write-channel';
 
 type EvictionDeps = {
   readonly etcd: JobsEtcd;
-  readonly write: (write: LaneWrite) => Promise<LaneResult>;
+  readonly write: (write: QueueWrite) => Promise<QueueWriteResult>;
   readonly signal: AbortSignal;
 };
 /** An entry, and the number of its jobs to evict. */
@@ -38,15 +38,15 @@ const CHUNKS_PER_READ = 100;
 const PAGES_PER_REWRITE = 8;
 
 // @stored etcd/jobs/vacated
-export const vacatedCodec = createCodec(z.object({ v: z.literal(1), slots: SlotsSchema.optional() }));
+export const tombstoneCodec = createCodec(z.object({ v: z.literal(1), slots: SlotsSchema.optional() }));
 
 /**
  * Creates the function that evicts entries. It returns the number of evicted jobs, and the jobs that it has kept
  * because other jobs still wait for them.
  */
 export const createEvictEntries = (deps: EvictionDeps) => {
-  let horizon = 0n;
-  /** Records the eviction for each class, and moves the horizon past these entries if necessary. */
+  let watermark = 0n;
+  /** Records the eviction for each class, and moves the watermark past these entries if necessary. */
   const announce = async (evictions: readonly Eviction[], nowMs: number): Promise<boolean> => {
     const times = new Map<string, number>();
     for (const { entry } of evictions) {
@@ -54,11 +54,13 @@ export const createEvictEntries = (deps: EvictionDeps) => {
       // The clock of the replica that enqueued the job may be ahead.
       times.set(queueId, Math.max(times.get(queueId) ?? nowMs, getEnqueueTimeMs(entry.id)));
     }
-    if (evictions.some(({ entry }) => entry.kv.createRevision >= horizon)) {
+    if (evictions.some(({ entry }) => entry.kv.createRevision >= watermark)) {
       const value = encodeJson({ v: 1 });
-      const result = await deps.write(joinWrites([{ ops: [{ kind: 'put', key: keys.jobs.evictionHorizon, value }] }]));
+      const result = await deps.write(
+        joinWrites([{ ops: [{ kind: 'put', key: keys.jobs.evictionWatermark, value }] }]),
+      );
       if (!result.ok) return false;
-      horizon = result.revision;
+      watermark = result.revision;
     }
     const writes = [...times].map(([queueId, atMs]) => joinWrites([{ ops: [putEvicted(queueId, atMs)] }]));
     return (await writeAll(deps, writes)).length === writes.length;
@@ -81,7 +83,7 @@ export const createEvictEntries = (deps: EvictionDeps) => {
     const writes = await Promise.all(free.map(({ entry, ids }) => planEviction(deps, entry, ids)));
     const written = new Set(await writeAll(deps, writes));
     return {
-      jobs: free.reduce((sum, { ids }, index) => sum + (written.has(writes[index] as LaneWrite) ? ids.length : 0), 0),
+      jobs: free.reduce((sum, { ids }, index) => sum + (written.has(writes[index] as QueueWrite) ? ids.length : 0), 0),
       awaited: all.flatMap(({ ids }) => ids.filter((id) => edges.has(id))),
     };
   };
@@ -91,13 +93,13 @@ const planEviction = async (
   { etcd, signal }: EvictionDeps,
   entry: StoredEntry,
   ids: readonly string[],
-): Promise<LaneWrite> => {
+): Promise<QueueWrite> => {
   if (ids.length === countEntryJobs(entry)) return evictEntry(entry);
   const kv = await etcd.get(getEntryRecordKey(entry), { signal });
   if (kv === null || readOrNull(kv, endsCodec.decode) === null) return evictEntry(entry);
   const slots = ids.map(getJobSlot);
   return joinWrites([
-    { compares: [unchanged(entry.kv)], ops: [putVacated(ids[0] ?? '', toSlotRanges(slots))] },
+    { compares: [unchanged(entry.kv)], ops: [putTombstone(ids[0] ?? '', toSlotRanges(slots))] },
     removeCompletions(kv, slots),
   ]);
 };
@@ -107,7 +109,7 @@ const deleteLogs = async (
   deps: EvictionDeps,
   logs: readonly { readonly id: string; readonly entry: StoredEntry; readonly key: string }[],
 ): Promise<boolean> => {
-  const writes: LaneWrite[] = [];
+  const writes: QueueWrite[] = [];
   for (const batch of toBatches(logs, CHUNKS_PER_READ)) {
     const { gets } = await readKeys(deps, batch.map(getKey));
     for (const [index, { id, entry }] of batch.entries()) {
@@ -148,10 +150,10 @@ const findLastKeys = async (
  */
 export const reclaimPages = async (deps: EvictionDeps): Promise<boolean> => {
   const { etcd, signal } = deps;
-  const { kvs, more } = await etcd.range({ prefix: keys.jobs.vacatedPrefix, limit: LANE_OPS_MAX }, { signal });
+  const { kvs, more } = await etcd.range({ prefix: keys.jobs.tombstonesPrefix, limit: WRITE_OPS_MAX }, { signal });
   const markers = new Map<string, KeyValue[]>();
   for (const kv of kvs) {
-    const page = getPageName(kv.key.slice(keys.jobs.vacatedPrefix.length));
+    const page = getPageName(kv.key.slice(keys.jobs.tombstonesPrefix.length));
     if (markers.get(page)?.push(kv) === undefined) markers.set(page, [kv]);
   }
   const dropMarkers = (page: string) => ({ ops: (markers.get(page) ?? []).map(({ key }) => deleteOp(key)) });
@@ -167,19 +169,22 @@ export const reclaimPages = async (deps: EvictionDeps): Promise<boolean> => {
     const reads = pages.map((page) => getKey({ key: keys.jobs.page(page) }));
     const { gets } = await readKeys(deps, reads);
     const rewrites = pages.map((page, index) =>
-      joinWrites([dropMarkers(page), eraseLines(gets[index] ?? null, (markers.get(page) ?? []).flatMap(listVacated))]),
+      joinWrites([
+        dropMarkers(page),
+        eraseLines(gets[index] ?? null, (markers.get(page) ?? []).flatMap(listTombstoneSlots)),
+      ]),
     );
     written += (await writeAll(deps, rewrites)).length;
   }
   return more && written > 0;
 };
 
-const listVacated = (kv: KeyValue): readonly number[] => {
-  const slots = readOrNull(kv, vacatedCodec.decode)?.slots;
-  return slots === undefined ? [getJobSlot(kv.key.slice(keys.jobs.vacatedPrefix.length))] : listSlots(slots);
+const listTombstoneSlots = (kv: KeyValue): readonly number[] => {
+  const slots = readOrNull(kv, tombstoneCodec.decode)?.slots;
+  return slots === undefined ? [getJobSlot(kv.key.slice(keys.jobs.tombstonesPrefix.length))] : listSlots(slots);
 };
 
-const eraseLines = (page: KeyValue | null, slots: readonly number[]): Partial<LaneWrite> => {
+const eraseLines = (page: KeyValue | null, slots: readonly number[]): Partial<QueueWrite> => {
   if (page === null) return {};
   const value = pageWithout(page.value, slots);
   return {
@@ -213,15 +218,15 @@ const readKeys = ({ etcd, signal }: EvictionDeps, reads: readonly Op[]) =>
 /** Commits writes in as few transactions as possible, and returns the writes whose transaction was applied. */
 export const writeAll = async (
   { write }: Pick<EvictionDeps, 'write'>,
-  writes: readonly LaneWrite[],
-): Promise<readonly LaneWrite[]> => {
-  const batches: LaneWrite[][] = [];
+  writes: readonly QueueWrite[],
+): Promise<readonly QueueWrite[]> => {
+  const batches: QueueWrite[][] = [];
   let used = { ops: 0, bytes: 0, classes: new Set<string>() };
   for (const next of writes) {
     const ops = Math.max(next.ops.length, next.compares.length);
     const bytes = next.ops.reduce((sum, op) => sum + op.key.length + (op.kind === 'put' ? op.value.length : 0), 0);
     // Each write belongs to one class, whose counter needs one operation.
-    const isFull = used.ops + used.classes.size + ops >= LANE_OPS_MAX || used.bytes + bytes > LANE_BYTES_MAX;
+    const isFull = used.ops + used.classes.size + ops >= WRITE_OPS_MAX || used.bytes + bytes > WRITE_BYTES_MAX;
     if (batches.length === 0 || isFull) {
       batches.push([]);
       used = { ops: 0, bytes: 0, classes: new Set() };
@@ -231,7 +236,7 @@ export const writeAll = async (
     used.bytes += bytes;
     for (const { queueId } of next.counts) used.classes.add(queueId);
   }
-  const written: LaneWrite[] = [];
+  const written: QueueWrite[] = [];
   for (const batch of batches) if ((await write(joinWrites(batch))).ok) written.push(...batch);
   return written;
 };

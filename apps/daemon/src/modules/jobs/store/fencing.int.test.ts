@@ -6,13 +6,13 @@ import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
 import { cancelInactiveJob } from './changes-store';
-import { createLane, type LaneWrite } from './lane';
 import { readLostClaims, recoverClaim } from './maintenance-store';
 import { getEntryJobs, parseOpenEntry, takeFromEntries } from './open-store';
 import { planOutcomes } from './outcome-store';
 import { findJob } from './read-store';
 import { joinWrites, putReady } from './records';
 import { putClaim, readClaims, registered, registerWorker, unregisterWorker } from './worker-store';
+import { createWriteChannel, type QueueWrite } from './write-channel';
 
 const NEVER = new AbortController().signal;
 const WRITE_OPTIONS = { signal: NEVER, retryUntilKnown: false };
@@ -30,9 +30,9 @@ const record: JobRecord = {
   retry: { attempts: 25, first: 1_000, factor: 2, cap: 300_000 },
 };
 const ID = makeJobId({ queueId: 'abc1234', shard: '04', priority: 5, nowMs: 1, tail: '00000000' });
-const lane = (name: string) => createLane(server.client, name);
-const write = async (...parts: Partial<LaneWrite>[]): Promise<boolean> =>
-  (await lane('any').write(joinWrites(parts), WRITE_OPTIONS)).ok;
+const channel = (name: string) => createWriteChannel(server.client, name);
+const write = async (...parts: Partial<QueueWrite>[]): Promise<boolean> =>
+  (await channel('any').write(joinWrites(parts), WRITE_OPTIONS)).ok;
 const endDeps = () => ({ random: () => 0.5, signal: NEVER });
 const failMissing = (): never => {
   throw new Error('the expected record does not exist');
@@ -75,7 +75,7 @@ describe('a queued job', () => {
     const { worker } = await (await queueJob())('w1');
     const claim = (await readClaims(server.client, {}, NEVER)).claims[0] ?? failMissing();
     const recover = (name: string) =>
-      recoverClaim({ etcd: server.client, lane: lane(name), ...endDeps() }, claim, {
+      recoverClaim({ etcd: server.client, channel: channel(name), ...endDeps() }, claim, {
         nowMs: 10,
         wasClusterAway: false,
       });
@@ -97,18 +97,18 @@ describe('a queued job', () => {
   });
 });
 
-describe('a lane', () => {
-  it('detects a write from another process with the same lane name and keeps the counts correct', async () => {
-    const first = lane('twin');
-    const second = lane('twin');
-    const put = (targetLane: ReturnType<typeof lane>, id: string) =>
-      targetLane.write({ compares: [], ...putReady(id, record) }, WRITE_OPTIONS);
+describe('a channel', () => {
+  it('detects a write from another process with the same channel name and keeps the counts correct', async () => {
+    const first = channel('twin');
+    const second = channel('twin');
+    const put = (targetChannel: ReturnType<typeof channel>, id: string) =>
+      targetChannel.write({ compares: [], ...putReady(id, record) }, WRITE_OPTIONS);
     const ids = ['1', '2', '3', '4'].map((digit) =>
       makeJobId({ queueId: 'qqqqqqq', shard: '09', priority: 5, nowMs: 1, tail: `0000000${digit}` }),
     );
-    for (const [targetLane, id] of ids.entries())
-      expect((await put(targetLane % 2 === 0 ? first : second, id)).ok).toBe(true);
-    const { kvs } = await server.client.range({ prefix: keys.jobs.laneCountsPrefix('twin') });
+    for (const [targetChannel, id] of ids.entries())
+      expect((await put(targetChannel % 2 === 0 ? first : second, id)).ok).toBe(true);
+    const { kvs } = await server.client.range({ prefix: keys.jobs.channelCountsPrefix('twin') });
     expect(kvs.map(({ value }) => JSON.parse(new TextDecoder().decode(value)))).toEqual([{ queued: 4 }]);
   });
 });

@@ -8,7 +8,7 @@ import { encodeTime, getJobQueueId } from '@quorate/core/jobs/job-id';
 import type { FinishedJobRecord, HistoryEntryRecord } from '@quorate/core/jobs/job-record';
 import { countSlots } from '@quorate/core/jobs/slots';
 import { keys } from '../../../platform/store/keys';
-import type { CountChange, LaneWrite } from './lane';
+import type { CountChange, QueueWrite } from './write-channel';
 
 /** For a record in `completions/`, `id` is the ID of the job whose slot is in the record's key. */
 export type HistoryEntry = Omit<HistoryEntryRecord, 'v'> & { readonly id: string; readonly endedAtMs: number };
@@ -26,14 +26,14 @@ export const getFinishedEntry = (
 export const countEntryJobs = ({ slots }: HistoryEntry): number => (slots === undefined ? 1 : countSlots(slots));
 
 /** Builds the step that stores an entry, and adds its jobs and bytes to the counters. */
-export const putHistoryEntry = (entry: HistoryEntry): Pick<LaneWrite, 'ops' | 'counts'> => {
+export const putHistoryEntry = (entry: HistoryEntry): Pick<QueueWrite, 'ops' | 'counts'> => {
   const { phase, bytes, slots } = entry;
   const value = Buffer.from(JSON.stringify({ v: 1, phase, bytes, slots } satisfies HistoryEntryRecord));
   return { ops: [{ kind: 'put', key: getEntryKey(entry), value }], counts: countEntry(entry, 1) };
 };
 
 /** Builds the step that deletes an entry, and subtracts its jobs and bytes from the counters. */
-export const dropHistoryEntry = (entry: HistoryEntry): Pick<LaneWrite, 'ops' | 'counts'> => ({
+export const dropHistoryEntry = (entry: HistoryEntry): Pick<QueueWrite, 'ops' | 'counts'> => ({
   ops: [{ kind: 'delete', key: getEntryKey(entry) }],
   counts: countEntry(entry, -1),
 });

@@ -22,7 +22,6 @@ import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys } from '../../../platform/store/keys';
 import { createCodec } from '../../../platform/store/records';
 import { dropHistoryEntry, getFinishedEntry, type HistoryEntry, putHistoryEntry } from './history-index';
-import type { CountChange, LaneWrite } from './lane';
 import type { QueueCounts } from './read-store';
 import {
   decodeFinishedJob,
@@ -30,11 +29,12 @@ import {
   encodeJson,
   endsCodec,
   joinWrites,
-  putVacated,
+  putTombstone,
   readOrNull,
   unchanged,
 } from './records';
 import type { JobsEtcd } from './worker-store';
+import type { CountChange, QueueWrite } from './write-channel';
 
 export const historyEntryCodec = createCodec(HistoryEntrySchema);
 // @stored etcd/jobs/evicted
@@ -162,10 +162,10 @@ export const getEntryRecordKey = ({ id, phase, slots }: HistoryEntry): string =>
     : `${keys.jobs.pageCompletions(getPageName(id))}${getJobSlot(id)}`;
 
 /** Builds the write that deletes an entry with its record, provided that the entry is unchanged. */
-export const evictEntry = (entry: StoredEntry): LaneWrite =>
+export const evictEntry = (entry: StoredEntry): QueueWrite =>
   joinWrites([
     { compares: [unchanged(entry.kv)], ops: [deleteOp(getEntryRecordKey(entry))] },
-    { ops: entry.slots === undefined ? [] : [putVacated(listEntryJobs(entry)[0] ?? entry.id, entry.slots)] },
+    { ops: entry.slots === undefined ? [] : [putTombstone(listEntryJobs(entry)[0] ?? entry.id, entry.slots)] },
     dropHistoryEntry(entry),
   ]);
 
@@ -183,7 +183,7 @@ export const planEntryRepair = async (
   etcd: Pick<JobsEtcd, 'get'>,
   kv: KeyValue,
   signal: AbortSignal,
-): Promise<LaneWrite> => {
+): Promise<QueueWrite> => {
   const { id } = parseEntryKey(kv.key);
   const found: HistoryEntry[] = [];
   for (const phase of ['succeeded', 'failed', 'cancelled']) {
@@ -204,7 +204,7 @@ export const planEntryRepair = async (
  *
  * @throws AppError `RECORD_UNREADABLE` if the record is invalid.
  */
-export const removeCompletions = (kv: KeyValue, removedSlots: readonly number[]): LaneWrite => {
+export const removeCompletions = (kv: KeyValue, removedSlots: readonly number[]): QueueWrite => {
   const ends = endsCodec.decode(kv).value;
   const compares = [unchanged(kv)];
   const dropped = dropHistoryEntry(toCompletionsEntry(kv.key, ends));
@@ -254,7 +254,7 @@ export const jobEvictedError = (id: string): AppError =>
  * Returns a comparison that holds only while every job that is unfinished after this call is safe from eviction. The
  * write that makes a job wait for such a job needs it.
  */
-export const readHorizonCompare = async (etcd: Pick<JobsEtcd, 'get'>, signal: AbortSignal): Promise<Compare> => {
-  const key = keys.jobs.evictionHorizon;
+export const readWatermarkCompare = async (etcd: Pick<JobsEtcd, 'get'>, signal: AbortSignal): Promise<Compare> => {
+  const key = keys.jobs.evictionWatermark;
   return unchanged({ key, modRevision: (await etcd.get(key, { signal }))?.modRevision ?? 0n });
 };

@@ -9,7 +9,7 @@ import type { Compare, Op } from '@quorate/etcd/api';
 import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { createCodec } from '../../../platform/store/records';
-import type { CountChange } from './lane';
+import type { CountChange } from './write-channel';
 
 /** The maximum size of a chunk, which is about the size of one flush. */
 export const LOG_CHUNK_BYTES = 16 * 1024;

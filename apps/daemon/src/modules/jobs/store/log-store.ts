@@ -7,10 +7,10 @@ import { decodeTime } from '@quorate/core/jobs/job-id';
 import type { KeyValue } from '@quorate/etcd/api';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys } from '../../../platform/store/keys';
-import type { LaneWrite } from './lane';
 import { countLogBytes, EMPTY_LOG, getLogBytes, LOG_TRIM_MAX, type LogTail, logChunkCodec } from './log-plan';
 import { unchanged } from './records';
 import type { JobsEtcd } from './worker-store';
+import type { QueueWrite } from './write-channel';
 
 type ReadEtcd = Pick<JobsEtcd, 'range' | 'status'>;
 
@@ -94,14 +94,14 @@ export const planLogDeletion = async (
   etcd: Pick<JobsEtcd, 'range'>,
   id: string,
   signal: AbortSignal,
-): Promise<Partial<LaneWrite>> => {
+): Promise<Partial<QueueWrite>> => {
   const prefix = keys.jobs.logs(id);
   const [last] = (await etcd.range({ prefix, limit: 1, order: 'descending' }, { signal })).kvs;
   return last === undefined ? {} : dropLog(id, last);
 };
 
 /** Like `planLogDeletion`, for a caller that has read the log's last chunk. */
-export const dropLog = (id: string, lastChunk: KeyValue): Partial<LaneWrite> => ({
+export const dropLog = (id: string, lastChunk: KeyValue): Partial<QueueWrite> => ({
   // A user and the evictor may both delete the log, but only one of them may subtract its bytes.
   compares: [unchanged(lastChunk)],
   ops: [{ kind: 'delete', key: keys.jobs.logs(id), through: `${keys.jobs.logs(id)}~` }],

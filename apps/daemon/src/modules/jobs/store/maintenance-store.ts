@@ -3,7 +3,6 @@ import { decodeTime, isPageName } from '@quorate/core/jobs/job-id';
 import { decideRestoredJob, getObsoleteRunEnd } from '@quorate/core/jobs/restored-jobs';
 import type { KeyValue } from '@quorate/etcd/api';
 import { keys } from '../../../platform/store/keys';
-import { LANE_BYTES_MAX, LANE_OPS_MAX, type Lane, type LaneWrite } from './lane';
 import { readFreedStep } from './limits-store';
 import { createBudget, fitOutcomes, type OutcomeDeps, planOutcomes } from './outcome-store';
 import { createLoader } from './pages';
@@ -18,14 +17,15 @@ import {
   unchanged,
 } from './records';
 import { releaseFromPage } from './waiting-pages';
-import { absent, type FoundClaim, type JobsEtcd, readClaims, readJobValues, readRoster } from './worker-store';
+import { absent, type FoundClaim, type JobsEtcd, readClaims, readJobValues, readWorkerList } from './worker-store';
+import { type QueueWrite, WRITE_BYTES_MAX, WRITE_OPS_MAX, type WriteChannel } from './write-channel';
 
 /** The number of job records that are read together. Each can have several hundred kilobytes. */
 const BATCH_SIZE = 23;
 /** The number of due keys per transaction. Each needs up to five operations, including its counter. */
 const MAX_RELEASES = 150;
 
-type MaintenanceDeps = { readonly etcd: JobsEtcd; readonly lane: Lane };
+type MaintenanceDeps = { readonly etcd: JobsEtcd; readonly channel: WriteChannel };
 
 /** Returns the claims of workers that are no longer registered, and the IDs of the registered built-in workers. */
 export const readLostClaims = async (
@@ -35,7 +35,7 @@ export const readLostClaims = async (
   // Read the claims first, so that a worker that registers and claims between the two reads does not appear lost.
   const { claims } = await readClaims(etcd, {}, signal);
   if (claims.length === 0) return { lost: [], workers: [] };
-  const { workers, longWorkers, external } = await readRoster(etcd, signal);
+  const { workers, longWorkers, external } = await readWorkerList(etcd, signal);
   const registeredIds = new Set([...workers, ...longWorkers, ...external.keys()]);
   return { lost: claims.filter(({ worker }) => !registeredIds.has(worker)), workers };
 };
@@ -49,7 +49,7 @@ export const recoverClaim = async (
   found: FoundClaim,
   options: { nowMs: number; wasClusterAway: boolean; hasSurvived?: (worker: string) => boolean },
 ): Promise<number> => {
-  const { etcd, lane, signal } = deps;
+  const { etcd, channel, signal } = deps;
   const end = {
     kind: 'worker-lost' as const,
     wasClusterAway: options.wasClusterAway,
@@ -65,11 +65,11 @@ export const recoverClaim = async (
       const isObsolete = record !== null && decideRestoredJob(record, deps.generation) === 'cancel';
       return { job, end: isObsolete ? getObsoleteRunEnd(record) : end, endedAtMs: options.nowMs };
     });
-    const outcomes = fitOutcomes(all, createBudget(LANE_OPS_MAX));
+    const outcomes = fitOutcomes(all, createBudget(WRITE_OPS_MAX));
     const { write, rest } = planOutcomes(deps, claim, outcomes);
     const queues = outcomes.flatMap(({ job }) => job.record?.queue ?? []);
     const workerAbsent = { compares: [absent(keys.jobs.worker(claim.worker))] };
-    const result = await lane.write(joinWrites([workerAbsent, write, await readFreedStep(etcd, queues, signal)]), {
+    const result = await channel.write(joinWrites([workerAbsent, write, await readFreedStep(etcd, queues, signal)]), {
       signal,
       retryUntilKnown: false,
     });
@@ -84,7 +84,7 @@ export const recoverClaim = async (
  * job is waiting.
  */
 export const releaseDue = async (
-  { etcd, lane }: MaintenanceDeps,
+  { etcd, channel }: MaintenanceDeps,
   { nowMs, signal }: { nowMs: number; signal: AbortSignal },
 ): Promise<number | null> => {
   const { kvs } = await etcd.range({ prefix: keys.jobs.duePrefix, limit: MAX_RELEASES }, { signal });
@@ -100,13 +100,13 @@ export const releaseDue = async (
   const writes = due.flatMap(({ key, id }, index) => {
     const kv = gets[2 * index] ?? null;
     bytes += kv?.value.length ?? 0;
-    if (index > 0 && bytes > LANE_BYTES_MAX) return [];
+    if (index > 0 && bytes > WRITE_BYTES_MAX) return [];
     if (isPageName(id))
       return [releaseFromPage({ page: id, dueKey: key, waiting: kv, open: gets[2 * index + 1] ?? null }, nowMs)];
     const compares = [unchanged({ key: keys.jobs.waiting(id), modRevision: kv?.modRevision ?? 0n })];
     return [joinWrites([{ compares }, dueStep({ key, id }, kv)])];
   });
-  await writeIndependently(lane, writes, signal);
+  await writeIndependently(channel, writes, signal);
   return nowMs;
 };
 
@@ -114,15 +114,19 @@ export const releaseDue = async (
  * Commits independent writes in one transaction. After a conflict, each half is tried separately, so that a page from
  * which workers keep claiming cannot delay the others.
  */
-const writeIndependently = async (lane: Lane, writes: readonly LaneWrite[], signal: AbortSignal): Promise<void> => {
-  const { ok } = await lane.write(joinWrites(writes), { signal, retryUntilKnown: false });
+const writeIndependently = async (
+  channel: WriteChannel,
+  writes: readonly QueueWrite[],
+  signal: AbortSignal,
+): Promise<void> => {
+  const { ok } = await channel.write(joinWrites(writes), { signal, retryUntilKnown: false });
   if (ok || writes.length === 1) return;
   const middle = Math.ceil(writes.length / 2);
-  await writeIndependently(lane, writes.slice(0, middle), signal);
-  await writeIndependently(lane, writes.slice(middle), signal);
+  await writeIndependently(channel, writes.slice(0, middle), signal);
+  await writeIndependently(channel, writes.slice(middle), signal);
 };
 
-const dueStep = ({ key, id }: { key: string; id: string }, kv: KeyValue | null): Partial<LaneWrite> => {
+const dueStep = ({ key, id }: { key: string; id: string }, kv: KeyValue | null): Partial<QueueWrite> => {
   const record = readOrNull(kv, decodeJob);
   if (kv !== null && record === null)
     return { ops: [deleteOp(key), deleteOp(kv.key), ...putQuarantined(id, kv.value).ops] };

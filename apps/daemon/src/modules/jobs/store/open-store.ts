@@ -6,9 +6,9 @@ import { getPageName, idInPage, TIME_CHARS } from '@quorate/core/jobs/job-id';
 import { listSlots, type Slots, toSlotRanges } from '@quorate/core/jobs/slots';
 import type { KeyValue, WatchEvent } from '@quorate/etcd/api';
 import { keys } from '../../../platform/store/keys';
-import type { LaneWrite } from './lane';
 import { deleteOp, type JobStorage, openCodec, putOpen, readOrNull, unchanged } from './records';
 import type { JobRef, JobsEtcd } from './worker-store';
+import type { QueueWrite } from './write-channel';
 
 /** The claimable slots of a page, or one claimable job, at the revision that was read. */
 export type OpenEntry = Pick<KeyValue, 'key' | 'modRevision'> & {
@@ -41,7 +41,7 @@ export const getEntryJobs = ({ id, storage, attempt, timeoutMs }: OpenEntry, slo
 export type EntryUpdate = { readonly entry: OpenEntry; readonly rest: Slots };
 
 /** Builds the write that takes jobs from entries, provided that the entries are unchanged. */
-export const takeFromEntries = (updates: readonly EntryUpdate[]): LaneWrite => ({
+export const takeFromEntries = (updates: readonly EntryUpdate[]): QueueWrite => ({
   compares: updates.map(({ entry }) => unchanged(entry)),
   ops: updates.map(({ entry: { id, key, kind, timeoutMs }, rest }) =>
     rest.length === 0 ? deleteOp(key) : putOpen(id, { v: 1, kind, timeoutMs, slots: toSlotRanges(listSlots(rest)) }),

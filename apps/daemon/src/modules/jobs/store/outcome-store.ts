@@ -19,7 +19,6 @@ import { toSlotRanges } from '@quorate/core/jobs/slots';
 import { keys } from '../../../platform/store/keys';
 import { putHistoryEntry } from './history-index';
 import { estimateJsonBytes, getBacklogBytes, getPayloadBytes } from './job-bytes';
-import { LANE_BYTES_MAX, type LaneWrite } from './lane';
 import { getStorageKey, type LoadedJob } from './pages';
 import {
   countBacklog,
@@ -30,12 +29,13 @@ import {
   putFinished,
   putQuarantined,
   putReady,
-  putVacated,
+  putTombstone,
   putWaiting,
   unchanged,
 } from './records';
 import { putUnreported } from './settled-store';
 import { type FoundClaim, getFencingToken, type JobRef, putClaim } from './worker-store';
+import { type QueueWrite, WRITE_BYTES_MAX } from './write-channel';
 
 /** The outcome of one attempt. A job with an unreadable record is quarantined regardless of `end`. */
 export type AttemptOutcome = { readonly job: JobRef & LoadedJob; readonly end: AttemptEnd; readonly endedAtMs: number };
@@ -62,7 +62,7 @@ const staysInPage = ({ job, end }: AttemptOutcome): boolean =>
  * for.
  */
 export type TxnBudget = { ops: number; bytes: number; readonly classes: Set<string> };
-export const createBudget = (ops: number, bytes = LANE_BYTES_MAX): TxnBudget => ({ ops, bytes, classes: new Set() });
+export const createBudget = (ops: number, bytes = WRITE_BYTES_MAX): TxnBudget => ({ ops, bytes, classes: new Set() });
 
 /**
  * Returns the leading outcomes of one claim that fit in the budget, and subtracts their cost from the budget. Any
@@ -98,7 +98,7 @@ const chargeBudget = (budget: TxnBudget, { job, end }: AttemptOutcome, isInPage:
   budget.ops -= isInPage ? 2 : end.kind === 'succeeded' && job.record?.uniqueKey === undefined ? 3 : 5;
   if (job.record !== null && hasCommitPoint(job.record.kind)) budget.ops -= 1;
   if (!isInPage)
-    budget.bytes -= Math.min(job.sizeBytes, LANE_BYTES_MAX / 2) + (end.kind === 'succeeded' ? 0 : ATTEMPT_BYTES);
+    budget.bytes -= Math.min(job.sizeBytes, WRITE_BYTES_MAX / 2) + (end.kind === 'succeeded' ? 0 : ATTEMPT_BYTES);
 };
 
 export type OutcomeDeps = {
@@ -107,7 +107,7 @@ export type OutcomeDeps = {
 };
 export type OutcomePlan = {
   /** The write, which fails if the claim has changed. */
-  readonly write: LaneWrite;
+  readonly write: QueueWrite;
   /** The jobs that remain in the claim. */
   readonly rest: readonly JobRef[];
   /** The final phase for each outcome, or null if the job is not finished. */
@@ -120,7 +120,7 @@ export const planOutcomes = (
   claim: FoundClaim,
   outcomes: readonly AttemptOutcome[],
 ): OutcomePlan => {
-  const steps: Partial<LaneWrite>[] = [];
+  const steps: Partial<QueueWrite>[] = [];
   const phases: OutcomePlan['phases'][number][] = [];
   const resultsByPage = new Map<string, AttemptOutcome[]>();
   for (const outcome of outcomes) {
@@ -150,7 +150,7 @@ export const planOutcomes = (
 };
 
 /** Builds the step that stores the jobs of one page that have succeeded under a claim, with their history entry. */
-const putCompletions = (claim: FoundClaim, page: string, outcomes: readonly AttemptOutcome[]): LaneWrite => {
+const putCompletions = (claim: FoundClaim, page: string, outcomes: readonly AttemptOutcome[]): QueueWrite => {
   const { replica, worker, claimedAtMs: startedAtMs } = claim;
   const queueId = getJobQueueId(page);
   const jobs: PageResultsRecord['jobs'] = [];
@@ -186,11 +186,11 @@ const putCompletions = (claim: FoundClaim, page: string, outcomes: readonly Atte
   ]);
 };
 
-type JobTransition = { readonly step: Partial<LaneWrite>; readonly phase: FinishedJobRecord['phase'] | null };
+type JobTransition = { readonly step: Partial<QueueWrite>; readonly phase: FinishedJobRecord['phase'] | null };
 
 /** Removes the job from its page or deletes its own record, and decrements the running count. */
-const removeRunningJob = (job: JobRef): Partial<LaneWrite> => ({
-  ops: [job.storage === 'page' ? putVacated(job.id) : deleteOp(getStorageKey(job))],
+const removeRunningJob = (job: JobRef): Partial<QueueWrite> => ({
+  ops: [job.storage === 'page' ? putTombstone(job.id) : deleteOp(getStorageKey(job))],
   counts: [{ queueId: getJobQueueId(job.id), phase: 'running', by: -1 }],
 });
 
@@ -244,7 +244,7 @@ const planTransition = (
 };
 
 /** A job of Quorate releases its unique key, which would otherwise block all later backups of a VM, for example. */
-const quarantine = (id: string, record: JobRecord, endedAtMs: number): LaneWrite => {
+const quarantine = (id: string, record: JobRecord, endedAtMs: number): QueueWrite => {
   const releasesKey = record.uniqueKey !== undefined && builtInRule(record.kind)?.queue !== undefined;
   const stored = releasesKey ? { ...record, uniqueKey: undefined } : record;
   return joinWrites([

@@ -23,7 +23,6 @@ import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys } from '../../../platform/store/keys';
 import { createMirror } from '../../../platform/store/mirror';
 import { readDecisions } from './decision-store';
-import { BYTE_COUNTERS, type ByteCounter } from './lane';
 import { parseOpenEntry } from './open-store';
 import { createLoader, type LoadedJob } from './pages';
 import {
@@ -38,6 +37,7 @@ import {
 } from './records';
 import { listWaitingJobs } from './waiting-pages';
 import { type FoundClaim, type JobRef, type JobsEtcd, readClaims, readJobValues } from './worker-store';
+import { BYTE_COUNTERS, type ByteCounter } from './write-channel';
 
 export type JobLocation = {
   readonly id: string;
@@ -61,7 +61,7 @@ export type FoundJob = Pick<JobLocation, 'id' | 'kv' | 'storage'> & {
   /** False if the stored record is invalid, in which case `record` holds only the fields that could be recovered. */
   readonly isReadable: boolean;
   /** The record of a finished job, or null if the job is not finished. */
-  readonly over: FinishedJobRecord | null;
+  readonly finishedRecord: FinishedJobRecord | null;
   /** The claim of a running job, or null. */
   readonly claim: FoundClaim | null;
   /** Set once an unfinished job has passed its commit point or must be undone. */
@@ -157,17 +157,19 @@ export const loadJobsAt = async (
       ? []
       : [toFoundJob(location, loaded)];
   });
-  const ids = found.flatMap(({ id, record, over }) => (over === null && hasCommitPoint(record.kind) ? [id] : []));
+  const ids = found.flatMap(({ id, record, finishedRecord }) =>
+    finishedRecord === null && hasCommitPoint(record.kind) ? [id] : [],
+  );
   const decisions = await readDecisions(etcd, { ids, revision }, signal);
   return decisions.size === 0 ? found : found.map((job) => ({ ...job, decision: decisions.get(job.id) }));
 };
 
 const toFoundJob = (location: JobLocation, loaded: LoadedJob | null): FoundJob => {
   const { id, place, kv, storage, claim, ends, runAtMs } = location;
-  const base = { id, kv, claim: claim ?? null, over: null, ...(storage === undefined ? {} : { storage }) };
+  const base = { id, kv, claim: claim ?? null, finishedRecord: null, ...(storage === undefined ? {} : { storage }) };
   if (loaded === null && (place === 'succeeded' || place === 'failed' || place === 'cancelled')) {
     const decoded = decodeFinishedJobLeniently(id, place, kv);
-    return { ...base, ...decoded, phase: place, over: decoded.record };
+    return { ...base, ...decoded, phase: place, finishedRecord: decoded.record };
   }
   const decoded = loaded?.record
     ? { record: loaded.record, isReadable: true }
@@ -190,7 +192,7 @@ const toFoundJob = (location: JobLocation, loaded: LoadedJob | null): FoundJob =
     result,
     fence,
   });
-  return { ...base, ...decoded, phase: 'succeeded', record: finished, over: finished };
+  return { ...base, ...decoded, phase: 'succeeded', record: finished, finishedRecord: finished };
 };
 
 /** Runs a read that uses one revision, and retries it once if that revision is compacted during the read. */
@@ -251,7 +253,7 @@ export const readClasses = async (
 const COUNTS_PAGE_SIZE = 5_000;
 
 /**
- * Creates a cached version of `readQueues` for repeated calls. There is one counter per lane and class, and few
+ * Creates a cached version of `readQueues` for repeated calls. There is one counter per channel and class, and few
  * of them change.
  */
 export const createQueuesReader = (
@@ -281,7 +283,7 @@ export const createQueuesReader = (
   };
 };
 
-/** Reads all job classes with their job counts per phase, summed over all lanes. */
+/** Reads all job classes with their job counts per phase, summed over all channels. */
 export const readQueues = (etcd: ReadEtcd, signal: AbortSignal): Promise<readonly QueueCounts[]> =>
   createQueuesReader(etcd)(signal);
 

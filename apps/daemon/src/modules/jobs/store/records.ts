@@ -27,7 +27,7 @@ import { keys } from '../../../platform/store/keys';
 import { createCodec, type Stored } from '../../../platform/store/records';
 import { getFinishedEntry, putHistoryEntry } from './history-index';
 import { getBacklogBytes } from './job-bytes';
-import type { CountChange, LaneWrite } from './lane';
+import type { CountChange, QueueWrite } from './write-channel';
 
 /**
  * Encodes a record without validating it. At tens of thousands of records per second, validation would cost more than
@@ -232,9 +232,9 @@ export const countBacklog = (queueId: string, record: JobRecord, direction: 1 | 
  * Builds the operation that reports to the evictor that a job's line in its page is no longer needed. With `slots`, it
  * covers the lines of several jobs, of which `id` is the first.
  */
-export const putVacated = (id: string, slots?: Slots): Op => ({
+export const putTombstone = (id: string, slots?: Slots): Op => ({
   kind: 'put',
-  key: keys.jobs.vacated(id),
+  key: keys.jobs.tombstone(id),
   value: encodeJson({ v: 1, slots }),
 });
 
@@ -259,7 +259,7 @@ export const unchanged = ({ key, modRevision }: Pick<KeyValue, 'key' | 'modRevis
 });
 
 /** Combines several writes into one transaction. */
-export const joinWrites = (writes: readonly Partial<LaneWrite>[]): LaneWrite => ({
+export const joinWrites = (writes: readonly Partial<QueueWrite>[]): QueueWrite => ({
   compares: writes.flatMap(({ compares = [] }) => compares),
   ops: writes.flatMap(({ ops = [] }) => ops),
   counts: writes.flatMap(({ counts = [] }) => counts),

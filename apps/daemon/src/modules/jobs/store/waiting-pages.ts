@@ -8,8 +8,8 @@ import { listSlots, toSlotRanges } from '@quorate/core/jobs/slots';
 import type { KeyValue, Op } from '@quorate/etcd/api';
 import { keys } from '../../../platform/store/keys';
 import { createCodec } from '../../../platform/store/records';
-import type { LaneWrite } from './lane';
 import { deleteOp, encodeJson, openCodec, putOpen, readOrNull, unchanged } from './records';
+import type { QueueWrite } from './write-channel';
 
 /**
  * After a page's first release, its other jobs are released at multiples of this interval. Jobs that become due in
@@ -70,7 +70,7 @@ type DuePage = {
  * Builds the write that moves the due jobs of a page to its entry in `open/`, provided that both entries are unchanged.
  * A due key without a matching, readable entry is only deleted.
  */
-export const releaseFromPage = ({ page, dueKey, waiting, open }: DuePage, nowMs: number): LaneWrite => {
+export const releaseFromPage = ({ page, dueKey, waiting, open }: DuePage, nowMs: number): QueueWrite => {
   const compares = [unchanged({ key: keys.jobs.waiting(page), modRevision: waiting?.modRevision ?? 0n })];
   const ops = [deleteOp(dueKey)];
   const entry = readOrNull(waiting, waitingPageCodec.decode);

@@ -94,7 +94,7 @@ export const unregisterWorker = (etcd: JobsEtcd, { lease }: Registration, signal
 export type JobRequests = { readonly kinds: readonly string[]; readonly queues?: readonly string[] | undefined };
 
 /** The registered workers at one revision. */
-export type WorkerRoster = {
+export type WorkerList = {
   /**
    * The built-in workers, oldest registration first. The first is the primary worker, which runs the cluster-wide
    * tasks.
@@ -116,7 +116,7 @@ const parseWorkerEntry = (kv: KeyValue): WorkerEntry => ({
   record: readOrNull(kv, workerCodec.decode),
 });
 
-const buildRoster = (entries: readonly WorkerEntry[], revision: bigint): WorkerRoster => {
+const buildWorkerList = (entries: readonly WorkerEntry[], revision: bigint): WorkerList => {
   const all = entries.toSorted((left, right) => Number(left.kv.createRevision - right.kv.createRevision));
   const builtIn = all.filter(({ record }) => record !== null && record.external === undefined);
   const others = all.filter(({ record }) => record === null || record.external !== undefined);
@@ -134,25 +134,25 @@ const buildRoster = (entries: readonly WorkerEntry[], revision: bigint): WorkerR
 };
 
 /** Reads the registered workers. */
-export const readRoster = async (etcd: Pick<JobsEtcd, 'range'>, signal: AbortSignal): Promise<WorkerRoster> => {
+export const readWorkerList = async (etcd: Pick<JobsEtcd, 'range'>, signal: AbortSignal): Promise<WorkerList> => {
   const { kvs, revision } = await etcd.range({ prefix: keys.jobs.workers }, { signal });
-  return buildRoster(kvs.map(parseWorkerEntry), revision);
+  return buildWorkerList(kvs.map(parseWorkerEntry), revision);
 };
 
 /** Yields the registered workers immediately and after each change, until the signal aborts. */
-export const watchRoster = async function* (
+export const watchWorkerList = async function* (
   etcd: Pick<JobsEtcd, 'range' | 'watch'>,
   signal: AbortSignal,
-): AsyncGenerator<WorkerRoster> {
+): AsyncGenerator<WorkerList> {
   const { kvs, revision } = await etcd.range({ prefix: keys.jobs.workers }, { signal });
   const entries = new Map(kvs.map((kv) => [kv.key, parseWorkerEntry(kv)]));
-  yield buildRoster([...entries.values()], revision);
+  yield buildWorkerList([...entries.values()], revision);
   for await (const { events } of etcd.watch({ prefix: keys.jobs.workers, fromRevision: revision + 1n, signal })) {
     for (const { kind, kv } of events) {
       if (kind === 'put') entries.set(kv.key, parseWorkerEntry(kv));
       else entries.delete(kv.key);
     }
-    yield buildRoster([...entries.values()], events.at(-1)?.kv.modRevision ?? revision);
+    yield buildWorkerList([...entries.values()], events.at(-1)?.kv.modRevision ?? revision);
   }
 };
 

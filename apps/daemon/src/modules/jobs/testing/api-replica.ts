@@ -106,7 +106,8 @@ export const startApiReplica = async (
   /** Returns a caller with the scope `jobs`. Aborting `disconnect` simulates a closed connection. */
   const apiWith = (overrides: Partial<ApiContext>, disconnect: AbortSignal = signal) =>
     appRouter.createCaller({ ...context, ...overrides }, { signal: disconnect });
-  if (hasWorker) await expect.poll(() => engine.queueCache.roster().workers.length, { interval: 5 }).toBeGreaterThan(0);
+  if (hasWorker)
+    await expect.poll(() => engine.queueCache.workerList().workers.length, { interval: 5 }).toBeGreaterThan(0);
   return { api: apiWith({}), apiWith, state, queueCache: engine.queueCache };
 };
 export type ApiReplica = Awaited<ReturnType<typeof startApiReplica>>;

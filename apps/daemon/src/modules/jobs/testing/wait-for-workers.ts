@@ -1,11 +1,11 @@
 import type { ServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { expect } from 'vitest';
-import { readRoster } from '../store/worker-store';
+import { readWorkerList } from '../store/worker-store';
 
 /** Waits until exactly `count` built-in workers are registered. */
 export const waitForWorkers = ({ client }: ServiceEtcd, count: number): Promise<void> =>
   expect
-    .poll(async () => (await readRoster(client, new AbortController().signal)).workers.length, {
+    .poll(async () => (await readWorkerList(client, new AbortController().signal)).workers.length, {
       timeout: 20_000,
       interval: 20,
     })

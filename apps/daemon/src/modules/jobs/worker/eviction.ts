@@ -1,21 +1,21 @@
 /** Runs the evictor on the primary worker. */
 import { type Loop, runLoop } from '@quorate/kit/loop';
 import { createEvictor, type EvictionStatus } from '../lifecycle/evictor';
-import { createLane, type LaneWrite } from '../store/lane';
 import { joinWrites } from '../store/records';
 import { registered } from '../store/worker-store';
+import { createWriteChannel, type QueueWrite } from '../store/write-channel';
 import type { WorkerDeps, WorkerSession } from './worker-deps';
 
 /** The delay before the next round. While nothing is written to etcd, the loop skips its rounds. */
 const DELAYS_MS = { more: 0, pressure: 200, done: 1_000 } satisfies Record<EvictionStatus, number>;
 
-/** Starts the loop. It has its own lane, so that large deletions never delay recovery or due jobs. */
+/** Starts the loop. It has its own channel, so that large deletions never delay recovery or due jobs. */
 export const startEviction = (deps: WorkerDeps, session: WorkerSession, isPrimary: () => boolean): Loop => {
   const { etcd, clock, logger, idleMarker } = deps;
   const { options, worker, signal } = session;
-  const lane = createLane(etcd, `${options.replica}-h0`);
-  const write = (change: LaneWrite) =>
-    lane.write(joinWrites([{ compares: [registered(worker)] }, change]), { signal, retryUntilKnown: false });
+  const channel = createWriteChannel(etcd, `${options.replica}-h0`);
+  const write = (change: QueueWrite) =>
+    channel.write(joinWrites([{ compares: [registered(worker)] }, change]), { signal, retryUntilKnown: false });
   const evict = createEvictor({ ...deps, write, signal });
   let status: EvictionStatus = 'done';
   return runLoop({

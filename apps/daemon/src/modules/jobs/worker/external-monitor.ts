@@ -18,8 +18,8 @@ import {
   type ExternalWorker,
   isExternalId,
 } from '../store/external-registry';
-import { createLane } from '../store/lane';
 import { type FoundClaim, getFencingToken, type JobsEtcd, readClaims } from '../store/worker-store';
+import { createWriteChannel } from '../store/write-channel';
 import type { WorkerDeps, WorkerSession } from './worker-deps';
 
 /** How long an external worker has to end an overdue attempt itself before the cluster ends it. */
@@ -129,13 +129,13 @@ export const startExternalMonitor = (
   { options, worker, mayHaveMissed, signal }: WorkerSession,
 ): Loop => {
   const { etcd, clock, logger, random, metrics, queueCache } = deps;
-  const lane = createLane(etcd, `${options.replica}-x9`);
+  const channel = createWriteChannel(etcd, `${options.replica}-x9`);
   const run = createExternalMonitor({
     ...{ etcd, clock, logger, mayHaveMissed },
     registry: createExternalRegistry({ etcd, clock }),
-    outcomeWriter: createExternalOutcomeWriter({ etcd, lanes: [lane], clock, random, signal, metrics }),
-    isPrimary: () => queueCache.roster().workers[0] === worker.id,
-    external: () => [...queueCache.roster().external.keys()],
+    outcomeWriter: createExternalOutcomeWriter({ etcd, channels: [channel], clock, random, signal, metrics }),
+    isPrimary: () => queueCache.workerList().workers[0] === worker.id,
+    external: () => [...queueCache.workerList().external.keys()],
     isCancelled: (id) => queueCache.cancelRequests().has(id),
     onJobFinished: (id) => deps.dependents.notifyFinished([id]),
   });

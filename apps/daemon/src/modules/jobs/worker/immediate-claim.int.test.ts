@@ -171,7 +171,10 @@ describe('jobs that are claimed immediately', () => {
     const { revision } = await server.client.range({ prefix: keys.jobs.workers });
     expect([revision - before, fences.at(-1)]).toEqual([2n, String(before + 1n)]);
     expect([replica.seen.held, replica.seen.claims]).toEqual([1, 0]);
-    expect((await findJob(server.client, id, NEVER))?.over).toMatchObject({ attempts: 1, fence: String(before + 1n) });
+    expect((await findJob(server.client, id, NEVER))?.finishedRecord).toMatchObject({
+      attempts: 1,
+      fence: String(before + 1n),
+    });
   });
 
   it('run once each when three replicas enqueue 2,000 jobs, some of them delayed', { tags: ['extended'] }, async () => {

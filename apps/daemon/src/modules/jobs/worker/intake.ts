@@ -9,11 +9,11 @@ import { createClaim, type LoadedClaim, newClaim } from '../lifecycle/claim';
 import type { LocalWorker } from '../lifecycle/enqueue';
 import { HEAD_START_MS, type Picked, type PickOptions, pickJobs } from '../lifecycle/pick-jobs';
 import { createBatcher } from '../store/batcher';
-import { createLane, type Lane } from '../store/lane';
 import { toJobClass } from '../store/queues-store';
 import { getWorkerProcess, registered } from '../store/worker-store';
+import { createWriteChannel, type WriteChannel } from '../store/write-channel';
 import { toJobType, type WorkerCapacity } from './capacity';
-import { getLaneName, type WorkerDeps, type WorkerSession } from './worker-deps';
+import { getChannelName, type WorkerDeps, type WorkerSession } from './worker-deps';
 
 /** The delay between tries while the etcd database is full. */
 const NO_SPACE_DELAY_MS = 1_000;
@@ -70,7 +70,7 @@ export const createIntake = (
   const getRunnableClasses = () => listRunnableClasses(deps, options, capacity);
 
   const pick = (classes: PickOptions['classes'], max: number) => {
-    const { workers } = queueCache.roster();
+    const { workers } = queueCache.workerList();
     const assignment = {
       workerIndex: Math.max(0, workers.map(getWorkerProcess).indexOf(getWorkerProcess(worker.id))),
       workerCount: Math.max(1, workers.length),
@@ -88,14 +88,14 @@ export const createIntake = (
     isRetryScheduled = false;
     wake();
   };
-  const getLaneGroup = ({ queueId, queue }: PickOptions['classes'][number]) => {
+  const getChannelGroup = ({ queueId, queue }: PickOptions['classes'][number]) => {
     if (hasReservedCapacity(queue)) return 'reserved';
     return limits.isLimited(queueId) ? 'limited' : 'unlimited';
   };
-  const next = (group: ReturnType<typeof getLaneGroup>): readonly Picked[] | null => {
+  const next = (group: ReturnType<typeof getChannelGroup>): readonly Picked[] | null => {
     const max = group === 'reserved' ? concurrency : capacity.free();
     if (!isOpen() || max <= 0) return null;
-    const classes = getRunnableClasses().filter((jobClass) => getLaneGroup(jobClass) === group);
+    const classes = getRunnableClasses().filter((jobClass) => getChannelGroup(jobClass) === group);
     const { picked, hasDeferred } = pick(classes, max);
     // The timer is canceled when the worker stops.
     if (hasDeferred && !isRetryScheduled)
@@ -104,7 +104,7 @@ export const createIntake = (
     return picked.length === 0 ? null : picked;
   };
 
-  const send = async (lane: Lane, picked: readonly Picked[]): Promise<void> => {
+  const send = async (channel: WriteChannel, picked: readonly Picked[]): Promise<void> => {
     // All jobs of a claim belong to the same project, or to none.
     const project = queueCache.classes().get(picked[0]?.queueId ?? '')?.project ?? null;
     const reserve = (sign: number): void => {
@@ -112,7 +112,7 @@ export const createIntake = (
         capacity.reserve({ queue, kind: entry.kind, project }, sign * count);
     };
     reserve(1);
-    const claimed = await claim(lane, picked, claimant).catch(async (error: unknown) => {
+    const claimed = await claim(channel, picked, claimant).catch(async (error: unknown) => {
       if (isAppError(error, 'NO_SPACE')) await clock.sleep(NO_SPACE_DELAY_MS, signal).catch(() => undefined);
       else lost(error);
       return null;
@@ -121,12 +121,13 @@ export const createIntake = (
     startJobs(claimed);
   };
 
-  const createLanes = (...names: string[]) => names.map((name) => createLane(etcd, getLaneName(options, name)));
-  // Queues with a cluster-wide limit or reserved capacity have their own lanes, so that no group delays another.
+  const createChannels = (...names: string[]) =>
+    names.map((name) => createWriteChannel(etcd, getChannelName(options, name)));
+  // Queues with a cluster-wide limit or reserved capacity have their own channels, so that no group delays another.
   const batchers = [
-    createBatcher(createLanes('c0', 'c2'), { next: () => next('unlimited'), send }),
-    createBatcher(createLanes('c1'), { next: () => next('limited'), send }),
-    createBatcher(createLanes('c3'), { next: () => next('reserved'), send }),
+    createBatcher(createChannels('c0', 'c2'), { next: () => next('unlimited'), send }),
+    createBatcher(createChannels('c1'), { next: () => next('limited'), send }),
+    createBatcher(createChannels('c3'), { next: () => next('reserved'), send }),
   ];
   const wake = (): void => {
     for (const batcher of batchers) batcher.wake();
@@ -138,7 +139,7 @@ export const createIntake = (
    */
   const propose: LocalWorker['propose'] = (desired, jobs) => {
     const count = desired.reduce((sum, group) => sum + group.count, 0);
-    const share = Math.ceil(concurrency / Math.max(1, queueCache.roster().workers.length)) - capacity.active();
+    const share = Math.ceil(concurrency / Math.max(1, queueCache.workerList().workers.length)) - capacity.active();
     const guard = limits.guardIfUnlimited(desired.map(({ queueId }) => queueId));
     if (!isOpen() || guard === null || count > Math.min(share, capacity.free())) return null;
     const classes = getRunnableClasses();

@@ -9,21 +9,21 @@ import { type Loop, runLoop } from '@quorate/kit/loop';
 import { withBoundedRanges } from '../../../platform/store/bounded-ranges';
 import { keys } from '../../../platform/store/keys';
 import { prepareCancellation } from '../lifecycle/cancel-inactive';
+import { createChannelMutex } from '../store/channel-mutex';
 import { isExternalId } from '../store/external-registry';
-import { createLane, type Lane, type LaneWrite } from '../store/lane';
-import { createLaneMutex } from '../store/lane-mutex';
 import { readLostClaims, recoverClaim, releaseDue, watchDueTimes } from '../store/maintenance-store';
 import { findJob } from '../store/read-store';
 import { deleteOp, joinWrites, unchanged } from '../store/records';
 import { getWorkerProcess, readClaims } from '../store/worker-store';
+import { createWriteChannel, type QueueWrite, type WriteChannel } from '../store/write-channel';
 import { startEviction } from './eviction';
 import { reportOutcomes, watchUnreported } from './report-outcomes';
 import type { WorkerDeps, WorkerSession } from './worker-deps';
 
-/** `withLane` runs a function with exclusive use of the maintenance lane. */
+/** `withChannel` runs a function with exclusive use of the maintenance channel. */
 type MaintenanceDeps = WorkerDeps &
   WorkerSession & {
-    readonly withLane: <T>(work: (lane: Lane) => Promise<T>) => Promise<T>;
+    readonly withChannel: <T>(work: (channel: WriteChannel) => Promise<T>) => Promise<T>;
     readonly isPrimary: () => boolean;
   };
 
@@ -41,14 +41,15 @@ const IDLE_INTERVAL_MS = 3_600_000;
 export const startMaintenance = (workerDeps: WorkerDeps, session: WorkerSession): readonly Loop[] => {
   const { etcd, clock, logger, queueCache, idleMarker: calm = () => null } = workerDeps;
   const { signal, worker, options } = session;
-  const isPrimary = (): boolean => queueCache.roster().workers[0] === worker.id;
+  const isPrimary = (): boolean => queueCache.workerList().workers[0] === worker.id;
   const deps = {
     ...workerDeps,
     ...session,
     isPrimary,
-    withLane: createLaneMutex(createLane(etcd, `${options.replica}-t0`)),
+    withChannel: createChannelMutex(createWriteChannel(etcd, `${options.replica}-t0`)),
   };
-  const write = (change: LaneWrite) => deps.withLane((lane) => lane.write(change, { signal, retryUntilKnown: false }));
+  const write = (change: QueueWrite) =>
+    deps.withChannel((channel) => channel.write(change, { signal, retryUntilKnown: false }));
   const common = { signal, logger, clock };
   const recovery = createRecovery(deps);
   const due = createDueReleaser(deps);
@@ -85,18 +86,21 @@ export const startMaintenance = (workerDeps: WorkerDeps, session: WorkerSession)
     wake: watchUnreported(workerDeps, signal),
     run: () => isPrimary() && reportOutcomes(workerDeps, signal),
   });
-  let roster = queueCache.roster();
+  let workerList = queueCache.workerList();
   let wasPrimary = isPrimary();
   let cancelRequestCount = 0;
   const unsubscribe = queueCache.listen(() => {
-    const latest = queueCache.roster();
+    const latest = queueCache.workerList();
     const isGone = (id: string): boolean =>
       !latest.external.has(id) && !latest.workers.includes(id) && !latest.longWorkers.includes(id);
-    if (latest !== roster && [...roster.workers, ...roster.longWorkers, ...roster.external.keys()].some(isGone))
+    if (
+      latest !== workerList &&
+      [...workerList.workers, ...workerList.longWorkers, ...workerList.external.keys()].some(isGone)
+    )
       recoveryLoop.wake();
     if (isPrimary() && !wasPrimary) for (const loop of [dueLoop, cancelLoop, evictionLoop, reportLoop]) loop.wake();
     if (queueCache.cancelRequests().size > cancelRequestCount) cancelLoop.wake();
-    roster = latest;
+    workerList = latest;
     wasPrimary = isPrimary();
     cancelRequestCount = queueCache.cancelRequests().size;
   });
@@ -117,7 +121,7 @@ export const startMaintenance = (workerDeps: WorkerDeps, session: WorkerSession)
  */
 const applyCancelRequests = async (
   { etcd, queueCache, clock, dependents, kinds, signal }: MaintenanceDeps,
-  write: (change: LaneWrite) => Promise<unknown>,
+  write: (change: QueueWrite) => Promise<unknown>,
 ): Promise<void> => {
   if (queueCache.cancelRequests().size === 0) return;
   const running = new Set((await readClaims(etcd, {}, signal)).claims.flatMap(({ jobs }) => jobs.map(({ id }) => id)));
@@ -151,7 +155,7 @@ const createRecovery = ({
   mayHaveMissed,
   clock,
   logger,
-  withLane,
+  withChannel,
   random,
   generation,
 }: MaintenanceDeps): Recovery => {
@@ -169,8 +173,8 @@ const createRecovery = ({
         continue;
       // After an outage, an external worker was probably healthy and only unable to reach the cluster.
       const wasClusterAway = isExternalId(claim.worker) && mayHaveMissed(claim.createRevision, OUTAGE_GRACE_MS);
-      const recovered = await withLane((lane) =>
-        recoverClaim({ etcd, lane, random, generation, signal }, claim, {
+      const recovered = await withChannel((channel) =>
+        recoverClaim({ etcd, channel, random, generation, signal }, claim, {
           nowMs: clock.now(),
           wasClusterAway,
           hasSurvived,
@@ -187,7 +191,7 @@ const createRecovery = ({
  * Creates the state of the loop that queues due jobs on the primary worker. The loop runs when the first job is due,
  * and when an earlier due time is written.
  */
-const createDueReleaser = ({ etcd, clock, withLane, isPrimary }: MaintenanceDeps) => {
+const createDueReleaser = ({ etcd, clock, withChannel, isPrimary }: MaintenanceDeps) => {
   const near = withBoundedRanges(etcd);
   let nextAtMs: number | null = null;
   return {
@@ -197,7 +201,7 @@ const createDueReleaser = ({ etcd, clock, withLane, isPrimary }: MaintenanceDeps
     runOnce: async (signal: AbortSignal): Promise<void> => {
       nextAtMs = null;
       if (!isPrimary()) return;
-      do nextAtMs = await withLane((lane) => releaseDue({ etcd: near, lane }, { nowMs: clock.now(), signal }));
+      do nextAtMs = await withChannel((channel) => releaseDue({ etcd: near, channel }, { nowMs: clock.now(), signal }));
       while (nextAtMs !== null && nextAtMs <= clock.now() && !signal.aborted);
     },
     watchEarlierJobs: async function* (signal: AbortSignal): AsyncGenerator<void> {

@@ -9,10 +9,10 @@ import { randomHex } from '@quorate/kit/ids';
 import { silentLogger } from '@quorate/kit/logger';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
-import { createLane } from '../store/lane';
 import { readLog } from '../store/log-store';
 import { readProgress } from '../store/progress-store';
 import { registerWorker, unregisterWorker } from '../store/worker-store';
+import { createWriteChannel } from '../store/write-channel';
 import { createReporter } from './report';
 
 const NEVER = new AbortController().signal;
@@ -41,9 +41,9 @@ const makeDeps = (name: string) => ({
   etcd: server.client,
   clock: systemClock,
   logger: silentLogger,
-  lane: makeLane(name),
+  channel: makeChannel(name),
 });
-const makeLane = (name: string) => createLane(server.client, `${name}-${randomHex(4)}-l0`);
+const makeChannel = (name: string) => createWriteChannel(server.client, `${name}-${randomHex(4)}-l0`);
 const start = async (name: string) => {
   const worker = await register(name);
   const session = new AbortController();

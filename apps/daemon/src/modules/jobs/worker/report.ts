@@ -10,7 +10,6 @@ import type { JobLogLine } from '@quorate/core/api/job-log';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import { createBatcher } from '../store/batcher';
-import { LANE_BYTES_MAX, LANE_OPS_MAX, type Lane, type LaneResult } from '../store/lane';
 import {
   EMPTY_LOG,
   isFarFromLimit,
@@ -26,6 +25,7 @@ import {
 import { readLogTail } from '../store/log-store';
 import { dropProgress, type Progress, putProgress } from '../store/progress-store';
 import { type JobsEtcd, type Registration, registered } from '../store/worker-store';
+import { type QueueWriteResult, WRITE_BYTES_MAX, WRITE_OPS_MAX, type WriteChannel } from '../store/write-channel';
 import { createPendingLines, createTokenBucket, PENDING_MAX_BYTES, type PendingLines } from './log-buffer';
 import type { WorkerDeps } from './worker-deps';
 
@@ -67,7 +67,7 @@ export type Reporter = {
 
 type ReportDeps = {
   readonly etcd: Pick<JobsEtcd, 'range' | 'get'>;
-  readonly lane: Lane;
+  readonly channel: WriteChannel;
   readonly worker: Registration;
   readonly clock: Clock;
   readonly logger: Pick<Logger, 'warn'>;
@@ -100,7 +100,7 @@ type PendingWrite = {
 
 /** Creates the reporter for one worker session. */
 export const createReporter = (deps: ReportDeps, signal: AbortSignal): Reporter => {
-  const { clock, lane } = deps;
+  const { clock, channel } = deps;
   const dirty = new Set<AttemptState>();
   const rateLimit = createTokenBucket(WRITE_RATE, clock.monotonic);
   let isCheckScheduled = false;
@@ -135,7 +135,7 @@ export const createReporter = (deps: ReportDeps, signal: AbortSignal): Reporter 
         3 +
         (entry.tail !== null && isFarFromLimit(entry.tail) ? 0 : LOG_TRIM_MAX);
       size += entry.pending.bytes();
-      if (parts.length > 0 && (ops > LANE_OPS_MAX || size > LANE_BYTES_MAX / 2)) break;
+      if (parts.length > 0 && (ops > WRITE_OPS_MAX || size > WRITE_BYTES_MAX / 2)) break;
       const { lines, lost, bytes } = entry.pending.take(PENDING_MAX_BYTES, clock.now());
       rateLimit.spend(bytes);
       parts.push({ entry, lines, lost, progress: entry.progress });
@@ -151,11 +151,11 @@ export const createReporter = (deps: ReportDeps, signal: AbortSignal): Reporter 
     entry.end?.();
   };
 
-  const send = async (_lane: Lane, offered: readonly PendingWrite[]): Promise<void> => {
+  const send = async (_channel: WriteChannel, offered: readonly PendingWrite[]): Promise<void> => {
     const parts = await admitLines(deps, offered, signal);
     let isWritten = true;
     try {
-      await write({ ...deps, lane }, parts, signal);
+      await write({ ...deps, channel }, parts, signal);
     } catch (error) {
       isWritten = false;
       if (!signal.aborted)
@@ -176,7 +176,7 @@ export const createReporter = (deps: ReportDeps, signal: AbortSignal): Reporter 
     }
   };
 
-  const batcher = createBatcher([lane], { next, send });
+  const batcher = createBatcher([channel], { next, send });
   // When the session ends, nothing more can be written, so release all waiting attempts.
   const finishAll = (): void => {
     for (const entry of dirty) finish(entry);
@@ -280,10 +280,10 @@ const write = async (deps: ReportDeps, parts: readonly PendingWrite[], signal: A
 };
 
 const writeOnce = async (
-  { etcd, lane, worker }: ReportDeps,
+  { etcd, channel, worker }: ReportDeps,
   parts: readonly PendingWrite[],
   signal: AbortSignal,
-): Promise<LaneResult> => {
+): Promise<QueueWriteResult> => {
   const plans = await Promise.all(
     parts.map(async ({ entry, lines, lost, progress }) => {
       const { id, attempt } = entry;
@@ -309,7 +309,7 @@ const writeOnce = async (
   if (ops.length === 0) return { ok: true, revision: 0n };
   const compares = [registered(worker), ...logs.flatMap((log) => log.compares)];
   const counts = logs.flatMap((log) => log.counts);
-  const result = await lane.write({ compares, ops, counts }, { signal, retryUntilKnown: true });
+  const result = await channel.write({ compares, ops, counts }, { signal, retryUntilKnown: true });
   if (!result.ok) return result;
   for (const { entry, log, storesProgress, ops: progressOps } of plans) {
     if (log !== null) entry.tail = log.after(result.revision);

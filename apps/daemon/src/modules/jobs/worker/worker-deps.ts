@@ -58,8 +58,8 @@ export type WorkerOptions = {
   readonly shutdownSignal: AbortSignal;
 };
 
-/** Returns the name of one of a session's lanes. The two sessions of a replica must not share a lane. */
-export const getLaneName = ({ replica, isLong }: WorkerOptions, name: string): string =>
+/** Returns the name of one of a session's channels. The two sessions of a replica must not share a channel. */
+export const getChannelName = ({ replica, isLong }: WorkerOptions, name: string): string =>
   `${replica}-${name}${isLong ? 'l' : ''}`;
 
 /**

@@ -12,9 +12,9 @@ import type { LoadedClaim } from '../lifecycle/claim';
 import { ENQUEUE_OPS_MAX, type LocalWorker } from '../lifecycle/enqueue';
 import { readySinceMs } from '../lifecycle/job-metrics';
 import { type ActiveClaim, createOutcomeWriter } from '../lifecycle/outcome-writer';
-import { createLane } from '../store/lane';
 import { type AttemptOutcome, createBudget } from '../store/outcome-store';
 import { getFencingToken } from '../store/worker-store';
+import { createWriteChannel } from '../store/write-channel';
 import { createCapacity, toJobType } from './capacity';
 import { startExternalMonitor } from './external-monitor';
 import { createIntake } from './intake';
@@ -23,7 +23,7 @@ import { createReporter } from './report';
 import { type RunningJob, runAttempt, STOP } from './run-attempt';
 import { runCommittingAttempt } from './run-committing';
 import { createStopper, type Stopper } from './stopper';
-import { getLaneName, type WorkerDeps, type WorkerSession } from './worker-deps';
+import { getChannelName, type WorkerDeps, type WorkerSession } from './worker-deps';
 
 export type WorkerPool = ReturnType<typeof startWorkerPool>;
 
@@ -73,7 +73,7 @@ const createSessionOutcomes = (
   const writeAlone = (): void => outcomeWriter.take(createBudget(ENQUEUE_OPS_MAX))?.writeSeparately();
   const outcomeWriter = createOutcomeWriter({
     etcd,
-    lane: createLane(etcd, getLaneName(options, 's0')),
+    channel: createWriteChannel(etcd, getChannelName(options, 's0')),
     worker,
     clock,
     random,
@@ -94,7 +94,14 @@ export const startWorkerPool = (deps: WorkerDeps, session: WorkerSession) => {
   const capacity = trackCapacity(deps, session);
   const running = new Map<string, Pick<Stopper, 'abort'>>();
   const reporter = createReporter(
-    { etcd, lane: createLane(etcd, getLaneName(options, 'l0')), worker, clock, logger, admitOutput: deps.admitOutput },
+    {
+      etcd,
+      channel: createWriteChannel(etcd, getChannelName(options, 'l0')),
+      worker,
+      clock,
+      logger,
+      admitOutput: deps.admitOutput,
+    },
     signal,
   );
   const runDeps = { reporter, vault: deps.vault, etcd, generation, worker, signal };

@@ -1,9 +1,10 @@
 /**
- * Every write of the job queue goes through a lane. A lane has one transaction in flight at a time, and each
- * transaction compares and updates the lane's own key. A transaction therefore applies at most once, even if a retried
- * copy reaches etcd after the job has finished. The same transaction updates each class's counters of jobs and bytes.
+ * Every write of the job queue goes through a channel. A channel has one transaction in flight at a time, and each
+ * transaction compares and updates the channel's own key. A transaction therefore applies at most once, even if a
+ * retried copy reaches etcd after the job has finished. The same transaction updates each class's counters of jobs and
+ * bytes.
  *
- * Lanes are named after their replica, so restarts do not create new lanes.
+ * Channels are named after their replica, so restarts do not create new channels.
  */
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { JobPhase } from '@quorate/core/jobs/phase';
@@ -16,10 +17,10 @@ import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { type CommitResult, commit } from '../../../platform/store/txn';
 
-/** The maximum number of operations, and of compares, per write. The rest is reserved for the lane's own keys. */
-export const LANE_OPS_MAX = MAX_TXN_OPS - 10;
+/** The maximum number of operations, and of compares, per write. The rest is reserved for the channel's own keys. */
+export const WRITE_OPS_MAX = MAX_TXN_OPS - 10;
 /** The maximum size of the values in one transaction. etcd allows 1.5 MiB. */
-export const LANE_BYTES_MAX = 1_000_000;
+export const WRITE_BYTES_MAX = 1_000_000;
 const RETRY_DELAY_MS = 50;
 
 /** The bytes of a class's unfinished jobs, successful jobs, failed and canceled jobs, and logs. */
@@ -31,21 +32,21 @@ export type CountChange = {
   readonly phase: JobPhase | ByteCounter;
   readonly by: number;
 };
-export type LaneWrite = {
+export type QueueWrite = {
   readonly compares: readonly Compare[];
   readonly ops: readonly Op[];
   readonly counts: readonly CountChange[];
 };
-export type LaneResult = Extract<CommitResult, { ok: true }> | { readonly ok: false };
+export type QueueWriteResult = Extract<CommitResult, { ok: true }> | { readonly ok: false };
 
-export type Lane = {
+export type WriteChannel = {
   /**
    * Commits the write, or returns `{ ok: false }` if a compare failed and nothing was written. With `retryUntilKnown`,
    * transient errors are retried until the result is known or the signal aborts. Otherwise, errors from `commit` are
    * thrown. Calls must not overlap. `prepare` runs before each try, which commits only while the mod revision of the
    * class epoch is still `epoch`.
    */
-  readonly write: (write: LaneWrite, options: WriteOptions) => Promise<LaneResult>;
+  readonly write: (write: QueueWrite, options: WriteOptions) => Promise<QueueWriteResult>;
 };
 type WriteOptions = {
   readonly signal: AbortSignal;
@@ -56,45 +57,45 @@ type WriteOptions = {
 // @stored etcd/jobs/counts
 export const CountSchema = z.record(z.string(), z.number().int());
 type Counter = Record<string, number>;
-type LaneState = { modRevision: bigint; epoch: bigint; counts: Map<string, Counter> };
-type LaneEtcd = Pick<EtcdClient, 'txn' | 'status' | 'get' | 'range'>;
+type ChannelState = { modRevision: bigint; epoch: bigint; counts: Map<string, Counter> };
+type ChannelEtcd = Pick<EtcdClient, 'txn' | 'status' | 'get' | 'range'>;
 
-/** Creates a lane. The name must start with the replica's name and be used by only one lane at a time. */
-export const createLane = (etcd: LaneEtcd, name: string): Lane => {
-  const laneKey = keys.jobs.lane(name);
-  /** The cached lane state, or null before the first read and after a write with an unknown result. */
-  let state: LaneState | null = null;
+/** Creates a channel. The name must start with the replica's name and be used by only one channel at a time. */
+export const createWriteChannel = (etcd: ChannelEtcd, name: string): WriteChannel => {
+  const channelKey = keys.jobs.channel(name);
+  /** The cached channel state, or null before the first read and after a write with an unknown result. */
+  let state: ChannelState | null = null;
   let isBusy = false;
   const instanceId = randomHex(8);
   let writes = 0;
 
   const attempt = async (
-    { compares, ops, counts }: LaneWrite,
+    { compares, ops, counts }: QueueWrite,
     marker: Uint8Array,
     { signal, prepare }: WriteOptions,
-  ): Promise<LaneResult | 'again'> => {
+  ): Promise<QueueWriteResult | 'again'> => {
     const current = state ?? (await readState(etcd, name, signal));
     state = current;
     if (prepare !== undefined) await prepare(current.epoch);
     const changed = changedCounts(current, name, counts);
-    const laneUnchanged: Compare = { kind: 'mod-revision', key: laneKey, equals: current.modRevision };
+    const channelUnchanged: Compare = { kind: 'mod-revision', key: channelKey, equals: current.modRevision };
     const epochUnchanged: Compare = { kind: 'mod-revision', key: keys.jobs.classEpoch, equals: current.epoch };
     const countOps = [...changed].map(
       ([key, values]): Op => ({ kind: 'put', key, value: Buffer.from(JSON.stringify(values)) }),
     );
     const txn = {
-      compares: [laneUnchanged, epochUnchanged, ...compares],
-      then: [{ kind: 'put' as const, key: laneKey, value: marker }, ...ops, ...countOps],
-      reads: [laneKey, keys.jobs.classEpoch],
+      compares: [channelUnchanged, epochUnchanged, ...compares],
+      then: [{ kind: 'put' as const, key: channelKey, value: marker }, ...ops, ...countOps],
+      reads: [channelKey, keys.jobs.classEpoch],
     };
-    const markApplied = (revision: bigint): LaneResult => {
+    const markApplied = (revision: bigint): QueueWriteResult => {
       for (const [key, count] of changed) current.counts.set(key, count);
       current.modRevision = revision;
       return { ok: true, revision };
     };
     const result = await commit({ etcd }, txn, { signal }).catch(async (error: unknown) => {
       // A full database rejects this copy of the transaction, but an earlier copy may have been applied.
-      const found = isAppError(error, 'NO_SPACE') ? await etcd.get(laneKey, { signal }) : null;
+      const found = isAppError(error, 'NO_SPACE') ? await etcd.get(channelKey, { signal }) : null;
       if (!hasValue(found, marker)) throw error;
       return { ok: true as const, revision: found?.modRevision ?? 0n };
     });
@@ -103,7 +104,7 @@ export const createLane = (etcd: LaneEtcd, name: string): Lane => {
     if (hasValue(found, marker)) return markApplied(found?.modRevision ?? 0n);
     const epoch = result.reads[1]?.modRevision ?? 0n;
     if ((found?.modRevision ?? 0n) === current.modRevision && epoch === current.epoch) return { ok: false };
-    // A delayed write from a previous process has changed the lane's key, or the counters of classes may be gone.
+    // A delayed write from a previous process has changed the channel's key, or the counters of classes may be gone.
     state = null;
     return 'again';
   };
@@ -139,12 +140,12 @@ export const createLane = (etcd: LaneEtcd, name: string): Lane => {
   };
 };
 
-/** Reads the lane's key and counters at one revision. The epoch is read first, so it is never newer than them. */
-const readState = async (etcd: LaneEtcd, name: string, signal: AbortSignal): Promise<LaneState> => {
-  const key = keys.jobs.lane(name);
+/** Reads the channel's key and counters at one revision. The epoch is read first, so it is never newer than them. */
+const readState = async (etcd: ChannelEtcd, name: string, signal: AbortSignal): Promise<ChannelState> => {
+  const key = keys.jobs.channel(name);
   const epoch = (await etcd.get(keys.jobs.classEpoch, { signal }))?.modRevision ?? 0n;
   const { kvs, revision } = await etcd.range({ prefix: key }, { signal });
-  const counters = await etcd.range({ prefix: keys.jobs.laneCountsPrefix(name), revision }, { signal });
+  const counters = await etcd.range({ prefix: keys.jobs.channelCountsPrefix(name), revision }, { signal });
   const counts = counters.kvs.flatMap((kv): [string, Counter][] => {
     const counter = parseCounter(kv);
     return counter === null ? [] : [[kv.key, counter]];
@@ -152,7 +153,7 @@ const readState = async (etcd: LaneEtcd, name: string, signal: AbortSignal): Pro
   return { modRevision: kvs.find((kv) => kv.key === key)?.modRevision ?? 0n, epoch, counts: new Map(counts) };
 };
 
-/** Returns a lane's counts for one class by phase and byte counter, or null if the record is corrupt. */
+/** Returns a channel's counts for one class by phase and byte counter, or null if the record is corrupt. */
 export const parseCounter = (kv: KeyValue): Counter | null => CountSchema.safeParse(safeJson(kv)).data ?? null;
 
 const safeJson = (kv: KeyValue): unknown => {
@@ -163,14 +164,14 @@ const safeJson = (kv: KeyValue): unknown => {
   }
 };
 
-const changedCounts = (state: LaneState, lane: string, changes: readonly CountChange[]): Map<string, Counter> => {
+const changedCounts = (state: ChannelState, channel: string, changes: readonly CountChange[]): Map<string, Counter> => {
   const changed = new Map<string, Counter>();
   // Group by class, to avoid building the long counter key for each of hundreds of changes.
   const byClass = new Map<string, Counter>();
   for (const { queueId, phase, by } of changes) {
     let counter = byClass.get(queueId);
     if (counter === undefined) {
-      const key = keys.jobs.count(lane, queueId);
+      const key = keys.jobs.count(channel, queueId);
       counter = { ...state.counts.get(key) };
       byClass.set(queueId, counter);
       changed.set(key, counter);
