@@ -64,8 +64,7 @@ export const readBytesIfExists = async (path: string): Promise<Buffer | null> =>
   try {
     return await readFile(path);
   } catch (error) {
-    ignoreMissing(error);
-    return null;
+    return ignoreMissing(error);
   }
 };
 
@@ -79,8 +78,13 @@ export const syncDirectory = async (directory: string): Promise<void> => {
   }
 };
 
-const ignoreMissing = (error: unknown): void => {
+/**
+ * A handler for `catch` that returns null if a path does not exist. It throws every other error, so that a failing disk
+ * or a missing permission is never taken for a missing file.
+ */
+export const ignoreMissing = (error: unknown): null => {
   if (!(error instanceof Error && 'code' in error && error.code === 'ENOENT')) throw error;
+  return null;
 };
 
 const removeStaleTemporaries = async (directory: string, name: string): Promise<void> => {

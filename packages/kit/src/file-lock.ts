@@ -15,6 +15,7 @@ import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import { tryParseJson } from '@quorate/core/text/json';
 import { z } from 'zod';
+import { ignoreMissing } from './atomic-file';
 import { isProcessAlive, processStartTime } from './process-info';
 
 // @stored data/lock-holder
@@ -110,7 +111,3 @@ const lockedError = (path: string, pid: number): AppError =>
 
 const hasCode = (error: unknown, ...codes: string[]): boolean =>
   error instanceof Error && 'code' in error && codes.includes(String(error.code));
-
-const ignoreMissing = (error: unknown): void => {
-  if (!hasCode(error, 'ENOENT')) throw error;
-};

@@ -2,6 +2,7 @@
  * Stores the certificates that were revoked because their member was removed or their join was rolled back. Each
  * certificate has one etcd key, with a lease that expires only after the certificate itself has expired.
  */
+import { isAppError } from '@quorate/core/errors/app-error';
 import { JoinRecordSchema } from '@quorate/core/join/join-record';
 import type { EtcdClient, Op } from '@quorate/etcd/api';
 import type { RevokedCertificate } from '@quorate/pki/revocation-list';
@@ -79,7 +80,11 @@ export const buildRevokeMemberOps = async (
   const read = write.signal ? { signal: write.signal } : {};
   const replicas = createRecords(etcd, { schema: ReplicaRecordSchema, prefix: keys.replicas, getKey: keys.replica });
   const joins = createRecords(etcd, { schema: JoinRecordSchema, prefix: keys.joins, getKey: keys.join });
-  const replica = await replicas.get(memberId, read).catch(() => null);
+  const replica = await replicas.get(memberId, read).catch((error: unknown) => {
+    // Any other error is temporary. Ignoring it would leave the member's certificates valid for good.
+    if (!isAppError(error, 'RECORD_UNREADABLE')) throw error;
+    return null;
+  });
   const memberJoins = (await joins.list(read)).records.filter(({ value }) => value.memberId === memberId);
   const serials = new Set([
     ...(replica?.value.certificates ?? []),

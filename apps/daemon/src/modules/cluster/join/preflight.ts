@@ -25,6 +25,7 @@ import { parseEndpointUrl, parsePeerUrl } from '@quorate/host/addresses';
 import { dialBack, listenNonce } from '@quorate/host/dial-back';
 import { freeBytes, isSameFileSystem, measureFsync, nearestDirectory } from '@quorate/host/disk';
 import { measureTcpRtt } from '@quorate/host/rtt';
+import { ignoreMissing } from '@quorate/kit/atomic-file';
 import type { Clock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
 import { findGuestPause } from '../../../platform/spare-space';
@@ -142,7 +143,7 @@ const checkFreeSpace = async (
 const checkLocalData = async ({ paths }: JoiningHost): Promise<JoinCheck> => {
   const common = { id: 'local-data', side: 'joiner' } as const;
   const memberDir = etcdMemberDir(paths);
-  const [dataDirStat, memberDirStat] = await Promise.all([stat(paths.dataDir), stat(memberDir).catch(() => null)]);
+  const [dataDirStat, memberDirStat] = await Promise.all([stat(paths.dataDir), stat(memberDir).catch(ignoreMissing)]);
   if (memberDirStat === null) return passCheck({ ...common, detail: 'this host has no existing etcd data' });
   if (memberDirStat.dev === dataDirStat.dev)
     return passCheck({

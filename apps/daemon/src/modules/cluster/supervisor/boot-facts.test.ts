@@ -1,4 +1,4 @@
-import { mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readdir, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -45,6 +45,12 @@ describe('observeBoot', () => {
       hasClusterKey: false,
     });
     expect(await readdir(dataDir)).toEqual([]);
+  });
+
+  it.each(['etcd', 'ca.key'])('does not take %s for missing when it cannot be read', async (name) => {
+    // A link to itself fails for every user, also for root.
+    await symlink(name, join(dataDir, name));
+    await expect(observe()).rejects.toMatchObject({ code: 'ELOOP' });
   });
 
   it('finds the identity, the etcd data, the CA and the cluster key', async () => {

@@ -2,6 +2,7 @@
 
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { ignoreMissing } from '@quorate/kit/atomic-file';
 import type { BootFacts } from './boot-plan';
 import { readIdentity } from './identity';
 
@@ -10,7 +11,7 @@ type BootInputs = Pick<
   'mode' | 'configuredName' | 'dataDir' | 'etcdDir' | 'caCertFile' | 'caKeyFile' | 'clusterKeyFile' | 'pendingJoin'
 >;
 
-/** Checks which identity, etcd data and key files exist on disk. The function does not modify any files. */
+/** Checks which identity, etcd data and key files exist on disk. Changes nothing, and throws file system errors. */
 export const observeBoot = async (inputs: BootInputs): Promise<BootFacts> => {
   const [identity, hasWal, hasCaCert, hasCaKey, hasClusterKey] = await Promise.all([
     readIdentity(inputs.dataDir),
@@ -27,12 +28,8 @@ export const observeBoot = async (inputs: BootInputs): Promise<BootFacts> => {
  * exists.
  */
 export const hasWriteAheadLog = async (etcdDir: string): Promise<boolean> => {
-  const files = await readdir(join(etcdDir, 'member', 'wal')).catch(() => []);
-  return files.some((file) => file.endsWith('.wal'));
+  const files = await readdir(join(etcdDir, 'member', 'wal')).catch(ignoreMissing);
+  return files?.some((file) => file.endsWith('.wal')) ?? false;
 };
 
-const exists = (path: string): Promise<boolean> =>
-  stat(path).then(
-    () => true,
-    () => false,
-  );
+const exists = async (path: string): Promise<boolean> => (await stat(path).catch(ignoreMissing)) !== null;

@@ -12,7 +12,7 @@ import { readRevision } from '@quorate/etcd/database-file';
 import { databaseFilePath } from '@quorate/etcd/etcd-data';
 import { startPrivateEtcd } from '@quorate/etcd/private-etcd';
 import { restoreStoredSnapshot, type SnapshotDecodeDeps } from '@quorate/etcd/stored-snapshot';
-import { readFileIfExists, removeFile, syncDirectory, writeFileAtomic } from '@quorate/kit/atomic-file';
+import { ignoreMissing, readFileIfExists, removeFile, syncDirectory, writeFileAtomic } from '@quorate/kit/atomic-file';
 import type { Clock } from '@quorate/kit/clock';
 import type { Failpoint } from '@quorate/kit/failpoint';
 import type { Logger } from '@quorate/kit/logger';
@@ -264,7 +264,7 @@ const requireReplaceable = async ({ dataDir, etcdDir }: RestorePaths, replacesDa
       data: { dataDir },
     });
   const dataDirStat = await stat(dataDir);
-  const etcdDirStat = await stat(etcdDir).catch(() => null);
+  const etcdDirStat = await stat(etcdDir).catch(ignoreMissing);
   if (etcdDirStat === null || etcdDirStat.dev === dataDirStat.dev) return;
   throw new AppError('CONFLICT', {
     message: `the data in ${etcdDir} cannot be moved to ${dataDir}, which is on a different file system`,

@@ -97,8 +97,12 @@ const createFloorFile = ({ logger, paths }: Pick<FencingContext, 'logger' | 'pat
   const file = join(paths.dataDir, 'fence-floor');
   let floor: bigint | null = null;
 
+  const readText = () =>
+    readFileIfExists(file).catch(
+      (err: unknown) => void logger.warn({ err, file }, 'failed to read the minimum fencing token'),
+    );
   const read = async (): Promise<bigint> => {
-    floor ??= BigInt(/^\d{1,19}$/.exec((await readFileIfExists(file).catch(() => null))?.trim() ?? '')?.[0] ?? 0);
+    floor ??= BigInt(/^\d{1,19}$/.exec((await readText())?.trim() ?? '')?.[0] ?? 0);
     return floor;
   };
   const raise = async (to: bigint): Promise<void> => {
