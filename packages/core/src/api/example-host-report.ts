@@ -1,5 +1,5 @@
-import type { HostReport } from './host-service';
 import { exampleNetworkReport } from '../hosts/network/example-report';
+import type { HostReport } from './host-service';
 
 /** Builds the report of a healthy host that is up to date, for tests and fake services. */
 export const exampleHostReport = (name: string): HostReport => ({
