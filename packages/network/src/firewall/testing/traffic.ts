@@ -61,7 +61,7 @@ def retransmit(client):
 def probe(probes):
     results = [False] * len(probes)
     def run(index):
-        # A busy host may drop a datagram, and only TCP retransmits by itself.
+        # A busy host may drop a datagram, and UDP and ICMP do not retransmit.
         entry = probes[index]
         send = retransmit if entry["isExpected"] and entry["protocol"] != "tcp" else exchange
         results[index] = send(connect(**entry))

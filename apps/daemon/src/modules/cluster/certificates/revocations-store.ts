@@ -81,7 +81,7 @@ export const buildRevokeMemberOps = async (
   const replicas = createRecords(etcd, { schema: ReplicaRecordSchema, prefix: keys.replicas, getKey: keys.replica });
   const joins = createRecords(etcd, { schema: JoinRecordSchema, prefix: keys.joins, getKey: keys.join });
   const replica = await replicas.get(memberId, read).catch((error: unknown) => {
-    // Any other error is temporary. Ignoring it would leave the member's certificates valid for good.
+    // After any other error the removal must be retried, or the member's certificates would never be revoked.
     if (!isAppError(error, 'RECORD_UNREADABLE')) throw error;
     return null;
   });
