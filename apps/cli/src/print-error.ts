@@ -2,8 +2,8 @@
 
 import { type AppError, errorChain } from '@quorate/core/errors/app-error';
 import { toProblem } from '@quorate/core/errors/problem';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { ManifestError } from './manifests/problems';
-import { sanitizeLine } from './view/table';
 
 /** Formats an error for the terminal: its code and message, its causes, and a suggested fix. */
 export const formatErrorText = (error: AppError): string => {

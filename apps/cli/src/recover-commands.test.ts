@@ -76,13 +76,15 @@ describe('quorate recover report and plan', () => {
       losses: [],
       replicasToStop: ['n2'],
       pauseWarning: 'the recovery can pause 1 running VM',
-      blockers: [{ text: 'n3 answers at https://n3:2380', fix: 'Stop quorated on n3.', canAccept: false }],
+      blockers: [
+        { id: 'other-members', detail: 'n3 answers at https://n3:2380', fix: 'Stop quorated on n3.', verdict: 'fail' },
+      ],
     });
     const { out } = await recover(['plan']);
     expect(out).toContain('No acknowledged writes will be lost.');
     expect(out).toContain('Replicas that will be stopped: n2');
     expect(out).toContain('Warning: the recovery can pause 1 running VM');
-    expect(out).toContain('- n3 answers at https://n3:2380\n  to fix: Stop quorated on n3.');
+    expect(out).toContain('fail  other-members  n3 answers at https://n3:2380\n      fix: Stop quorated on n3.');
     expect(JSON.parse((await recover(['plan', '--json'])).out)).toMatchObject({ replicasToStop: ['n2'] });
   });
 });
@@ -120,7 +122,9 @@ describe('quorate recover apply', () => {
 
   it('stops at a blocker unless --accept-loss overrides it', async () => {
     plan = recoveryPlan({
-      blockers: [{ text: 'n2 has a more recent Raft log', fix: 'Run the recovery on n2 instead.', canAccept: true }],
+      blockers: [
+        { id: 'log', detail: 'n2 has a more recent Raft log', fix: 'Run the recovery on n2 instead.', verdict: 'warn' },
+      ],
     });
     const blocked = await recover(['apply', '--confirm', 'n1-g2']);
     expect([blocked.status, blocked.err]).toEqual([

@@ -3,6 +3,7 @@
 
 import type { OutcomeCheck } from '@quorate/client/unknown-outcome';
 import type { Environment } from '@quorate/kit/environment';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { CHECK_OUTCOME_MS, checkingNotice } from '@quorate/kit/terminal/unknown-outcome';
 import { createClient, type QuorateClient } from './client';
 import { type ConnectionOptions, chooseConnection } from './context/connection';
@@ -10,7 +11,6 @@ import { type ContextsFile, createContextsFile, getContext, withContext } from '
 import { getOutputFormat, type OutputOptions, serialize } from './output';
 import type { Terminal } from './terminal';
 import { splitPins } from './transport/trust';
-import { sanitizeLine } from './view/table';
 
 /** The options that every command accepts, named as commander parses them. */
 export type GlobalOptions = ConnectionOptions & OutputOptions;

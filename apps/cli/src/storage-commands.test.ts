@@ -26,7 +26,13 @@ const DISKS = [0, 1, 2].map((index) => ({
 }));
 const TYPED = DISKS.map(({ host, id }) => `--disk ${host}:${id}`).join(' ');
 const SCRIPTED = `${DISKS.map(({ host, id }) => `--disk ${host}:${id}@${FINGERPRINT}`).join(' ')} --yes`;
-const WARNING = { topic: 'network', host: 'quorate-1', result: 'warning', message: 'The link has 1 Gbit/s.' } as const;
+const WARNING = {
+  id: 'network',
+  host: 'quorate-1',
+  verdict: 'warn',
+  detail: 'The link has 1 Gbit/s.',
+  fix: null,
+} as const;
 const FINISHED_JOBS = [STORAGE_JOB, VM_JOB].map((id) => job({ id, phase: 'succeeded' }));
 
 const quorate = (line: string, options?: CommandOptions) => daemon.run(line.split(' '), options);
@@ -101,7 +107,7 @@ describe('quorate storage enable', () => {
 
   it('explains the alternatives instead of prompting if fewer than three hosts have a disk', async () => {
     const { storage } = serve();
-    storage.setPlan({ candidates: [], checks: [{ ...WARNING, result: 'failed', message: 'Use an NFS server.' }] });
+    storage.setPlan({ candidates: [], checks: [{ ...WARNING, verdict: 'fail', detail: 'Use an NFS server.' }] });
     const { err, questions } = await quorate('storage enable', { answer: '1' });
     expect(err).toMatch(/Use an NFS server.*STORAGE_CHECK_FAILED/s);
     expect(questions).toEqual([]);

@@ -102,7 +102,7 @@ describe('the name and the project of a VM', () => {
     const blocked = await quorate('vm move web1 --to-project shop --dry-run');
     expect([blocked.status === 0, blocked.out]).toEqual([
       false,
-      expect.stringContaining('Blockers:\n  VM web1 must be'),
+      expect.stringContaining('Blockers:\nfail  VM_STATE  VM web1 must be'),
     ]);
     expect((await quorate(move)).err).toMatch(/Quota:.*requires confirmation/s);
     expect((await quorate(`${move} --yes`)).out).toBe('Moved VM old to project shop as archive.shop.\n');

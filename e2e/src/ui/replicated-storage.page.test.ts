@@ -1,9 +1,9 @@
 /** Tests the "Replicated storage" section of the Storage page, against a fake replica. */
 
 import { expect, type Page } from '@playwright/test';
+import type { Check } from '@quorate/core/api/check';
 import type { Job } from '@quorate/core/api/jobs';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { StorageCheck } from '@quorate/core/storage/schemas';
 import { selectAction } from '../pages/action-menu';
 import { resetAndGoTo } from '../pages/all-pages';
 import { expectAccessibleAndResponsive } from '../pages/page-assertions';
@@ -13,12 +13,7 @@ import { type TestStorage, test } from './testing/page-fixtures';
 const JOB_ID = 'storage00001';
 const SAMPLE_RUNNING_JOB = '01jobofphase2runn';
 const GIB = 2 ** 30;
-const check = (result: StorageCheck['result'], message: string): StorageCheck => ({
-  topic: 'hosts',
-  host: null,
-  result,
-  message,
-});
+const check = (verdict: Check['verdict'], detail: string): Check => ({ id: 'hosts', verdict, detail, fix: null });
 
 const getSection = (page: Page) => page.getByRole('region', { name: 'Replicated storage', exact: true });
 const getDialog = (page: Page) => page.getByRole('dialog').or(page.getByRole('alertdialog'));
@@ -96,7 +91,7 @@ test.describe('replicated storage', () => {
   });
 
   test('explains the alternatives if the cluster has too few hosts', async ({ page }) => {
-    storage.setPlan({ candidates: [], checks: [check('failed', 'Add hosts, or use an NFS server.')] });
+    storage.setPlan({ candidates: [], checks: [check('fail', 'Add hosts, or use an NFS server.')] });
     await resetAndGoTo(page, '/storage');
     await expect(getSection(page)).toContainText('Select one empty disk on each of three hosts');
     await expectAccessibleAndResponsive(page, 'replicated-empty');
@@ -124,7 +119,7 @@ test.describe('replicated storage', () => {
     await typeConfirmation(page, 'erase 3 disks');
     await expect(getButton(page, 'Erase and set up')).toBeEnabled();
 
-    storage.setPlan({ checks: [check('passed', 'The clocks agree.'), check('warning', 'The link has 1 Gbit/s.')] });
+    storage.setPlan({ checks: [check('pass', 'The clocks agree.'), check('warn', 'The link has 1 Gbit/s.')] });
     await getButton(page, 'Check again').click();
     await expect(getDialog(page)).toContainText('The link has 1 Gbit/s.');
     await expect(page.getByLabel(/to confirm/)).toHaveValue('');

@@ -6,7 +6,12 @@ import { resetAndGoTo } from '../pages/all-pages';
 import { expectAccessibleAndResponsive } from '../pages/page-assertions';
 import { test } from './testing/page-fixtures';
 
-const BLOCKER = { code: 'CONFLICT', message: 'the quota is exceeded', hint: 'Run "quorate project set".' };
+const BLOCKER = {
+  id: 'CONFLICT',
+  verdict: 'fail',
+  detail: 'the quota is exceeded',
+  fix: 'Run "quorate project set".',
+} as const;
 
 test.describe('the name and the project of a VM', { tag: '@extended' }, () => {
   test.describe.configure({ mode: 'serial' });
@@ -62,7 +67,7 @@ test.describe('the name and the project of a VM', { tag: '@extended' }, () => {
     await expect(preview).toContainText('Project shop: VM count 0 to 1');
 
     await page.getByLabel('Name in the target project').fill('taken');
-    await expect(preview).toContainText(BLOCKER.hint);
+    await expect(preview).toContainText(BLOCKER.fix);
     await expect(preview.getByRole('link')).toHaveText(['Projects page']);
     await expect(getButton(page, 'Move')).toBeDisabled();
     await expectAccessibleAndResponsive(page, 'vm-move');

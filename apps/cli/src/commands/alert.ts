@@ -16,9 +16,10 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { HealthCheckCode } from '@quorate/core/health/codes';
 import { type Severity, SeveritySchema } from '@quorate/core/health/health-check';
 import { formatTime } from '@quorate/core/text/format';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { Option } from 'commander';
 import type { Session } from '../session';
-import { formatTable, sanitizeLine } from '../view/table';
+import { formatTable } from '../view/table';
 import {
   type CommandFactory,
   confirm,

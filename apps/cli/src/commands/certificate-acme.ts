@@ -13,10 +13,11 @@ import {
 } from '@quorate/core/api/acme';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatTime } from '@quorate/core/text/format';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { Option } from 'commander';
 import type { z } from 'zod';
 import type { Session } from '../session';
-import { formatKeyValues, sanitizeLine } from '../view/table';
+import { formatKeyValues } from '../view/table';
 import {
   type CommandFactory,
   confirm,

@@ -13,11 +13,12 @@ import {
 import { describeShutdown, listShutdownProblems, listShutdownSteps } from '@quorate/core/hosts/shutdown-plan';
 import { formatDuration } from '@quorate/core/text/duration';
 import { withTimeout } from '@quorate/kit/abort';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { Option } from 'commander';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
 import { formatTimestamp } from '../view/format';
-import { formatKeyValues, sanitizeLine } from '../view/table';
+import { formatKeyValues } from '../view/table';
 import {
   type CommandFactory,
   confirm,

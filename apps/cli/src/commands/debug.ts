@@ -16,11 +16,12 @@ import {
 } from '@quorate/core/api/diagnostics';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { bundleFileName } from '@quorate/core/health/bundle-name';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { Option } from 'commander';
 import type { z } from 'zod';
 import type { Session } from '../session';
 import { count, formatBytes } from '../view/format';
-import { type Column, formatTable, sanitizeLine } from '../view/table';
+import { type Column, formatTable } from '../view/table';
 import {
   type CommandFactory,
   defineCommand,

@@ -20,10 +20,11 @@ import {
 } from '@quorate/core/api/history-metrics';
 import { formatDuration } from '@quorate/core/text/duration';
 import { formatTime } from '@quorate/core/text/format';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { Command } from 'commander';
 import { formatBytes } from '../view/format';
 import { drawSparkline } from '../view/metrics';
-import { formatTable, sanitizeLine } from '../view/table';
+import { formatTable } from '../view/table';
 import { type CommandFactory, defineCommand, parseWholeNumber, printResult, validateInput } from './command';
 
 type PeriodOptions = { readonly span: string; readonly until?: string };

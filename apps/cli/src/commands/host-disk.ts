@@ -24,8 +24,9 @@ import {
   type OldStorageKind,
 } from '@quorate/core/hosts/disks';
 import { formatBytes } from '@quorate/core/text/format';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { Session } from '../session';
-import { formatTable, sanitizeLine } from '../view/table';
+import { formatTable } from '../view/table';
 import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
 import { defineListCommand, WATCH_OPTION } from './declared-commands';
 

@@ -15,12 +15,12 @@ import { getInterfaceSettings, putInterface, removeInterface } from '@quorate/co
 import { type NetworkPlan, NetworkPlanSchema } from '@quorate/core/hosts/network/plan';
 import { type HostNetworkReport, NetworkTrialSchema } from '@quorate/core/hosts/network/report';
 import { describeSafety } from '@quorate/core/hosts/network/text';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { type Command, Option } from 'commander';
 import { parse, stringify } from 'yaml';
 import type { Api, CallOptions } from '../client';
 import type { Session } from '../session';
 import { formatHostNetwork, formatNetworkPlan } from '../view/host-network';
-import { sanitizeLine } from '../view/table';
 import {
   type CommandFactory,
   confirm,

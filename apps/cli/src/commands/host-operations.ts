@@ -17,11 +17,12 @@ import { ListHostsOutputSchema, ListHostUpdatesOutputSchema, NamedHostSchema } f
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { describeUpdates, type PackageUpdate } from '@quorate/core/hosts/updates';
 import { listDowntime } from '@quorate/core/vms/downtime';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { Command } from 'commander';
 import type { Api, CallOptions } from '../client';
 import type { Session } from '../session';
 import { formatHostOperation, formatHostPlan } from '../view/host-operations';
-import { formatTable, sanitizeLine } from '../view/table';
+import { formatTable } from '../view/table';
 import {
   type CommandFactory,
   confirm,

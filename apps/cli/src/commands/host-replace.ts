@@ -23,9 +23,10 @@ import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { describeInterfaces, type NetworkTakeover } from '@quorate/core/hosts/network/takeover';
 import { splitList } from '@quorate/core/text/address';
 import { pluralize } from '@quorate/core/text/format';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { Session } from '../session';
 import { formatTimeAgo, formatTimestamp } from '../view/format';
-import { formatKeyValues, formatTable, sanitizeLine } from '../view/table';
+import { formatKeyValues, formatTable } from '../view/table';
 import {
   type CommandFactory,
   confirm,

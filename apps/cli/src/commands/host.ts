@@ -2,8 +2,9 @@
 
 import { type Host, HostSchema, ListHostsOutputSchema, NamedHostSchema } from '@quorate/core/api/hosts';
 import { describeUpdates } from '@quorate/core/hosts/updates';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { formatTimestamp } from '../view/format';
-import { formatKeyValues, formatTable, sanitizeLine } from '../view/table';
+import { formatKeyValues, formatTable } from '../view/table';
 import { hostShutdownCommand } from './cluster-shutdown';
 import { defineCommandGroup } from './command';
 import { defineListCommand, defineShowCommand, WATCH_OPTION } from './declared-commands';

@@ -10,11 +10,12 @@ import {
   type SourceFormat,
   SourceFormatSchema,
 } from '@quorate/core/vms/image';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { Option } from 'commander';
 import type { Session } from '../session';
 import { formatBytes } from '../view/format';
 import { getLabelLines, LABELS_COLUMN, NAME_COLUMN } from '../view/labels';
-import { type Column, formatKeyValues, formatTable, sanitizeLine } from '../view/table';
+import { type Column, formatKeyValues, formatTable } from '../view/table';
 import { type CommandFactory, confirm, defineCommand, printResult, validateInput } from './command';
 import { uploadFile } from './file';
 import { imageCatalogCommand, imageFetchCommand } from './image-catalog';

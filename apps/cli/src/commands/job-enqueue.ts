@@ -15,13 +15,13 @@ import {
   JOB_PAYLOAD_MAX_BYTES,
 } from '@quorate/core/api/jobs';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { Command } from 'commander';
 import type { z } from 'zod';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
 import { count } from '../view/format';
 import { formatEnqueuedJob } from '../view/jobs';
-import { sanitizeLine } from '../view/table';
 import { type CommandFactory, defineCommand, parseWholeNumber, printResult, validateInput } from './command';
 import { waitForJobs } from './job-wait';
 

@@ -5,6 +5,7 @@ import { type Job, JobSchema, ListJobsOutputSchema } from '@quorate/core/api/job
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { JOB_PHASES, type JobPhase } from '@quorate/core/jobs/phase';
 import { parseDurationMs } from '@quorate/core/text/duration';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { Option } from 'commander';
 import type { Api, QuorateClient } from '../client';
 import { formatErrorJson, formatErrorText } from '../print-error';
@@ -14,7 +15,7 @@ import { count } from '../view/format';
 import { formatJob } from '../view/job';
 import { formatJobLogLine } from '../view/job-log';
 import { formatJobs } from '../view/jobs';
-import { formatNextPageHint, sanitizeLine } from '../view/table';
+import { formatNextPageHint } from '../view/table';
 import {
   type CommandFactory,
   confirm,

@@ -18,9 +18,10 @@ import {
 } from '@quorate/core/api/kv';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatTime } from '@quorate/core/text/format';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { Session } from '../session';
 import { formatBytes } from '../view/format';
-import { formatNextPageHint, formatTable, sanitizeLine } from '../view/table';
+import { formatNextPageHint, formatTable } from '../view/table';
 import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
 import { LOCAL_OPTION, type LocalOption, toConsistencyInput, warnIfStale } from './local-read';
 import { type ListOptions, printPages, withPagingAndSearch } from './paging';

@@ -13,10 +13,10 @@ import {
 } from '@quorate/core/api/manifests';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { formatFinishedAction, mergeRound, toInitialState } from '@quorate/core/manifests/plan-review';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
 import { formatResource } from '../view/manifests';
-import { sanitizeLine } from '../view/table';
 import { isRetryableQueryError } from './command';
 import { createDisconnectReporter } from './watch';
 

@@ -107,7 +107,7 @@ describe('quorate cluster member add', () => {
     const requests = await startFakeReplica({ states: [{ phase: 'joining' }, { phase: 'promoted' }] });
     const { status, out, err, questions } = await runMemberAdd(['--name', 'n4'], { answer: 'n4' });
     expect([status, err]).toEqual([0, '']);
-    expect(out).toBe(`pass  name               cluster  the name n4 is available
+    expect(out).toBe(`pass  name  cluster  the name n4 is available
 n4 accepted the request and is restarting to join
 n4 is joining
 n4 joined the cluster as a voter

@@ -19,11 +19,11 @@ import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { describeHostedVms, RebootSafetySchema, type Safety, SafetySchema } from '@quorate/core/health/safety';
 import { parseDurationMs } from '@quorate/core/text/duration';
 import { formatTime } from '@quorate/core/text/format';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { Option } from 'commander';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
 import { formatConsequences, formatDemotion, formatSafety } from '../view/quorum-change';
-import { sanitizeLine } from '../view/table';
 import {
   type CommandFactory,
   confirm,

@@ -16,15 +16,16 @@ import { toQuorumMember } from '@quorate/core/cluster/quorum';
 import { type RemovalPreview, RemovalPreviewSchema } from '@quorate/core/cluster/reports';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
+import { formatJoinChecks } from '@quorate/kit/terminal/check-text';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { Command } from 'commander';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
-import { formatAdoptState, formatPreflightChecks } from '../view/adopt';
+import { formatAdoptState } from '../view/adopt';
 import { count } from '../view/format';
 import { formatMemberActions } from '../view/member-actions';
 import { formatMembers } from '../view/members';
 import { formatPromotion, formatRemoval } from '../view/quorum-change';
-import { sanitizeLine } from '../view/table';
 import {
   type CommandFactory,
   confirm,
@@ -126,7 +127,7 @@ const addMember = async (session: Session, options: AddOptions): Promise<void> =
     const checked = await client.request(AdoptStateSchema, (api, callOptions) =>
       api.cluster.addReplica.mutate({ ...request, checkOnly: true }, callOptions),
     );
-    printText(formatPreflightChecks(checked.checks));
+    printText(formatJoinChecks(checked.checks));
     if (checked.error !== null) throw toError(checked.error);
     if (options.checkOnly)
       return isJson

@@ -10,11 +10,11 @@ import {
 } from '@quorate/core/api/nodes';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { listDowntime } from '@quorate/core/vms/downtime';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { Option } from 'commander';
 import type { Session } from '../session';
 import { count } from '../view/format';
 import { formatMigrationPlan } from '../view/placement';
-import { sanitizeLine } from '../view/table';
 import { type CommandFactory, confirm, defineCommand, printResult, validateInput } from './command';
 import { followTask, type TaskOptions, YES_OPTION } from './vm-task';
 

@@ -8,10 +8,10 @@ import {
 import { NamedVmSchema, VmTaskSchema } from '@quorate/core/api/vms';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { toDowntime } from '@quorate/core/vms/downtime';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { Command } from 'commander';
 import type { Session } from '../session';
 import { formatExplanation, formatRebalancePlan } from '../view/placement';
-import { sanitizeLine } from '../view/table';
 import { type CommandFactory, confirm, defineCommand, parseWholeNumber, printResult, validateInput } from './command';
 import { followTask, VM_ARGUMENT, YES_OPTION } from './vm-task';
 

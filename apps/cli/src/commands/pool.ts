@@ -17,11 +17,12 @@ import { describeForecast, FORECAST_RANGE, forecastFull } from '@quorate/core/hi
 import { formatDiskIo, formatFileSystem } from '@quorate/core/nodes/pool-file-system';
 import { getPoolCapabilities, POOL_TYPES, type PoolType } from '@quorate/core/storage/pool-types';
 import { withoutTrailingSlashes } from '@quorate/core/text/strings';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { type Command, Option } from 'commander';
 import type { Session } from '../session';
 import { count, formatBytes, formatTimeAgo } from '../view/format';
 import { getLabelLines, LABELS_COLUMN } from '../view/labels';
-import { formatKeyValues, formatTable, sanitizeLine } from '../view/table';
+import { formatKeyValues, formatTable } from '../view/table';
 import { type CommandFactory, defineCommand, printResult, validateInput } from './command';
 import { defineQueryCommand } from './declared-commands';
 import { poolHistoryCommand } from './history';

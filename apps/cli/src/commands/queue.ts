@@ -5,10 +5,10 @@ import { ChangeQueueInputSchema, type DrainQueueOutput, DrainQueueOutputSchema }
 import { AppError } from '@quorate/core/errors/app-error';
 import { parseDurationMs } from '@quorate/core/text/duration';
 import { parseJobDurationMs } from '@quorate/core/text/job-duration';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { QuorateClient } from '../client';
 import { count } from '../view/format';
 import { formatQueue, formatQueues } from '../view/queues';
-import { sanitizeLine } from '../view/table';
 import {
   type CommandFactory,
   defineCommand,

@@ -1,12 +1,13 @@
 // Implements `quorate recover`, which restarts a cluster from one surviving replica after a permanent quorum loss.
 
 import { setTimeout as sleep } from 'node:timers/promises';
+import { listBlockingChecks } from '@quorate/core/api/check';
 import { RecoveryPlanSchema, RecoveryReportSchema, RecoveryStatusSchema } from '@quorate/core/api/recovery';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
 import { formatRecoveryPlan, formatRecoveryReport, formatRecoveryStatus } from '../view/recovery';
-import { sanitizeLine } from '../view/table';
 import { type CommandFactory, confirm, defineCommand, isRetryableQueryError, printResult } from './command';
 
 const POLL_MS = 200;
@@ -71,8 +72,9 @@ const recoverApplyCommand: CommandFactory = (run) =>
         );
         if (session.isJson) session.terminal.err(formatRecoveryPlan(plan));
         else session.terminal.out(formatRecoveryPlan(plan));
-        const blocker = plan.blockers.find(({ canAccept }) => !(canAccept && options.acceptLoss));
-        if (blocker !== undefined) throw new AppError('RECOVERY_REFUSED', { message: blocker.text, hint: blocker.fix });
+        const [blocker] = listBlockingChecks(plan.blockers, options.acceptLoss === true);
+        if (blocker !== undefined)
+          throw new AppError('RECOVERY_REFUSED', { message: blocker.detail, hint: blocker.fix ?? undefined });
         const confirmation = plan.confirmation;
         if (options.confirm === undefined)
           await confirm(session, {

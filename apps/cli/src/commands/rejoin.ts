@@ -2,8 +2,9 @@
 
 import { ListRejoinsOutputSchema, type Rejoin, RejoinSchema } from '@quorate/core/api/rejoins';
 import { formatTime } from '@quorate/core/text/format';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { formatTimeAgo } from '../view/format';
-import { formatTable, sanitizeLine } from '../view/table';
+import { formatTable } from '../view/table';
 import { type CommandFactory, defineCommand, printResult } from './command';
 import { defineListCommand } from './declared-commands';
 

@@ -9,10 +9,10 @@ import {
 import { CHANGE_KINDS, type ChangeKind, type RestoreChange } from '@quorate/core/cluster-backups/restore/review';
 import { describeReviewState } from '@quorate/core/cluster-backups/restore/review-text';
 import { AppError } from '@quorate/core/errors/app-error';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { Option } from 'commander';
 import type { QuorateClient } from '../client';
 import { formatChanges, formatPreview, formatReview } from '../view/restore';
-import { sanitizeLine } from '../view/table';
 import { type CommandFactory, confirm, defineCommand, printResult } from './command';
 
 type ChangesOptions = {

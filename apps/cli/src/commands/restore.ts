@@ -10,10 +10,10 @@ import {
   UndoPlanSchema,
 } from '@quorate/core/api/restore';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
 import { formatRestorePlan, formatRestoreReport, formatRestoreStatus, formatUndoPlan } from '../view/restore';
-import { sanitizeLine } from '../view/table';
 import { type CommandFactory, confirm, defineCommand, isRetryableQueryError, printResult } from './command';
 import { restoreAcceptCommand, restoreChangesCommand } from './restore-review';
 
@@ -120,10 +120,10 @@ const restoreApplyCommand: CommandFactory = (run) =>
         );
         if (session.isJson) session.terminal.err(options.yes ? '' : formatRestorePlan(plan));
         else session.terminal.out(formatRestorePlan(plan));
-        const failedCheck = plan.checks.find(({ outcome }) => outcome === 'failed');
+        const failedCheck = plan.checks.find(({ verdict }) => verdict === 'fail');
         if (failedCheck !== undefined)
           throw new AppError('RESTORE_REFUSED', {
-            message: `${failedCheck.replica ?? failedCheck.check}: ${failedCheck.detail}`,
+            message: `${failedCheck.host ?? failedCheck.id}: ${failedCheck.detail}`,
           });
         if (!options.yes)
           await confirm(session, {

@@ -11,10 +11,11 @@ import {
 } from '@quorate/core/api/site';
 import { describeDisarmedHostRisk } from '@quorate/core/cluster-backups/recovery/generation';
 import { pluralize } from '@quorate/core/text/format';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
 import { formatTimeAgo } from '../view/format';
-import { formatTable, sanitizeLine } from '../view/table';
+import { formatTable } from '../view/table';
 import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
 import { COPY_FIRST_OPTION } from './vm-instant-restore';
 import { followTask, NO_WAIT_OPTION, type TaskOptions, YES_OPTION } from './vm-task';

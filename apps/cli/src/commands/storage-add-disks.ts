@@ -1,4 +1,6 @@
 /** The commands of `quorate storage` that erase disks and give them to Ceph: `enable`, `add-disk` and `replace-disk`. */
+
+import { listBlockingChecks } from '@quorate/core/api/check';
 import { JobSchema } from '@quorate/core/api/jobs';
 import {
   AddStorageDisksInputSchema,
@@ -15,10 +17,11 @@ import { isJobSettled } from '@quorate/core/jobs/phase';
 import { COPIES } from '@quorate/core/storage/ceph';
 import type { CandidateDisk, StorageStatus } from '@quorate/core/storage/schemas';
 import { pluralize } from '@quorate/core/text/format';
+import { formatChecks } from '@quorate/kit/terminal/check-text';
 import type { Command } from 'commander';
 import type { Api, CallOptions } from '../client';
 import type { Session } from '../session';
-import { formatCandidates, formatChecks, formatLines, formatStoragePlan, formatStorageStatus } from '../view/storage';
+import { formatCandidates, formatLines, formatStoragePlan, formatStorageStatus } from '../view/storage';
 import { type CommandFactory, confirm, defineCommand, printResult, validateInput } from './command';
 import { DISK_ARGUMENT, findDisk, nameDisk, readEnabledStatus, readStatus } from './storage-requests';
 import { followTask, NO_WAIT_OPTION, type TaskOptions, YES_OPTION } from './vm-task';
@@ -80,8 +83,8 @@ const chooseDisks = async (session: Session, selection: Selection): Promise<read
   const isPossible = hostCount >= minHosts;
   const hasNumbers = isPossible && terminal.isInteractive && !dryRun && !yes;
   // The failed checks explain the alternatives to three hosts.
-  const failures = isPossible ? [] : plan.checks.filter(({ result }) => result === 'failed');
-  const text = [formatCandidates(candidates, { hasNumbers, display: terminal }), formatChecks(failures, terminal)]
+  const failures = isPossible ? [] : plan.checks.filter(({ verdict }) => verdict === 'fail');
+  const text = [formatCandidates(candidates, { hasNumbers, display: terminal }), formatChecks(failures)]
     .filter(Boolean)
     .join('\n');
   if (dryRun) {
@@ -109,11 +112,11 @@ const chooseDisks = async (session: Session, selection: Selection): Promise<read
 };
 
 const requireChecks = ({ checks }: StoragePlan, acceptsWarnings: boolean): void => {
-  const failed = checks.filter(({ result }) => result === 'failed');
-  const blocking = failed.length > 0 || acceptsWarnings ? failed : checks.filter(({ result }) => result === 'warning');
+  const failed = checks.filter(({ verdict }) => verdict === 'fail');
+  const blocking = failed.length > 0 ? failed : listBlockingChecks(checks, acceptsWarnings);
   if (blocking.length === 0) return;
   throw new AppError('STORAGE_CHECK_FAILED', {
-    message: blocking.map(({ message }) => message).join(' '),
+    message: blocking.map(({ detail }) => detail).join(' '),
     hint: failed.length > 0 ? 'Fix the failed checks first.' : 'To continue anyway, add --accept-warnings.',
   });
 };
@@ -141,7 +144,7 @@ const confirmDisks = async (session: Session, selection: Selection) => {
   const text = formatStoragePlan(plan, session.terminal) + formatLines(note === '' ? [] : ['', note]);
   if (dryRun) printResult(session, plan, () => text);
   else show(session, disk === undefined ? `\n${text}` : text, selection);
-  const hasWarnings = plan.checks.some(({ result }) => result === 'warning');
+  const hasWarnings = plan.checks.some(({ verdict }) => verdict === 'warn');
   // The prompt names the warnings, so its confirmation accepts them.
   const acceptWarnings = selection.acceptWarnings === true || (hasWarnings && !yes);
   requireChecks(plan, acceptWarnings || dryRun === true);

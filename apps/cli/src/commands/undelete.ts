@@ -7,8 +7,9 @@ import {
   UndeleteSnapshotOutputSchema,
 } from '@quorate/core/api/backups';
 import { OneVmBackupSchema, VmBackupSchema } from '@quorate/core/api/vm-backups';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { formatBytes, formatTimestamp } from '../view/format';
-import { formatTable, sanitizeLine } from '../view/table';
+import { formatTable } from '../view/table';
 import { type CommandFactory, defineCommand, printResult, validateInput } from './command';
 
 export const deletedBackupsCommand: CommandFactory = (run) =>

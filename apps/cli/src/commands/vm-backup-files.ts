@@ -10,11 +10,12 @@ import {
   VmBackupDownloadSchema,
 } from '@quorate/core/api/vm-backup-files';
 import type { GuestFile, GuestFileSystem, GuestListing } from '@quorate/core/vm-backups/guest-files';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { z } from 'zod';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
 import { formatBytes } from '../view/format';
-import { formatTable, sanitizeLine } from '../view/table';
+import { formatTable } from '../view/table';
 import { type CommandFactory, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
 import { OVERWRITE_OPTION, requireWritableOutput, toTemporaryPath } from './output-file';
 import { type ListOptions, MAX_PAGE_SIZE, printPages } from './paging';

@@ -19,12 +19,13 @@ import {
   VmBackupTaskSchema,
 } from '@quorate/core/api/vm-backups';
 import { FullNameSchema } from '@quorate/core/vms/vm';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { type Command, Option } from 'commander';
 import { z } from 'zod';
 import type { Api, QuorateClient } from '../client';
 import type { Session } from '../session';
 import { formatBytes, formatTimeAgo, formatTimestamp } from '../view/format';
-import { formatKeyValues, formatTable, sanitizeLine } from '../view/table';
+import { formatKeyValues, formatTable } from '../view/table';
 import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
 import { undeleteVmBackupCommand } from './undelete';
 import { vmBackupFilesCommand } from './vm-backup-files';

@@ -13,10 +13,10 @@ import {
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
 import { findUnmetSpec } from '@quorate/core/vms/unmet-spec';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { Command } from 'commander';
 import type { Api, QuorateClient } from '../client';
 import type { Session } from '../session';
-import { sanitizeLine } from '../view/table';
 import { type CommandFactory, defineCommand, isRetryableQueryError, printResult } from './command';
 import { getResource } from './resource-requests';
 import { followTask, printWarnings, type TaskOptions, VM_ARGUMENT } from './vm-task';

@@ -9,7 +9,8 @@ import {
 import { describeVmMove } from '@quorate/core/descriptions/vm-move';
 import { AppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
-import { sanitizeLine } from '../view/table';
+import { formatChecks } from '@quorate/kit/terminal/check-text';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { type CommandFactory, confirm, printResult, validateInput } from './command';
 import { defineVmChangeCommand, runChange } from './vm-change';
 import { type TaskOptions, YES_OPTION } from './vm-task';
@@ -58,20 +59,22 @@ export const parseNicMapping = (text: string) => {
 };
 
 const formatPlan = (plan: VmMovePlan): string => {
-  const blockers = plan.blockers.map(({ message, hint }) => `${message}. ${hint}`);
-  const sections = [...describeVmMove(plan), ...(blockers.length > 0 ? [{ title: 'Blockers', lines: blockers }] : [])];
   const heading = `Move VM ${plan.name} from project ${plan.fromProject} to project ${plan.toProject} as ${plan.newName}`;
-  const lines = sections.flatMap(({ title, lines: all }) => [
+  const lines = describeVmMove(plan).flatMap(({ title, lines: all }) => [
     '',
     `${title}:`,
     ...all.map((line) => `  ${sanitizeLine(line)}`),
   ]);
-  return `${[heading, ...lines].join('\n')}\n`;
+  const blockers = plan.blockers.length === 0 ? '' : `\nBlockers:\n${formatChecks(plan.blockers)}`;
+  return `${[heading, ...lines].join('\n')}\n${blockers}`;
 };
 
 const requireNoBlockers = ({ blockers: [first] }: VmMovePlan): void => {
   if (first === undefined) return;
-  throw new AppError(isErrorCode(first.code) ? first.code : 'CONFLICT', { message: first.message, hint: first.hint });
+  throw new AppError(isErrorCode(first.id) ? first.id : 'CONFLICT', {
+    message: first.detail,
+    hint: first.fix ?? undefined,
+  });
 };
 
 /** The `quorate vm move` command. */

@@ -6,11 +6,11 @@ import type { Job } from '@quorate/core/api/jobs';
 import { type VmTask, VmTaskSchema } from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { Command } from 'commander';
 import type { Api, QuorateClient } from '../client';
 import type { Session } from '../session';
 import { createProgressDisplay, type Progress, type ProgressDisplay } from '../view/progress';
-import { sanitizeLine } from '../view/table';
 import { defineCommand, printResult } from './command';
 import { followJob } from './job-wait';
 

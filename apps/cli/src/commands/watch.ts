@@ -4,8 +4,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ClusterStatus, ClusterStatusSchema } from '@quorate/core/api/cluster';
 import { type AppError, toAppError } from '@quorate/core/errors/app-error';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { Session } from '../session';
-import { sanitizeLine } from '../view/table';
 import { isRetryableQueryError } from './command';
 
 /** The polling interval for data that has no subscription. */

@@ -5,8 +5,8 @@ import { isErrorCode } from '@quorate/core/errors/codes';
 import type { Problem } from '@quorate/core/manifests/parse';
 import { formatFieldPath } from '@quorate/core/manifests/plan-review';
 import { describeIssue } from '@quorate/core/text/validation';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { count } from '../view/format';
-import { sanitizeLine } from '../view/table';
 
 type Summary = { readonly message: string; readonly hint: string };
 

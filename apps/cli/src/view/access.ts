@@ -3,8 +3,9 @@
 import { formatProjectRoles, type RoleHolder } from '@quorate/core/access/project-access';
 import type { ApiToken, Session, User } from '@quorate/core/api/access';
 import { formatTime } from '@quorate/core/text/format';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { formatTimeAgo, formatTimeUntil } from './format';
-import { formatKeyValues, formatTable, sanitizeLine } from './table';
+import { formatKeyValues, formatTable } from './table';
 
 export const formatUsers = (users: readonly User[], nowMs: number): string =>
   users.length === 0

@@ -1,18 +1,8 @@
 // Formats the text output of `quorate cluster member add`, which adopts a running host as a replica.
 
 import type { AdoptState } from '@quorate/core/api/adopt';
-import type { JoinCheck } from '@quorate/core/cluster/join-saga';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { formatJoinLine } from './members';
-import { sanitizeLine } from './table';
-
-/** Formats one line per preflight check, with the suggested fix, if any, on the next line. */
-export const formatPreflightChecks = (checks: readonly JoinCheck[]): string =>
-  checks
-    .map((check) => {
-      const line = `${check.verdict.padEnd(4)}  ${check.id.padEnd(18)} ${check.side.padEnd(8)} ${sanitizeLine(check.detail)}\n`;
-      return check.fix === null ? line : `${line}      fix: ${sanitizeLine(check.fix)}\n`;
-    })
-    .join('');
 
 /** Formats the current state of an adoption as one line. */
 export const formatAdoptState = (state: AdoptState, role: 'voter' | 'standby' = 'voter'): string => {

@@ -13,8 +13,9 @@ import type {
   RecordKind,
   ShowRecordOutput,
 } from '@quorate/core/api/browse';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { count, formatBytes } from './format';
-import { formatKeyValues, formatTable, sanitizeLine } from './table';
+import { formatKeyValues, formatTable } from './table';
 
 /** Formats a table with the number and size of the records of each kind. */
 export const formatRecordKinds = ({ snapshot, kinds }: ListRecordKindsOutput): string => {

@@ -1,6 +1,7 @@
 import type { Certificate, ListCertificatesOutput } from '@quorate/core/api/certificates';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { formatTimeUntil } from './format';
-import { formatTable, sanitizeLine } from './table';
+import { formatTable } from './table';
 
 type Row = Certificate & { readonly replica: string };
 

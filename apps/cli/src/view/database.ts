@@ -2,8 +2,9 @@
 
 import { BUDGET_TITLES, type DatabaseUsage } from '@quorate/core/api/database';
 import type { DefragmentStatus, DefragmentStep } from '@quorate/core/cluster/defragmentation';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { count, formatBytes, formatSeconds } from './format';
-import { formatTable, sanitizeLine } from './table';
+import { formatTable } from './table';
 
 /** The age from which the output mentions when the records were counted. */
 const STALE_COUNT_MS = 10_000;

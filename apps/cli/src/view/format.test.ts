@@ -1,6 +1,7 @@
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { describe, expect, it } from 'vitest';
 import { count, formatBytes, formatSeconds, formatTimeAgo, formatTimestamp, formatTimeUntil } from './format';
-import { formatKeyValues, formatTable, sanitizeLine } from './table';
+import { formatKeyValues, formatTable } from './table';
 
 const NOW = Date.parse('2026-01-02T03:04:05.000Z');
 

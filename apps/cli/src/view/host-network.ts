@@ -12,8 +12,9 @@ import {
   LINK_STATES,
   REVERT_CAUSES,
 } from '@quorate/core/hosts/network/text';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { formatTimestamp } from './format';
-import { type DisplayOptions, formatKeyValues, formatTable, sanitizeLine } from './table';
+import { type DisplayOptions, formatKeyValues, formatTable } from './table';
 
 export const formatHostNetwork = (network: HostNetworkReport, display: DisplayOptions): string => {
   const { links, config, readOnly, trial } = network;

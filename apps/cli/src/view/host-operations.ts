@@ -8,8 +8,9 @@ import {
   type PlannedHost,
 } from '@quorate/core/api/host-operations';
 import { describeUpdates } from '@quorate/core/hosts/updates';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { formatMigrationPlan } from './placement';
-import { type DisplayOptions, formatTable, sanitizeLine } from './table';
+import { type DisplayOptions, formatTable } from './table';
 
 const toLines = (lines: readonly string[]): string => lines.map((line) => `${sanitizeLine(line)}\n`).join('');
 

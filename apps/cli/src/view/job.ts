@@ -3,9 +3,10 @@
 import type { Job } from '@quorate/core/api/jobs';
 import { isJobFinished } from '@quorate/core/jobs/phase';
 import { formatTime } from '@quorate/core/text/format';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { formatSeconds, formatTimestamp } from './format';
 import { formatJobProgress } from './jobs';
-import { formatKeyValues, formatTable, sanitizeLine } from './table';
+import { formatKeyValues, formatTable } from './table';
 
 /** Formats a job's status, payload and result, followed by a table of its attempts and its last stack trace. */
 export const formatJob = (job: Job, nowMs: number): string => {

@@ -1,7 +1,7 @@
 /** Formats the name, the labels and the description of resources. */
 import type { Labels, Metadata } from '@quorate/core/resources/metadata';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { shellQuote } from './browse';
-import { sanitizeLine } from './table';
 
 type Labeled = { readonly metadata: Metadata };
 

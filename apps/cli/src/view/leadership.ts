@@ -1,8 +1,9 @@
 // Formats the text output of `quorate cluster leader`.
 
 import type { LeadershipPreview } from '@quorate/core/cluster/reports';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { formatQuorumLine } from './members';
-import { formatTable, sanitizeLine } from './table';
+import { formatTable } from './table';
 
 type Candidate = LeadershipPreview['candidates'][number];
 

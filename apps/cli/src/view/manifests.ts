@@ -2,9 +2,9 @@
 
 import type { FieldChange, PlannedResource } from '@quorate/core/api/manifests';
 import { countActions, formatFieldPath, listVmsToRestart } from '@quorate/core/manifests/plan-review';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { colorize, type Terminal } from '../terminal';
 import { count } from './format';
-import { sanitizeLine } from './table';
 
 type Colors = Pick<Terminal, 'hasColor'>;
 

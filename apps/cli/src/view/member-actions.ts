@@ -1,6 +1,7 @@
 import type { Member } from '@quorate/core/cluster/member';
 import { MEMBER_ACTIONS, type MemberAction, type Permission } from '@quorate/core/cluster/member-actions';
-import { formatTable, sanitizeLine } from './table';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
+import { formatTable } from './table';
 
 /** Formats the output of `quorate cluster member actions`: whether each action is allowed on a member, and why not. */
 export const formatMemberActions = (member: Member, actions: Readonly<Record<MemberAction, Permission>>): string => {

@@ -4,8 +4,9 @@ import type { MemberList } from '@quorate/core/api/cluster';
 import type { JoinProgress } from '@quorate/core/cluster/join-saga';
 import type { Member } from '@quorate/core/cluster/member';
 import type { QuorumReport } from '@quorate/core/cluster/reports';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { formatBytes, formatSeconds, formatTimeAgo } from './format';
-import { type Column, type DisplayOptions, formatTable, sanitizeLine } from './table';
+import { type Column, type DisplayOptions, formatTable } from './table';
 
 /** Formats the member table, followed by the quorum summary. */
 export const formatMembers = (list: MemberList, nowMs: number, display?: DisplayOptions): string =>

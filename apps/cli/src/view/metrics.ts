@@ -4,8 +4,9 @@ import type { TrendsOutput } from '@quorate/core/api/diagnostics';
 import { TREND_METRICS } from '@quorate/core/health/trend-metrics';
 import { formatDuration } from '@quorate/core/text/duration';
 import { formatTime } from '@quorate/core/text/format';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { formatBytes } from './format';
-import { formatTable, sanitizeLine } from './table';
+import { formatTable } from './table';
 
 const BARS = '▁▂▃▄▅▆▇█';
 

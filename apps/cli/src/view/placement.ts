@@ -2,8 +2,9 @@
 import type { ExplainVmOutput, NodeVerdict, PlanRebalanceOutput } from '@quorate/core/api/placement';
 import type { NodeFailure, VmFailureOutcome } from '@quorate/core/placement/placement-reports';
 import type { PlannedMigration } from '@quorate/core/vms/downtime';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { formatBytes } from './format';
-import { type DisplayOptions, formatTable, sanitizeLine } from './table';
+import { type DisplayOptions, formatTable } from './table';
 
 /** Formats each node with its verdict, and its reasons on the lines below. */
 export const formatExplanation = ({ name, node, nodes }: ExplainVmOutput): string => {

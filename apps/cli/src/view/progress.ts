@@ -1,6 +1,7 @@
 /** Shows the progress of a job on standard error: as a bar in a terminal, and as plain lines elsewhere. */
+
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { Terminal } from '../terminal';
-import { sanitizeLine } from './table';
 
 /** One state of a job. `percent` is 0 to 100, or null if it is unknown. */
 export type Progress = { readonly message: string; readonly percent: number | null };

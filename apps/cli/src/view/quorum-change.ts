@@ -3,7 +3,8 @@
 import type { Member } from '@quorate/core/cluster/member';
 import type { QuorumReport, RemovalPreview, SimulateOutput } from '@quorate/core/cluster/reports';
 import type { Safety } from '@quorate/core/health/safety';
-import { formatTable, sanitizeLine } from './table';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
+import { formatTable } from './table';
 
 /** Formats the effect of removing a member. */
 export const formatRemoval = (preview: RemovalPreview): string => {

@@ -5,8 +5,9 @@ import type {
   RecordRestore,
   RecordRestorePlan,
 } from '@quorate/core/api/record-restore';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { count, formatTimeAgo, formatTimeUntil } from './format';
-import { formatTable, sanitizeLine } from './table';
+import { formatTable } from './table';
 
 const SIGNS = { create: '+', change: '~', equal: '=', refused: '!' } as const satisfies Record<
   PlannedRecord['action'],

@@ -9,9 +9,11 @@ import type {
 } from '@quorate/core/api/recovery';
 import { describeDisarmedHostRisk, describeOldQuorumRisk } from '@quorate/core/cluster-backups/recovery/generation';
 import { formatTime } from '@quorate/core/text/format';
+import { formatChecks } from '@quorate/kit/terminal/check-text';
 import { RECOVERY_PHASE_TEXT } from '@quorate/kit/terminal/phase-text';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { formatSeconds } from './format';
-import { formatKeyValues, formatTable, sanitizeLine } from './table';
+import { formatKeyValues, formatTable } from './table';
 
 /** Formats a table with the reachability and the last Raft log position of each member. */
 export const formatRecoveryReport = ({ members }: RecoveryReport): string => formatTable(memberColumns, members);
@@ -31,9 +33,7 @@ export const formatRecoveryPlan = (plan: RecoveryPlanOutput): string => {
     `Warning: ${describeOldQuorumRisk(sanitizeLine(plan.memberName))}\n`,
     `Warning: ${describeDisarmedHostRisk(sanitizeLine(plan.memberName))}\n`,
     plan.pauseWarning === null ? '' : `Warning: ${sanitizeLine(plan.pauseWarning)}\n`,
-    plan.blockers.length === 0
-      ? ''
-      : `Blockers:\n${plan.blockers.map(({ text, fix }) => `${formatBullet(text)}  to fix: ${sanitizeLine(fix)}\n`).join('')}`,
+    plan.blockers.length === 0 ? '' : `Blockers:\n${formatChecks(plan.blockers)}`,
   ];
   return parts.filter((part) => part !== '').join('\n');
 };

@@ -1,7 +1,8 @@
 /** The default table and details of resources, for a kind that has no views of its own. */
 import type { AnyResource } from '@quorate/core/api/resources';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { formatLabels, getLabelLines, NAME_COLUMN } from './labels';
-import { type DisplayOptions, formatKeyValues, formatTable, sanitizeLine } from './table';
+import { type DisplayOptions, formatKeyValues, formatTable } from './table';
 
 type Field = readonly [title: string, value: unknown];
 

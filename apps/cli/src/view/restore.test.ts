@@ -5,20 +5,19 @@ import { formatRestorePlan, formatRestoreStatus } from './restore';
 describe('formatRestorePlan', () => {
   it('shows the fix for a failed check', () => {
     const failed = {
-      check: 'replica',
-      replica: 'n2',
-      outcome: 'failed' as const,
+      id: 'replica',
+      host: 'n2',
+      verdict: 'fail' as const,
       detail: 'is a learner',
       fix: 'Wait until it is a voter, or remove it.',
     };
     const view = formatRestorePlan(restorePlan({ checks: [failed], isAllowed: false }));
-    expect(view).toMatch(/n2 +FAILED +is a learner/);
-    expect(view).toContain('To fix n2: Wait until it is a voter, or remove it.\n');
+    expect(view).toContain('fail  replica  n2  is a learner\n      fix: Wait until it is a voter, or remove it.\n');
     expect(view).toContain('The restore cannot start. Apply the fix shown for each failed check.');
   });
 
   it('shows no fix when all checks passed', () => {
-    expect(formatRestorePlan(restorePlan())).not.toContain('To fix');
+    expect(formatRestorePlan(restorePlan())).not.toContain('fix:');
   });
 });
 

@@ -1,7 +1,6 @@
 // Formats the text output of `quorate restore`.
 
 import type {
-  RestoreCheck,
   RestorePlan,
   RestorePreview,
   RestoreStatus,
@@ -17,11 +16,11 @@ import {
   listReviewWarnings,
 } from '@quorate/core/cluster-backups/restore/review-text';
 import { formatTime } from '@quorate/core/text/format';
+import { formatChecks } from '@quorate/kit/terminal/check-text';
 import { restorePhaseText } from '@quorate/kit/terminal/phase-text';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { formatBytes } from './format';
-import { formatKeyValues, formatTable, sanitizeLine } from './table';
-
-const OUTCOME_LABELS = { passed: 'ok', warning: 'note', failed: 'FAILED' } as const;
+import { formatKeyValues, formatTable } from './table';
 
 /** Formats a restore plan: its checks, its changes, the record counts, and the consequences. */
 export const formatRestorePlan = (plan: RestorePlan): string => {
@@ -36,8 +35,7 @@ export const formatRestorePlan = (plan: RestorePlan): string => {
       ['revision', plan.revision],
       ['replicas', plan.replicas.join(', ')],
     ]),
-    formatTable(checkColumns, plan.checks),
-    plan.checks.map(formatFix).join(''),
+    formatChecks(plan.checks),
     plan.preview === null ? '' : formatPreview(plan.preview, `quorate restore changes --backup ${plan.name}`),
     changes.length === 0 ? 'The record counts would not change.\n' : formatTable(changeColumns, changes),
     plan.consequences.map((line) => `- ${sanitizeLine(line)}\n`).join(''),
@@ -107,17 +105,6 @@ const formatRejectedRestore = (refused: RestoreStatusOutput['refused']): string 
   refused === null
     ? ''
     : `\n${sanitizeLine(`A later restore, requested by ${refused.by} at ${formatTime(refused.at)}, was rejected: ${refused.reason}`)}\n`;
-
-/** Formats the fix for a failed check. Fixes are printed below the table, because they are too long for a cell. */
-const formatFix = ({ outcome, replica, check, fix }: RestoreCheck): string =>
-  outcome === 'failed' && fix !== null ? `To fix ${sanitizeLine(replica ?? check)}: ${sanitizeLine(fix)}\n` : '';
-
-const checkColumns = [
-  { title: 'CHECK', cell: ({ check }: RestoreCheck) => check },
-  { title: 'REPLICA', cell: ({ replica }: RestoreCheck) => replica ?? '' },
-  { title: 'OUTCOME', cell: ({ outcome }: RestoreCheck) => OUTCOME_LABELS[outcome] },
-  { title: 'DETAIL', cell: ({ detail }: RestoreCheck) => detail },
-];
 
 type Change = RestorePlan['changes'][number];
 const formatOptionalCount = (value: number | null): string => (value === null ? '?' : String(value));

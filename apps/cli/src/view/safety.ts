@@ -9,8 +9,9 @@ import {
   type SafetyVerdict,
   toHostUsage,
 } from '@quorate/core/safety/describe-safety';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { colorize } from '../terminal';
-import { type Column, type DisplayOptions, formatTable, sanitizeLine } from './table';
+import { type Column, type DisplayOptions, formatTable } from './table';
 
 const MAX_HOSTS = 20;
 const MAX_VMS = 10;

@@ -2,9 +2,10 @@
 
 import type { ListSchedulesOutputSchema, Schedule } from '@quorate/core/api/schedules';
 import { formatDuration } from '@quorate/core/text/duration';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { z } from 'zod';
 import { formatTimeAgo, formatTimestamp, formatTimeUntil } from './format';
-import { formatKeyValues, formatTable, sanitizeLine } from './table';
+import { formatKeyValues, formatTable } from './table';
 
 /** Formats a table with one row per schedule, followed by the names of schedules that cannot be read. */
 export const formatSchedules = (

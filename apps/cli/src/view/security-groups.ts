@@ -5,8 +5,9 @@ import type { SecurityGroup } from '@quorate/core/api/security-groups';
 import type { ConnectionExplanation, ExplainStep } from '@quorate/core/networks/connection-explanation';
 import { ENFORCED, getEnforcementWarning } from '@quorate/core/networks/enforcement';
 import { type Direction, formatSecurityRule, type SecurityRule } from '@quorate/core/networks/security-rules';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { formatLabels, getLabelLines, NAME_COLUMN } from './labels';
-import { type DisplayOptions, formatKeyValues, formatTable, sanitizeLine } from './table';
+import { type DisplayOptions, formatKeyValues, formatTable } from './table';
 
 const MAX_LISTED_VMS = 20;
 

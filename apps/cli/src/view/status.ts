@@ -3,9 +3,10 @@
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import type { HealthCheck } from '@quorate/core/health/health-check';
 import { formatTime } from '@quorate/core/text/format';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { colorize, type Terminal } from '../terminal';
 import { formatJoinLine, formatMemberTable, formatQuorumLine } from './members';
-import { type DisplayOptions, formatKeyValues, sanitizeLine } from './table';
+import { type DisplayOptions, formatKeyValues } from './table';
 
 const SEVERITY_STYLES = { info: 'bold', warning: 'yellow', critical: 'red' } as const;
 

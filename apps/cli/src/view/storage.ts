@@ -1,15 +1,11 @@
 /** Formats the status of replicated storage, and the plan for adding disks to it. */
 import type { StoragePlan } from '@quorate/core/api/storage';
-import type {
-  CandidateDisk,
-  CephRelease,
-  StorageCheck,
-  StorageDisk,
-  StorageStatus,
-} from '@quorate/core/storage/schemas';
+import type { CandidateDisk, CephRelease, StorageDisk, StorageStatus } from '@quorate/core/storage/schemas';
 import { formatBytes } from '@quorate/core/text/format';
+import { formatChecks } from '@quorate/kit/terminal/check-text';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { formatSeconds } from './format';
-import { type Column, type DisplayOptions, formatKeyValues, formatTable, sanitizeLine } from './table';
+import { type Column, type DisplayOptions, formatKeyValues, formatTable } from './table';
 
 type Host = StorageStatus['hosts'][number];
 type DiskRow = { readonly host: Host; readonly disk: StorageDisk | null };
@@ -32,7 +28,6 @@ const STATE_NOTES = {
 } as const satisfies Record<StorageStatus['state'], string | null>;
 
 const DISK_STYLES = { up: null, down: 'red', incomplete: 'yellow', removing: 'yellow' } as const;
-const CHECK_STYLES = { passed: 'green', warning: 'yellow', failed: 'red' } as const;
 
 /** Joins lines that may contain text from other hosts. */
 export const formatLines = (lines: readonly string[]): string =>
@@ -127,20 +122,6 @@ export const formatCandidates = (
   return formatTable(columns, candidates, display);
 };
 
-export const formatChecks = (checks: readonly StorageCheck[], display: DisplayOptions): string =>
-  checks.length === 0
-    ? ''
-    : formatTable<StorageCheck>(
-        [
-          { title: 'CHECK', cell: ({ topic }) => topic },
-          { title: 'HOST', cell: ({ host }) => host ?? '-' },
-          { title: 'RESULT', cell: ({ result }) => result, style: ({ result }) => CHECK_STYLES[result] },
-          { title: 'DETAILS', cell: ({ message }) => message },
-        ],
-        checks,
-        display,
-      );
-
 /** The disks come last, so that they are directly above the prompt. */
 export const formatStoragePlan = (
   { checks, capacity, release, disks }: StoragePlan,
@@ -148,7 +129,7 @@ export const formatStoragePlan = (
 ): string => {
   const fingerprint = { title: 'FINGERPRINT', cell: (disk: CandidateDisk) => disk.fingerprint, extra: 4 };
   return joinSections([
-    formatChecks(checks, display),
+    formatChecks(checks),
     formatKeyValues([
       ['Capacity', formatBytes(capacity.usableBytes)],
       ['After a failure', formatSafeCapacity(capacity.safeBytes)],

@@ -1,5 +1,6 @@
 // Layout helpers for the CLI's text output: tables, key-value lists and sanitizing of untrusted text.
 
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { colorize, type Terminal } from '../terminal';
 
 /** A table column. `cell` returns the column's text for a row. */
@@ -65,12 +66,6 @@ export const formatKeyValues = (lines: readonly (readonly [string, string | null
   const width = Math.max(0, ...visibleLines.map(([name]) => name.length));
   return visibleLines.map(([name, value]) => `${name.padEnd(width)}  ${sanitizeLine(value ?? '')}\n`).join('');
 };
-
-/**
- * Replaces control and format characters, including newlines, with spaces. Names and details come from other hosts, so
- * they must not be able to send escape sequences to the terminal.
- */
-export const sanitizeLine = (text: string): string => text.replaceAll(/[\p{Cc}\p{Cf}]/gu, ' ');
 
 /** Formats the command that shows the next page. Returns an empty string on the last page. */
 export const formatNextPageHint = (command: string, nextCursor: string | null): string =>

@@ -8,10 +8,11 @@ import {
 } from '@quorate/core/descriptions/vm-backup-policy';
 import { BACKUP_GAPS } from '@quorate/core/safety/describe-safety';
 import { formatTime } from '@quorate/core/text/format';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { Session } from '../session';
 import { formatTimeAgo } from './format';
 import { getLabelLines, NAME_COLUMN } from './labels';
-import { formatKeyValues, formatTable, sanitizeLine } from './table';
+import { formatKeyValues, formatTable } from './table';
 
 type Terminal = Session['terminal'];
 

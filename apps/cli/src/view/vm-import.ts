@@ -1,6 +1,7 @@
 import type { VmImportPlan } from '@quorate/core/api/vm-import';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { formatBytes } from './format';
-import { formatKeyValues, sanitizeLine } from './table';
+import { formatKeyValues } from './table';
 
 const formatList = (title: string, entries: readonly string[]): string =>
   entries.length === 0 ? '' : `\n${title}:\n${entries.map((entry) => `- ${sanitizeLine(entry)}\n`).join('')}`;

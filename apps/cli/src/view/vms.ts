@@ -11,11 +11,12 @@ import { listPlacementRules, mergePlacementRules, NO_PLACEMENT_RULES } from '@qu
 import type { TaskKindName } from '@quorate/core/vms/task-kinds';
 import { findLockReason, findRestartProblem, findUnmetSpec } from '@quorate/core/vms/unmet-spec';
 import { formatVmSetting, getVmSettings, VM_SETTING_ENTRIES } from '@quorate/core/vms/vm-settings';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { Terminal } from '../terminal';
 import { formatBytes, formatSeconds, formatTimeAgo } from './format';
 import { getLabelLines, LABELS_COLUMN, NAME_COLUMN } from './labels';
 import { formatUnreadable } from './resources';
-import { type DisplayOptions, formatKeyValues, formatNextPageHint, formatTable, sanitizeLine } from './table';
+import { type DisplayOptions, formatKeyValues, formatNextPageHint, formatTable } from './table';
 import { getStorageLines } from './vm-disks';
 
 type VmStatus = Vm['status'];

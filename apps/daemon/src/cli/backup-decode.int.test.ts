@@ -75,9 +75,9 @@ describe('a compressed and encrypted cluster backup', () => {
     await host.call('mutation', 'joinTokens.create', { kind: 'cluster' });
     expect(await tokens()).toBe(1);
     const plan = (await host.call('query', 'restore.plan', { name })) as {
-      checks: { outcome: string; detail: string }[];
+      checks: { verdict: string; detail: string }[];
     };
-    expect(plan.checks.filter(({ outcome }) => outcome === 'failed')).toEqual([]);
+    expect(plan.checks.filter(({ verdict }) => verdict === 'fail')).toEqual([]);
     const { id } = (await host.call('mutation', 'restore.start', { name, confirm: name })) as { id: string };
     const phase = async () =>
       ((await host.call('query', 'restore.status')) as { restore: { id: string; phase: string } | null }).restore;

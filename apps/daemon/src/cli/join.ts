@@ -7,6 +7,7 @@ import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error
 import { parseInvitation } from '@quorate/core/join/invitation';
 import { parseDurationMs } from '@quorate/core/text/duration';
 import { toFilePermissionError } from '@quorate/kit/file-permission-error';
+import { formatJoinChecks } from '@quorate/kit/terminal/check-text';
 import { Command } from 'commander';
 import { toPreflightError } from '../modules/cluster/join/request-admission';
 import { applyJoin } from './join-apply';
@@ -80,7 +81,7 @@ const join = async (options: JoinOptions): Promise<void> => {
     if (plan.resumes) print(`resuming an earlier join of this host (phase: ${plan.state.phase})`);
     else {
       checks.push(...(options.checkOnly ? await plan.check() : await checkWhenStable(plan, print)));
-      for (const check of checks) print(formatCheck(check));
+      print(formatJoinChecks(checks).trimEnd());
       const failure = toPreflightError(checks);
       if (failure) throw failure;
     }
@@ -164,10 +165,4 @@ const readTicketOptions = (options: JoinOptions): Omit<Ticket, 'token'> & { toke
     token: options.token ?? null,
     tokenFile: options.tokenPath === undefined ? null : resolve(options.tokenPath),
   };
-};
-
-/** Formats a check as one line, followed by the suggested fix if there is one. */
-const formatCheck = (check: JoinCheck): string => {
-  const line = `${check.verdict.padEnd(4)}  ${check.id.padEnd(18)} ${check.side.padEnd(8)} ${check.detail}`;
-  return check.fix === null ? line : `${line}\n      fix: ${check.fix}`;
 };

@@ -1,6 +1,7 @@
 /** `quorated recover` restarts the cluster with this host as its only replica, after the quorum is permanently lost. */
 
 import { join } from 'node:path';
+import { listBlockingChecks } from '@quorate/core/api/check';
 import { describeDisarmedHostRisk, describeOldQuorumRisk } from '@quorate/core/cluster-backups/recovery/generation';
 import type { RecoveryPlan } from '@quorate/core/cluster-backups/recovery/recovery-plan';
 import type { SurvivorReport } from '@quorate/core/cluster-backups/recovery/survivor-report';
@@ -9,6 +10,7 @@ import { formatTime } from '@quorate/core/text/format';
 import { readEnvironment } from '@quorate/kit/environment';
 import { createFailpoint } from '@quorate/kit/failpoint';
 import { acquireLock } from '@quorate/kit/file-lock';
+import { formatChecks } from '@quorate/kit/terminal/check-text';
 import { RECOVERY_PHASE_TEXT } from '@quorate/kit/terminal/phase-text';
 import { Command } from 'commander';
 import { resolvePaths } from '../config/paths';
@@ -200,12 +202,12 @@ const withDataDirLock = async (host: RecoverHost, action: () => Promise<void>): 
 
 /** Throws `RECOVERY_REFUSED` if the plan has blockers that `--accept-loss` does not override. */
 const requireNoBlockers = (recoveryPlan: RecoveryPlan, options: Options): void => {
-  const blockers = recoveryPlan.blockers.filter(({ canAccept }) => !(canAccept && options.acceptLoss));
+  const blockers = listBlockingChecks(recoveryPlan.blockers, options.acceptLoss === true);
   const [first] = blockers;
   if (first === undefined) return;
   throw new AppError('RECOVERY_REFUSED', {
-    message: blockers.map(({ text }) => text).join('; '),
-    hint: `${blockers.map(({ fix }) => fix).join(' ')}${blockers.every(({ canAccept }) => canAccept) ? ' To accept the data loss instead, use --accept-loss.' : ''}`,
+    message: blockers.map(({ detail }) => detail).join('; '),
+    hint: `${blockers.map(({ fix }) => fix).join(' ')}${blockers.every(({ verdict }) => verdict === 'warn') ? ' To accept the data loss instead, use --accept-loss.' : ''}`,
     data: { blockers },
   });
 };
@@ -250,11 +252,9 @@ const describePlan = (plan: HostRecoveryPlan): string =>
     `warning: ${describeDisarmedHostRisk(plan.memberName)}`,
     '',
     ...(plan.pauseWarning === null ? [] : [`warning: ${plan.pauseWarning}`, '']),
-    ...plan.blockers.flatMap(({ text, fix }) => [`blocker  ${text}`, `    fix  ${fix}`]),
-    ...(plan.blockers.length === 0
-      ? [`To apply this plan, run: quorated recover apply --confirm ${plan.confirmation}`]
-      : []),
-    '',
+    plan.blockers.length === 0
+      ? `To apply this plan, run: quorated recover apply --confirm ${plan.confirmation}\n`
+      : formatChecks(plan.blockers),
   ].join('\n');
 
 const describeState = (state: RecoveryState): string => {

@@ -77,14 +77,14 @@ describe.runIf(installedQemu)('the identity of a VM', { timeout: 120_000 }, () =
   });
 
   it('is previewed with the blockers and the effects of a move', async () => {
-    expect((await planMove()).blockers.map(({ message }) => message)).toEqual([
+    expect((await planMove()).blockers.map(({ detail }) => detail)).toEqual([
       expect.stringContaining('must be stopped'),
       'project shop has no network backend for NIC 1',
     ]);
     await expectChangeApplied('vms.stop', { name: MOVE.name, force: true });
     const onBridge = await planMove({ nics: [0, 1].map((slot) => ({ slot, network: 'lan' })) });
     expect(onBridge.nics[0]?.after).toMatchObject({ network: 'lan', address: '192.0.2.10', forwards: [] });
-    expect(onBridge.blockers).toMatchObject([{ code: 'PROJECT_RESTRICTED' }]);
+    expect(onBridge.blockers).toMatchObject([{ id: 'PROJECT_RESTRICTED' }]);
     expect((await planMove({ nics: [{ slot: 1, network: 'backend.zebra' }] })).blockers).toHaveLength(1);
 
     await mutate('networks.create', toCreateInput('private.shop'));

@@ -1,50 +1,57 @@
+import type { Check } from '@quorate/core/api/check';
 import type { JoinCheck } from '@quorate/core/cluster/join-saga';
-import type { Tone } from '../ui/tone';
-import { TONE_STYLES } from '../ui/tone';
-import { JOIN_CHECK_LABELS, sortJoinChecks } from './join-check-labels';
+import { capitalizeSentence } from '../lib/format';
+import { TONE_STYLES, type Tone } from '../ui/tone';
+import { JOIN_CHECK_TITLES, sortChecks } from './describe-checks';
 import { TextWithTimes } from './text-with-times';
 
-type CheckListProps = {
+type CheckListProps<T extends Check> = {
   /** The accessible name of the list. */
   readonly label: string;
-  readonly checks: readonly JoinCheck[];
+  readonly checks: readonly T[];
+  /** The title for each check ID. A check without a title shows only its detail. */
+  readonly titles?: Readonly<Record<string, string>>;
+  /** Returns the note at the right of a check. The default is the check's host. */
+  readonly getNote?: (check: T) => string | undefined;
 };
 
-const SIDE_LABELS = { cluster: 'cluster', joiner: 'host' } as const satisfies Record<JoinCheck['side'], string>;
 const VERDICT_STYLES = {
   pass: { tone: 'ok', label: 'Passed' },
   warn: { tone: 'warning', label: 'Warning' },
   fail: { tone: 'critical', label: 'Failed' },
-} as const satisfies Record<JoinCheck['verdict'], { readonly tone: Tone; readonly label: string }>;
+} as const satisfies Record<Check['verdict'], { readonly tone: Tone; readonly label: string }>;
 
-/**
- * Lists the preflight checks that the cluster and the joining host ran, with failures and warnings first and a
- * suggested fix for each.
- */
-export const CheckList = ({ label, checks }: CheckListProps) => (
-  <ul aria-label={label} className="grid grid-cols-1 gap-x-6 lg:grid-cols-2 wide:grid-cols-3">
-    {sortJoinChecks(checks).map((check) => {
+/** Lists the checks of a plan, with failures and warnings first and the suggested fix for each. */
+export const CheckList = <T extends Check>({
+  label,
+  checks,
+  titles = {},
+  getNote = ({ host }) => host,
+}: CheckListProps<T>) => (
+  <ul aria-label={label} className="grid grid-cols-[repeat(auto-fill,minmax(min(100%,22rem),1fr))] gap-x-6">
+    {sortChecks(checks).map((check) => {
       const { tone, label: verdictLabel } = VERDICT_STYLES[check.verdict];
       const { icon: Icon, text } = TONE_STYLES[tone];
+      const title = titles[check.id];
+      const note = getNote(check);
+      const detail = <TextWithTimes text={capitalizeSentence(check.detail)} />;
       return (
         <li
-          key={`${check.side}-${check.id}`}
-          className={`flex items-start gap-2.5 border-b border-line py-2 ${check.fix === null ? '' : 'lg:col-span-full'}`}
+          key={`${check.id} ${note} ${check.detail}`}
+          className={`flex items-start gap-2.5 border-b border-line py-2 ${check.verdict === 'pass' ? '' : 'col-span-full'}`}
         >
           <Icon aria-hidden className={`mt-0.5 size-4 shrink-0 ${text}`} />
-          <div className="flex min-w-0 grow flex-col">
+          <div className="flex min-w-0 grow flex-col wrap-anywhere">
             <span className="flex flex-wrap items-baseline justify-between gap-x-3">
-              <span className={`font-medium ${check.verdict === 'pass' ? '' : text}`}>
+              <span className={title === undefined ? '' : `font-medium ${check.verdict === 'pass' ? '' : text}`}>
                 <span className="sr-only">{verdictLabel}: </span>
-                {JOIN_CHECK_LABELS[check.id]}
+                {title ?? detail}
               </span>
-              <span className="text-xs text-faint">checked by the {SIDE_LABELS[check.side]}</span>
+              {note !== undefined && <span className="text-xs text-faint">{note}</span>}
             </span>
-            <span className="text-xs wrap-anywhere text-soft">
-              <TextWithTimes text={check.detail} />
-            </span>
+            {title !== undefined && <span className="text-xs text-soft">{detail}</span>}
             {check.fix !== null && (
-              <span className="text-sm wrap-anywhere">
+              <span className="text-sm">
                 <span className="font-medium">To fix: </span>
                 {check.fix}
               </span>
@@ -54,4 +61,13 @@ export const CheckList = ({ label, checks }: CheckListProps) => (
       );
     })}
   </ul>
+);
+
+/** Lists the preflight checks of a join, and says for each whether the cluster or the joining host ran it. */
+export const JoinCheckList = (props: Pick<CheckListProps<JoinCheck>, 'label' | 'checks'>) => (
+  <CheckList
+    {...props}
+    titles={JOIN_CHECK_TITLES}
+    getNote={({ side }) => `checked by the ${side === 'cluster' ? 'cluster' : 'host'}`}
+  />
 );

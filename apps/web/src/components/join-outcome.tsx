@@ -3,8 +3,8 @@
 import type { JoinProgress } from '@quorate/core/cluster/join-saga';
 import { CircleCheck, CircleDashed, CircleX, LoaderCircle, type LucideIcon } from 'lucide-react';
 import type { ReactNode } from 'react';
-import { CheckList } from './check-list';
-import { summarizeJoinChecks } from './join-check-labels';
+import { JoinCheckList } from './check-list';
+import { summarizeChecks } from './describe-checks';
 import { JoinProgressView } from './join-progress';
 import { type SagaState, type SagaStep, sagaSteps } from './saga-steps';
 
@@ -39,10 +39,10 @@ type CheckDetailsProps = {
 export const CheckDetails = ({ name, checks, isOpen, note }: CheckDetailsProps) => (
   <details open={isOpen ?? checks.some((check) => check.verdict === 'fail')} className="group">
     <summary className="cursor-pointer text-sm font-medium text-soft select-none hover:text-ink">
-      Preflight checks: {summarizeJoinChecks(checks)}
+      Preflight checks: {summarizeChecks(checks)}
     </summary>
     <div className="flex flex-col gap-2 pt-2">
-      <CheckList label={`Preflight checks for ${name}`} checks={checks} />
+      <JoinCheckList label={`Preflight checks for ${name}`} checks={checks} />
       {note && <p className="text-xs text-faint">{note}</p>}
     </div>
   </details>

@@ -6,6 +6,7 @@ import { z } from 'zod';
 import { MemberIdSchema, MemberRoleSchema } from '../cluster/member';
 import { RECOVERY_PHASES } from '../cluster-backups/recovery/phases';
 import { SurvivorReportSchema } from '../cluster-backups/recovery/survivor-report';
+import { CheckSchema } from './check';
 
 /** What the responding replica knows about a member. */
 export const SurvivorSchema = z.object({
@@ -40,8 +41,8 @@ export const RecoveryPlanSchema = z.object({
   missing: z.array(z.string()),
   /** Descriptions of the data that may be lost. Empty if nothing is lost. */
   losses: z.array(z.string()),
-  /** The problems that prevent the recovery. `acceptLoss` overrides those for which `canAccept` is true. */
-  blockers: z.array(z.object({ text: z.string(), fix: z.string(), canAccept: z.boolean() })),
+  /** The problems that prevent the recovery. `acceptLoss` overrides those whose verdict is `warn`. */
+  blockers: z.array(CheckSchema),
   /** The running replicas that the recovery will stop. */
   replicasToStop: z.array(z.string()),
   /** Describes how the recovery can pause this host's VMs for lack of disk space. Null if it cannot. */

@@ -9,21 +9,11 @@ import {
   RestoreReviewSchema,
 } from '../cluster-backups/restore/review';
 import { SnapshotNameSchema } from './backups';
+import { CheckSchema } from './check';
 
 export const RestorePlanInputSchema = z.object({
   name: SnapshotNameSchema.describe('Name of the cluster backup. The backup can be stored on any replica.'),
 });
-
-/** One check of a restore plan. The restore is rejected if any check has failed. */
-export const RestoreCheckSchema = z.object({
-  check: z.string(),
-  replica: z.string().nullable(),
-  outcome: z.enum(['passed', 'failed', 'warning']),
-  detail: z.string(),
-  /** How to fix the problem, or null if no action is needed. */
-  fix: z.string().nullable(),
-});
-export type RestoreCheck = z.output<typeof RestoreCheckSchema>;
 
 /** The number of changes that a plan includes. */
 export const PLAN_PAGE_SIZE = 200;
@@ -62,7 +52,7 @@ export const RestorePlanSchema = z.object({
   sizeBytes: z.number(),
   revision: z.string().nullable(),
   replicas: z.array(z.string()),
-  checks: z.array(RestoreCheckSchema),
+  checks: z.array(CheckSchema),
   /**
    * The effect on each record kind. `lost` counts records created or changed since the backup, and `returning` counts
    * records deleted since then. Both are null if they are unknown.

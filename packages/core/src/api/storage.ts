@@ -3,8 +3,9 @@ import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { DiskSelectionSchema } from '../hosts/disks';
 import { JobIdSchema } from '../jobs/job-id-schema';
-import { CandidateDiskSchema, CephReleaseSchema, StorageCapacitySchema, StorageCheckSchema } from '../storage/schemas';
+import { CandidateDiskSchema, CephReleaseSchema, StorageCapacitySchema } from '../storage/schemas';
 import { ComputeNameSchema } from '../vms/vm';
+import { CheckSchema } from './check';
 
 export const DEFAULT_STORAGE_POOL = 'replicated';
 const MAX_NEW_DISKS = 64;
@@ -37,7 +38,7 @@ export type PlanStorageInput = z.infer<typeof PlanStorageInputSchema>;
 export const StoragePlanSchema = z.object({
   candidates: z.array(CandidateDiskSchema).describe('The available disks of all nodes that respond.'),
   disks: z.array(CandidateDiskSchema).describe('The selected disks, which would be erased.'),
-  checks: z.array(StorageCheckSchema),
+  checks: z.array(CheckSchema).describe('A warning must be accepted. A failure prevents the change.'),
   capacity: StorageCapacitySchema.describe('With the selected disks and those that are already in use.'),
   release: CephReleaseSchema.nullable(),
 });

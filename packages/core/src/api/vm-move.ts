@@ -4,6 +4,7 @@ import { ProjectUsageSchema } from '../projects/project';
 import { ProjectNameSchema } from '../resources/names';
 import { ForwardSchema } from '../vms/forward';
 import { ComputeNameSchema, FullNameSchema, MAX_NICS } from '../vms/vm';
+import { CheckSchema } from './check';
 import { vmKind } from './vms';
 
 const { resourceVersion } = vmKind.deleteSchema.shape;
@@ -70,6 +71,7 @@ export const VmMovePlanSchema = z.object({
   backupSchedules: z.array(z.string()),
   /** One sentence for each further effect. */
   notes: z.array(z.string()),
-  blockers: z.array(z.object({ code: z.string(), message: z.string(), hint: z.string() })),
+  /** The failed checks. The ID of each is the error code with which the move would fail. */
+  blockers: z.array(CheckSchema),
 });
 export type VmMovePlan = z.infer<typeof VmMovePlanSchema>;

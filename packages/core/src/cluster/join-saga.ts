@@ -1,6 +1,7 @@
 // The state machine of a join, and the schemas for its preflight checks and progress.
 
 import { z } from 'zod';
+import { CheckSchema } from '../api/check';
 
 /**
  * The phases of a join, in order. See apps/daemon/src/modules/cluster/join/DESIGN.md.
@@ -78,15 +79,10 @@ export const CHECK_IDS = [
 export const CheckIdSchema = z.enum(CHECK_IDS);
 export type CheckId = z.infer<typeof CheckIdSchema>;
 
-export const JoinCheckSchema = z.object({
+export const JoinCheckSchema = CheckSchema.omit({ host: true }).extend({
   id: CheckIdSchema,
   /** The side that ran the check. */
   side: z.enum(['joiner', 'cluster']),
-  verdict: z.enum(['pass', 'warn', 'fail']),
-  /** What the check measured. */
-  detail: z.string(),
-  /** How to fix the problem, or null if the check passed. */
-  fix: z.string().nullable(),
   /** The `ErrorCode` of a failed check, or null if the check did not fail. */
   code: z.string().nullable(),
 });

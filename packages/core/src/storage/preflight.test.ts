@@ -34,8 +34,8 @@ const evaluate = (names: string[], changes: Partial<PreflightView> = {}) => {
     nodes: names.map((name) => ({ name })),
     ...changes,
   });
-  const problems = checks.filter(({ result }) => result !== 'passed');
-  return { problems, addresses: [...addresses.values()], results: problems.map((c) => `${c.topic} ${c.result}`) };
+  const problems = checks.filter(({ verdict }) => verdict !== 'pass');
+  return { problems, addresses: [...addresses.values()], results: problems.map((c) => `${c.id} ${c.verdict}`) };
 };
 const THREE = ['n1', 'n2', 'n3'];
 const membership = {
@@ -54,32 +54,32 @@ describe('a new cluster', () => {
 
   it('explains the alternatives only if the cluster has fewer than three hosts', () => {
     expect(evaluate(['n1', 'n2']).problems).toMatchObject([
-      { result: 'failed', message: expect.stringContaining('NFS') },
+      { verdict: 'fail', detail: expect.stringContaining('NFS') },
     ]);
     const { problems } = evaluate(['n1', 'n2'], { nodes: THREE.map((name) => ({ name })) });
-    expect(problems).toMatchObject([{ result: 'failed', message: expect.stringContaining('Select a disk') }]);
+    expect(problems).toMatchObject([{ verdict: 'fail', detail: expect.stringContaining('Select a disk') }]);
   });
 
   it.each<[string, Changes]>([
-    ['hosts failed', { preflight: 'the host is offline' }],
-    ['hosts failed', { membership }],
-    ['memory failed', { memoryBytes: 2 * GIB }],
-    ['memory warning', { allocatedMemoryBytes: 60 * GIB }],
-    ['clock warning', { isClockSynchronized: null }],
-    ['clock warning', { clockOffsetMs: -800 }],
-    ['clock failed', { clockOffsetMs: 60_000 }],
-    ['latency warning', { syncLatencyMs: 40 }],
-    ['disks failed', { freeBytes: GIB / 2 }],
-    ['network warning', { addresses: [link('10.0.0.11', 1_000)] }],
-    ['network warning', { addresses: [link('10.0.0.11', null)] }],
-    ['network warning', { dynamicAddresses: ['10.0.0.11/24'] }],
-    ['network failed', { addresses: [link('10.0.0.11', 100)] }],
-    ['network failed', { clusterAddresses: ['fd00::1'] }],
-    ['network failed', { addresses: [link('10.0.0.12')] }],
-    ['packages failed', { problem: 'apt is missing' }],
-    ['packages failed', { version: '18.2.7' }],
-    ['packages warning', { version: '20.2.3' }],
-    ['packages warning', { version: null }],
+    ['hosts fail', { preflight: 'the host is offline' }],
+    ['hosts fail', { membership }],
+    ['memory fail', { memoryBytes: 2 * GIB }],
+    ['memory warn', { allocatedMemoryBytes: 60 * GIB }],
+    ['clock warn', { isClockSynchronized: null }],
+    ['clock warn', { clockOffsetMs: -800 }],
+    ['clock fail', { clockOffsetMs: 60_000 }],
+    ['latency warn', { syncLatencyMs: 40 }],
+    ['disks fail', { freeBytes: GIB / 2 }],
+    ['network warn', { addresses: [link('10.0.0.11', 1_000)] }],
+    ['network warn', { addresses: [link('10.0.0.11', null)] }],
+    ['network warn', { dynamicAddresses: ['10.0.0.11/24'] }],
+    ['network fail', { addresses: [link('10.0.0.11', 100)] }],
+    ['network fail', { clusterAddresses: ['fd00::1'] }],
+    ['network fail', { addresses: [link('10.0.0.12')] }],
+    ['packages fail', { problem: 'apt is missing' }],
+    ['packages fail', { version: '18.2.7' }],
+    ['packages warn', { version: '20.2.3' }],
+    ['packages warn', { version: null }],
   ])('reports "%s" for a host with %j', (result, changes) => {
     expect(evaluate(THREE, { hosts: [host('n1', changes), host('n2'), host('n3')] }).results).toEqual([result]);
   });
@@ -87,22 +87,20 @@ describe('a new cluster', () => {
   it.each([{ contents: ['ext4'] }, { isRotational: true }, { sizeBytes: 200 * GIB }])(
     'warns of a disk with %j',
     (changes) => {
-      expect(evaluate(THREE, { disks: [disk('n1', changes), disk('n2'), disk('n3')] }).results).toEqual([
-        'disks warning',
-      ]);
+      expect(evaluate(THREE, { disks: [disk('n1', changes), disk('n2'), disk('n3')] }).results).toEqual(['disks warn']);
     },
   );
 
   it('fails for a selected disk that is in use', () => {
     const unavailableDisks = [{ host: 'n1', id: 'B', reason: 'is mounted at /srv' }];
-    expect(evaluate(THREE, { unavailableDisks }).results).toEqual(['disks failed']);
+    expect(evaluate(THREE, { unavailableDisks }).results).toEqual(['disks fail']);
   });
 
   it('requires the storage network on storage hosts, and names the other nodes that lack it', () => {
-    expect(evaluate(THREE, { network: '10.2.0.0/24' }).results).toEqual(Array(3).fill('network failed'));
+    expect(evaluate(THREE, { network: '10.2.0.0/24' }).results).toEqual(Array(3).fill('network fail'));
     const nodes = [...THREE.map((name) => ({ name })), { name: 'n4', addresses: ['10.0.0.14/24'] }];
     const { problems } = evaluate(THREE, { network: '10.1.0.0/24', nodes });
-    expect(problems).toMatchObject([{ result: 'warning', message: expect.stringContaining('n4') }]);
+    expect(problems).toMatchObject([{ verdict: 'warn', detail: expect.stringContaining('n4') }]);
   });
 });
 
@@ -112,7 +110,7 @@ describe('an existing cluster', () => {
   it('accepts a single new host, unless its major version differs', () => {
     expect(evaluate(['n4'], { existing }).problems).toEqual([]);
     expect(evaluate(['n4'], { existing, hosts: [host('n4', { version: '18.2.7' })] }).results).toEqual([
-      'packages failed',
+      'packages fail',
     ]);
   });
 
@@ -121,7 +119,7 @@ describe('an existing cluster', () => {
     const disks = [disk('n1', { sizeBytes: 100 * GIB })];
     expect(evaluate(['n1'], { existing, hosts, disks })).toMatchObject({
       addresses: ['10.1.0.11'],
-      results: ['memory failed'],
+      results: ['memory fail'],
     });
   });
 
@@ -130,6 +128,6 @@ describe('an existing cluster', () => {
       exampleOsd(0, 'n1'),
       ...['n2', 'n3'].map((name, id) => exampleOsd(id + 1, name, { isRemoving: true })),
     ];
-    expect(evaluate(['n4'], { existing: { ...existing, osds } }).results).toEqual(['hosts warning']);
+    expect(evaluate(['n4'], { existing: { ...existing, osds } }).results).toEqual(['hosts warn']);
   });
 });

@@ -1,5 +1,6 @@
 /** Decides whether hosts and disks are suitable for replicated storage, before anything is erased. */
 
+import { type Check, type CheckResult, failed, passed, warning } from '../api/check';
 import { withoutPrefixLength } from '../hosts/network/config';
 import { formatBytes, formatElapsed, pluralize } from '../text/format';
 import { cidrContains } from '../text/ip-ranges';
@@ -7,7 +8,7 @@ import { computeCapacity, type HostDisk, sumByHost } from './capacity';
 import { type CephPreflight, type CephState, COPIES, DEFAULT_RATIOS } from './ceph';
 import { getReservedMemory } from './memory';
 import { getMajorVersion } from './release';
-import type { CandidateDisk, StorageCheck } from './schemas';
+import type { CandidateDisk } from './schemas';
 
 export type PreflightHost = {
   readonly name: string;
@@ -37,7 +38,7 @@ export type PreflightView = {
   readonly nodes: readonly { readonly name: string; readonly addresses?: readonly string[] | undefined }[];
 };
 
-type Verdict = Pick<StorageCheck, 'result' | 'message'>;
+type CheckId = 'hosts' | 'disks' | 'memory' | 'clock' | 'network' | 'latency' | 'packages';
 type RespondingHost = PreflightHost & { readonly preflight: CephPreflight };
 
 const GIB = 2 ** 30;
@@ -54,16 +55,12 @@ const SMALL_DISK_BYTES = 10 * GIB;
 /** Unequal hosts cause a warning if less than this share of the disks can be used. */
 const MIN_USABLE_SHARE = 0.8;
 
-const passed = (message: string): Verdict => ({ result: 'passed', message });
-const warning = (message: string): Verdict => ({ result: 'warning', message });
-const failed = (message: string): Verdict => ({ result: 'failed', message });
-
 /** Runs all checks. `addresses` has the address for Ceph of each host, unless a check of that host has failed. */
-export const evaluatePreflight = (view: PreflightView): { checks: StorageCheck[]; addresses: Map<string, string> } => {
-  const checks: StorageCheck[] = [];
+export const evaluatePreflight = (view: PreflightView): { checks: Check[]; addresses: Map<string, string> } => {
+  const checks: Check[] = [];
   const addresses = new Map<string, string>();
-  const add = (topic: StorageCheck['topic'], host: string | null, verdicts: readonly Verdict[]): void => {
-    checks.push(...verdicts.map((verdict) => ({ topic, host, ...verdict })));
+  const add = (id: CheckId, host: string | null, results: readonly CheckResult[]): void => {
+    checks.push(...results.map((result) => ({ id, ...(host !== null && { host }), ...result })));
   };
   add('hosts', null, [checkHostCount(view)]);
   for (const { host, id, reason } of view.unavailableDisks ?? [])
@@ -104,7 +101,7 @@ const listAllDisks = ({ disks, existing }: PreflightView): HostDisk[] => [
   ),
 ];
 
-const checkHostCount = (view: PreflightView): Verdict => {
+const checkHostCount = (view: PreflightView): CheckResult => {
   const count = sumByHost(listAllDisks(view)).size;
   if (count >= COPIES) return passed(`${count} hosts store the data, with three copies on different hosts.`);
   // A cluster that has lost hosts must be able to get them back one at a time.
@@ -117,7 +114,7 @@ const checkHostCount = (view: PreflightView): Verdict => {
   );
 };
 
-const checkDisk = ({ host, id, sizeBytes, isRotational, contents }: PreflightView['disks'][number]): Verdict[] => {
+const checkDisk = ({ host, id, sizeBytes, isRotational, contents }: PreflightView['disks'][number]): CheckResult[] => {
   const name = `Disk ${id} of ${host}`;
   const problems = [
     contents.length > 0 && `${name} is not empty. Its contents will be erased: ${contents.join(', ')}.`,
@@ -125,11 +122,11 @@ const checkDisk = ({ host, id, sizeBytes, isRotational, contents }: PreflightVie
     sizeBytes < SMALL_DISK_BYTES && `${name} has only ${formatBytes(sizeBytes)}, and Ceph needs a part for metadata.`,
   ].filter((problem) => problem !== false);
   return problems.length > 0
-    ? problems.map(warning)
+    ? problems.map((problem) => warning(problem))
     : [passed(`${name} is an empty SSD of ${formatBytes(sizeBytes)}.`)];
 };
 
-const checkBalance = (view: PreflightView): Verdict[] => {
+const checkBalance = (view: PreflightView): CheckResult[] => {
   const disks = listAllDisks(view);
   const { usableBytes } = computeCapacity(disks);
   const idealBytes = (disks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) / COPIES) * DEFAULT_RATIOS.full;
@@ -141,7 +138,7 @@ const checkBalance = (view: PreflightView): Verdict[] => {
   ];
 };
 
-const checkMembership = ({ name, preflight: { membership } }: RespondingHost, view: PreflightView): Verdict[] =>
+const checkMembership = ({ name, preflight: { membership } }: RespondingHost, view: PreflightView): CheckResult[] =>
   membership === null || membership.fsid === view.existing?.fsid
     ? []
     : [
@@ -150,7 +147,10 @@ const checkMembership = ({ name, preflight: { membership } }: RespondingHost, vi
         ),
       ];
 
-const checkMemory = ({ name, preflight, allocatedMemoryBytes = 0 }: RespondingHost, view: PreflightView): Verdict => {
+const checkMemory = (
+  { name, preflight, allocatedMemoryBytes = 0 }: RespondingHost,
+  view: PreflightView,
+): CheckResult => {
   const { memoryBytes } = preflight;
   const reservedBytes = getReservedMemory(memoryBytes, listAllDisks(view).filter(({ host }) => host === name).length);
   const leftBytes = memoryBytes - reservedBytes - SYSTEM_MEMORY_BYTES;
@@ -161,7 +161,7 @@ const checkMemory = ({ name, preflight, allocatedMemoryBytes = 0 }: RespondingHo
   return reservedBytes > memoryBytes / 2 ? warning(`${summary} Little remains for VMs.`) : passed(summary);
 };
 
-const checkClock = ({ name, preflight, clockOffsetMs }: RespondingHost): Verdict => {
+const checkClock = ({ name, preflight, clockOffsetMs }: RespondingHost): CheckResult => {
   const offsetMs = Math.abs(clockOffsetMs);
   const remedy = "Ceph's monitors need synchronized clocks. Run a time service such as chrony on every host.";
   const differs = `The clock of ${name} differs from this replica's by ${formatElapsed(offsetMs)}. ${remedy}`;
@@ -171,7 +171,7 @@ const checkClock = ({ name, preflight, clockOffsetMs }: RespondingHost): Verdict
   return warning(`Quorate cannot confirm that a time service sets the clock of ${name}. ${remedy}`);
 };
 
-const checkLatency = ({ name, preflight: { syncLatencyMs } }: RespondingHost): Verdict => {
+const checkLatency = ({ name, preflight: { syncLatencyMs } }: RespondingHost): CheckResult => {
   const summary = `A synchronous write to the system disk of ${name} takes up to ${formatElapsed(Math.ceil(syncLatencyMs))}.`;
   if (syncLatencyMs <= MAX_SYNC_LATENCY_MS) return passed(summary);
   return warning(
@@ -179,13 +179,13 @@ const checkLatency = ({ name, preflight: { syncLatencyMs } }: RespondingHost): V
   );
 };
 
-const checkMonitorSpace = ({ name, preflight: { freeBytes } }: RespondingHost): Verdict[] => {
+const checkMonitorSpace = ({ name, preflight: { freeBytes } }: RespondingHost): CheckResult[] => {
   const message = `The system disk of ${name} has only ${formatBytes(freeBytes)} free. Ceph's monitor stops when this disk is nearly full.`;
   if (freeBytes < MONITOR_SPACE_BYTES.failed) return [failed(message)];
   return freeBytes < MONITOR_SPACE_BYTES.warning ? [warning(message)] : [];
 };
 
-const checkPackages = ({ name, preflight: { problem, version, isInstalled } }: RespondingHost): Verdict => {
+const checkPackages = ({ name, preflight: { problem, version, isInstalled } }: RespondingHost): CheckResult => {
   if (problem !== null) return failed(`${name} cannot run Ceph: ${problem}.`);
   if (version === null)
     return warning(
@@ -196,7 +196,7 @@ const checkPackages = ({ name, preflight: { problem, version, isInstalled } }: R
   return passed(`Ceph ${version} ${isInstalled ? 'is' : 'will be'} installed on ${name}.`);
 };
 
-const checkVersions = ({ hosts, existing }: PreflightView): Verdict[] => {
+const checkVersions = ({ hosts, existing }: PreflightView): CheckResult[] => {
   const all = [
     ...(existing?.osds ?? []).filter(({ isRemoving }) => !isRemoving),
     ...hosts.flatMap(({ name, preflight }) =>
@@ -223,7 +223,7 @@ const chooseAddress = ({ preflight, clusterAddresses }: RespondingHost, network:
   return candidates.find(({ prefixLength }) => prefixLength < 32) ?? candidates[0];
 };
 
-const checkLink = (name: string, link: Link | undefined, network: string | null): Verdict => {
+const checkLink = (name: string, link: Link | undefined, network: string | null): CheckResult => {
   if (link === undefined)
     return failed(
       network === null
@@ -240,12 +240,12 @@ const checkLink = (name: string, link: Link | undefined, network: string | null)
   return warning(`${summary} It limits the disk speed of all VMs, and 10 Gbit/s is recommended.${sharing}`);
 };
 
-const checkFixedAddress = ({ name, dynamicAddresses = [] }: RespondingHost, { address }: Link): Verdict[] =>
+const checkFixedAddress = ({ name, dynamicAddresses = [] }: RespondingHost, { address }: Link): CheckResult[] =>
   dynamicAddresses.some((cidr) => withoutPrefixLength(cidr) === address)
     ? [warning(`${name} gets ${address} from DHCP, and VMs can hang if it changes. Make it static, or reserve it.`)]
     : [];
 
-const checkUniqueAddresses = (addresses: ReadonlyMap<string, string>, { existing }: PreflightView): Verdict[] => {
+const checkUniqueAddresses = (addresses: ReadonlyMap<string, string>, { existing }: PreflightView): CheckResult[] => {
   // A monitor that is down can belong to the host that is being replaced.
   const owners = new Map(
     existing?.monitors.filter(({ isInQuorum }) => isInQuorum).map((mon) => [mon.address, mon.name]),
@@ -257,7 +257,7 @@ const checkUniqueAddresses = (addresses: ReadonlyMap<string, string>, { existing
   });
 };
 
-const checkClients = ({ network, nodes, hosts }: PreflightView): Verdict[] => {
+const checkClients = ({ network, nodes, hosts }: PreflightView): CheckResult[] => {
   if (network === null) return [];
   const outside = nodes
     .filter(({ name }) => !hosts.some((host) => host.name === name))

@@ -79,13 +79,3 @@ export const CandidateDiskSchema = z.object({
   fingerprint: z.string(),
 });
 export type CandidateDisk = z.infer<typeof CandidateDiskSchema>;
-
-export const StorageCheckSchema = z.object({
-  topic: z.enum(['hosts', 'disks', 'memory', 'clock', 'network', 'latency', 'packages']),
-  host: z.string().nullable(),
-  result: z
-    .enum(['passed', 'warning', 'failed'])
-    .describe('A warning must be accepted. A failure prevents the change.'),
-  message: z.string(),
-});
-export type StorageCheck = z.infer<typeof StorageCheckSchema>;

@@ -1,4 +1,6 @@
 /** A fake service for the replicated storage of three hosts. Its jobs finish immediately, and its removals never do. */
+
+import { failed, listBlockingChecks, passed } from '@quorate/core/api/check';
 import type { StoragePlan } from '@quorate/core/api/storage';
 import { AppError } from '@quorate/core/errors/app-error';
 import { computeCapacity } from '@quorate/core/storage/capacity';
@@ -30,9 +32,9 @@ const planDisks = (status: StorageStatus, selection: Selection): StoragePlan => 
   const capacity = computeCapacity([...listDisks(status), ...disks]);
   const verdict =
     capacity.usableBytes > 0
-      ? { result: 'passed' as const, message: 'Three hosts store the data.' }
-      : { result: 'failed' as const, message: 'Select a disk on each of at least three hosts.' };
-  return { candidates, disks, checks: [{ topic: 'hosts', host: null, ...verdict }], capacity, release: RELEASE };
+      ? passed('Three hosts store the data.')
+      : failed('Select a disk on each of at least three hosts.');
+  return { candidates, disks, checks: [{ id: 'hosts', ...verdict }], capacity, release: RELEASE };
 };
 
 const withDisks = (status: StorageStatus, selection: Selection): StorageStatus => {
@@ -77,10 +79,8 @@ export const fakeReplicatedStorage = (job: FakeJob = async () => 'storage00001')
     return setStatus({ hosts });
   };
   const add = async ({ disks, acceptWarnings }: { readonly disks: Selection; readonly acceptWarnings: boolean }) => {
-    const problem = plan(disks).checks.find(
-      ({ result }) => result === 'failed' || (result === 'warning' && !acceptWarnings),
-    );
-    if (problem && disks.length > 0) throw new AppError('STORAGE_CHECK_FAILED', { message: problem.message });
+    const [problem] = listBlockingChecks(plan(disks).checks, acceptWarnings);
+    if (problem && disks.length > 0) throw new AppError('STORAGE_CHECK_FAILED', { message: problem.detail });
     const jobId = await job('host.storage', {});
     setStatus({ ...withDisks(status, disks), jobId });
     return { jobId };

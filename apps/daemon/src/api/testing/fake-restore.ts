@@ -43,13 +43,12 @@ export const restorePlan = (overrides: Partial<RestorePlan> = {}): RestorePlan =
   replicas: ['n1', 'n2', 'n3'],
   checks: [
     {
-      check: 'file',
-      replica: null,
-      outcome: 'passed',
+      id: 'file',
+      verdict: 'pass',
       detail: "the snapshot's embedded SHA-256 checksum is valid",
       fix: null,
     },
-    { check: 'replica', replica: 'n2', outcome: 'passed', detail: 'reachable', fix: null },
+    { id: 'replica', host: 'n2', verdict: 'pass', detail: 'reachable', fix: null },
   ],
   changes: [{ kind: 'jobs', inSnapshot: 3, now: 5, lost: 4, returning: 2 }],
   preview: RESTORE_PREVIEW,

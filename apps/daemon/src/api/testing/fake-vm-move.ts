@@ -1,4 +1,6 @@
 /** Renames and moves the VMs of the fake VM service. Only a VM that is not stopped blocks a move. */
+
+import { failed } from '@quorate/core/api/check';
 import type { PlanVmMoveInput, VmMovePlan } from '@quorate/core/api/vm-move';
 import { type Vm, type VmChange, vmKind } from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -22,9 +24,11 @@ const planMove = ({ metadata, spec, status }: Vm, { toProject, newName, nics }: 
   const { fullName: name, project, resourceVersion } = metadata;
   const usage = addUsage(NO_USAGE, { vms: 1, cpus: spec.cpus, memoryBytes: toBytes(spec.memory) });
   const notStopped = {
-    code: 'VM_STATE',
-    message: `VM ${name} must be stopped before you can move it to another project`,
-    hint: `Stop the VM with "quorate vm stop ${name}".`,
+    id: 'VM_STATE',
+    ...failed(
+      `VM ${name} must be stopped before you can move it to another project`,
+      `Stop the VM with "quorate vm stop ${name}".`,
+    ),
   };
   return {
     name,
@@ -70,7 +74,7 @@ export const fakeRenameOperations = ({
     move: async (input) => {
       const vm = get(input.name);
       const { newName, nics, blockers } = planMove(vm, input);
-      if (blockers[0] !== undefined) throw new AppError('VM_STATE', blockers[0]);
+      if (blockers[0] !== undefined) throw new AppError('VM_STATE', { message: blockers[0].detail });
       const moved = vm.status.nics.map((nic, index) => ({
         ...nic,
         network: nics[index]?.after?.network ?? nic.network,

@@ -2,9 +2,9 @@
 
 import { ArrowDownToLine, SearchCheck } from 'lucide-react';
 import { useId } from 'react';
-import { CheckList } from '../../components/check-list';
+import { JoinCheckList } from '../../components/check-list';
+import { summarizeChecks } from '../../components/describe-checks';
 import { FailureNotice } from '../../components/failure-notice';
-import { summarizeJoinChecks } from '../../components/join-check-labels';
 import type { PageContext } from '../../components/page-context';
 import { WizardStep } from '../../components/wizard-step';
 import { Button } from '../../ui/button';
@@ -84,7 +84,7 @@ const HostDetailsStep = ({ steps, disabledReason }: StepProps) => {
         onSubmit={() => disabledReason === null && steps.check()}
       />
       {rejection && <FailureNotice failure={rejection.failure} errorTitle={rejection.title} />}
-      {rejection && rejection.failed.length > 0 && <CheckList label="Failed checks" checks={rejection.failed} />}
+      {rejection && rejection.failed.length > 0 && <JoinCheckList label="Failed checks" checks={rejection.failed} />}
       <div>
         <Button
           type="submit"
@@ -115,11 +115,11 @@ const CheckResults = ({
       title={isReady ? `${checkResult.name ?? 'The host'} can join` : 'The host cannot join yet'}
     >
       <p>
-        {summarizeJoinChecks(checkResult.checks)}. The host and the cluster are unchanged.
+        {summarizeChecks(checkResult.checks)}. The host and the cluster are unchanged.
         {!isReady && ' Fix the problems below and check again.'}
       </p>
     </Notice>
-    <CheckList label="Preflight checks" checks={checkResult.checks} />
+    <JoinCheckList label="Preflight checks" checks={checkResult.checks} />
   </>
 );
 

@@ -141,7 +141,12 @@ describe('describeSurvivor', () => {
 });
 
 describe('getRecoveryDisabledReason', () => {
-  const blocker = { text: 'n2 has a more recent Raft log', fix: 'Run the recovery on n2 instead.', canAccept: true };
+  const blocker = {
+    id: 'log',
+    detail: 'n2 has a more recent Raft log',
+    fix: 'Run the recovery on n2 instead.',
+    verdict: 'warn',
+  } as const;
   it.each([
     ['waits in case quorum returns', status({ lostForMs: 19_500 }), {}, /recovery in 1 s/],
     ['reports a conflicting operation', status({ rejection: 'a restore is running' }), {}, /cannot start: a restore/],
@@ -149,7 +154,7 @@ describe('getRecoveryDisabledReason', () => {
     [
       'reports a blocker that cannot be overridden',
       status(),
-      { acceptLoss: true, plan: { ...plan, blockers: [{ ...blocker, canAccept: false }] } },
+      { acceptLoss: true, plan: { ...plan, blockers: [{ ...blocker, verdict: 'fail' }] } },
       /more recent Raft log/,
     ],
     ['requires the confirmation text', status(), { typed: 'n1' }, /Type n1-g2/],

@@ -2,6 +2,8 @@
  * Derives the state of the quorum recovery wizard from the replica's recovery status: the current stage, the label of
  * each member, and whether the recovery can start.
  */
+
+import { listBlockingChecks } from '@quorate/core/api/check';
 import type { RecoveryPlanOutput, RecoveryStatus, Survivor } from '@quorate/core/api/recovery';
 import type { Tone } from '../../ui/tone';
 
@@ -80,7 +82,7 @@ export const getRecoveryDisabledReason = (
   if (waitSeconds !== null)
     return `Quorum may still return automatically. You can start the recovery in ${waitSeconds} s.`;
   if (status.rejection !== null) return `The recovery cannot start: ${status.rejection}.`;
-  const blocker = plan.blockers.find(({ canAccept }) => !(canAccept && acceptLoss));
-  if (blocker !== undefined) return `The recovery is blocked: ${blocker.text}.`;
+  const [blocker] = listBlockingChecks(plan.blockers, acceptLoss);
+  if (blocker !== undefined) return `The recovery is blocked: ${blocker.detail}.`;
   return typed.trim() === plan.confirmation ? null : `Type ${plan.confirmation} to confirm.`;
 };

@@ -34,7 +34,7 @@ export const RecoveryConfirm = ({ status, plan, currentUser }: RecoveryConfirmPr
     currentUser.role === 'admin' ? null : `This action requires the admin role. Your role is ${currentUser.role}.`;
   const disabledReason =
     roleError ?? getRecoveryDisabledReason(status, { plan, acceptLoss: values.acceptLoss, typed: values.confirm });
-  const canAccept = plan.blockers.length > 0 && plan.blockers.every((blocker) => blocker.canAccept);
+  const canAccept = plan.blockers.length > 0 && plan.blockers.every(({ verdict }) => verdict === 'warn');
   return (
     <Form
       form={form}

@@ -1,6 +1,7 @@
 // The "Review possible data loss" step of the quorum recovery wizard.
 
 import type { RecoveryPlanOutput } from '@quorate/core/api/recovery';
+import { CheckList } from '../../components/check-list';
 import { TextWithTimes } from '../../components/text-with-times';
 import { capitalizeSentence, formatList } from '../../lib/format';
 import { Notice } from '../../ui/notice';
@@ -40,13 +41,7 @@ export const RecoveryLosses = ({ plan }: { readonly plan: RecoveryPlanOutput }) 
     )}
     {plan.blockers.length > 0 && (
       <Notice tone="critical" title="Blocking issues">
-        <ul aria-label="Blocking issues" className="flex list-disc flex-col gap-1 pl-5">
-          {plan.blockers.map(({ text, fix }) => (
-            <li key={text} className="wrap-anywhere">
-              {capitalizeSentence(text)}. <span className="text-soft">{fix}</span>
-            </li>
-          ))}
-        </ul>
+        <CheckList label="Blocking issues" checks={plan.blockers} />
       </Notice>
     )}
   </>

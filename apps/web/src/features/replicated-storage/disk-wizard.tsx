@@ -3,6 +3,7 @@
 // The wizard that enables replicated storage, adds disks or replaces a disk. The user selects disks, and then reviews
 // the plan and confirms the erase. The Storage page shows the progress of the resulting job.
 
+import type { Check } from '@quorate/core/api/check';
 import {
   DEFAULT_STORAGE_POOL,
   EnableStorageInputSchema,
@@ -10,11 +11,12 @@ import {
   PlanStorageInputSchema,
   type StoragePlan,
 } from '@quorate/core/api/storage';
-import type { CandidateDisk, StorageCheck, StorageStatus } from '@quorate/core/storage/schemas';
+import type { CandidateDisk, StorageStatus } from '@quorate/core/storage/schemas';
 import { useQuery } from '@tanstack/react-query';
 import { Eraser } from 'lucide-react';
 import { useState } from 'react';
 import { ActionDialog } from '../../components/action-dialog';
+import { CheckList } from '../../components/check-list';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { ReadFailure } from '../../components/failure-notice';
 import { FormCheckboxList, FormText } from '../../components/form/fields';
@@ -22,12 +24,11 @@ import { FormDialog, NameField } from '../../components/form/form-dialog';
 import { toOptional } from '../../components/form/form-rules';
 import { useApiForm } from '../../components/form/use-api-form';
 import { useTRPC } from '../../lib/api-context';
-import { capitalizeSentence, formatBytes, formatPlural } from '../../lib/format';
+import { formatBytes, formatPlural } from '../../lib/format';
 import { Button } from '../../ui/button';
 import { Checkbox } from '../../ui/checkbox';
 import { Notice } from '../../ui/notice';
 import { ProgressBar } from '../../ui/progress-bar';
-import { TONE_STYLES, type Tone } from '../../ui/tone';
 import { CapacityFacts } from './capacity-facts';
 import { refreshStorage } from './storage-queries';
 
@@ -44,11 +45,6 @@ type Selection = PlanStorageInput & { readonly pool: string };
 const MIN_HOSTS = 3;
 const NO_MUTATION = { isPending: false, failure: null };
 const SelectionSchema = PlanStorageInputSchema.extend({ pool: EnableStorageInputSchema.shape.pool });
-const CHECK_RESULTS = {
-  failed: { order: 0, tone: 'critical', label: 'Failed' },
-  warning: { order: 1, tone: 'warning', label: 'Warning' },
-  passed: { order: 2, tone: 'ok', label: 'Passed' },
-} as const satisfies Record<StorageCheck['result'], { order: number; tone: Tone; label: string }>;
 
 export const DiskWizard = (props: WizardProps) => {
   const { status, replaces } = props;
@@ -129,11 +125,7 @@ const SelectDisksStep = ({ title, isSetup, status, replaces, previous, onNext, o
       {plan === undefined && !error && <ProgressBar label="Listing the disks of all hosts" percent={null} />}
       {lacksHosts && (
         <Notice tone="warning" title="Fewer than three hosts have an available disk">
-          {plan.checks
-            .filter(({ result }) => result !== 'passed')
-            .map((check) => (
-              <p key={describeCheck(check)}>{describeCheck(check)}</p>
-            ))}
+          <CheckList label="Failures and warnings" checks={plan.checks.filter(({ verdict }) => verdict !== 'pass')} />
         </Notice>
       )}
       {plan && hosts.length === 0 && (
@@ -199,8 +191,8 @@ type ConfirmProps = ReviewProps & { readonly plan: StoragePlan; readonly onCheck
 
 const ConfirmStep = ({ title, isSetup, selection, replaces, plan, onBack, onCheckAgain, onClose }: ConfirmProps) => {
   const [acceptWarnings, setAcceptWarnings] = useState(false);
-  const hasFailures = plan.checks.some(({ result }) => result === 'failed');
-  const hasWarnings = plan.checks.some(({ result }) => result === 'warning');
+  const hasFailures = plan.checks.some(({ verdict }) => verdict === 'fail');
+  const hasWarnings = plan.checks.some(({ verdict }) => verdict === 'warn');
   const warningReason = hasWarnings && !acceptWarnings ? 'Accept the warnings, or fix their causes.' : null;
   const newDisks = {
     disks: plan.disks.map(({ host, id, fingerprint }) => ({ host, id, fingerprint })),
@@ -257,42 +249,22 @@ const ConfirmStep = ({ title, isSetup, selection, replaces, plan, onBack, onChec
   );
 };
 
-const describeCheck = ({ host, message }: StorageCheck): string =>
-  host === null || message.includes(host) ? capitalizeSentence(message) : `${host}: ${message}`;
-
 /** Lists failures and warnings. The checks that have passed are collapsed. */
-const Checks = ({ checks }: { readonly checks: readonly StorageCheck[] }) => {
-  const passed = checks.filter(({ result }) => result === 'passed');
-  const problems = checks
-    .filter(({ result }) => result !== 'passed')
-    .sort((a, b) => CHECK_RESULTS[a.result].order - CHECK_RESULTS[b.result].order);
+const Checks = ({ checks }: { readonly checks: readonly Check[] }) => {
+  const passed = checks.filter(({ verdict }) => verdict === 'pass');
+  const problems = checks.filter(({ verdict }) => verdict !== 'pass');
   return (
     <div className="flex flex-col gap-2">
-      {problems.length > 0 && <CheckItems label="Failures and warnings" checks={problems} />}
+      {problems.length > 0 && <CheckList label="Failures and warnings" checks={problems} />}
       {passed.length > 0 && (
         <details>
           <summary className="cursor-pointer py-0.5 text-soft">{formatPlural(passed.length, 'check')} passed</summary>
-          <CheckItems label="Passed checks" checks={passed} />
+          <CheckList label="Passed checks" checks={passed} />
         </details>
       )}
     </div>
   );
 };
-
-const CheckItems = ({ label, checks }: { readonly label: string; readonly checks: readonly StorageCheck[] }) => (
-  <ul aria-label={label} className="flex flex-col gap-1.5">
-    {checks.map((check) => {
-      const result = CHECK_RESULTS[check.result];
-      const { icon: Icon, text } = TONE_STYLES[result.tone];
-      return (
-        <li key={describeCheck(check)} className="flex items-start gap-2.5 wrap-anywhere">
-          <Icon role="img" aria-label={result.label} className={`mt-0.5 size-4 shrink-0 ${text}`} />
-          {describeCheck(check)}
-        </li>
-      );
-    })}
-  </ul>
-);
 
 const PlanEffects = ({ plan: { capacity, release, disks }, replaces }: Pick<ConfirmProps, 'plan' | 'replaces'>) => (
   <>

@@ -4,11 +4,9 @@ import {
   describeRestoredCounts,
   formatRestoreDuration,
   getChangedKinds,
-  getCheckLabel,
   getRestoreStage,
   getRestoreTitle,
   isRestoreFinished,
-  sortRestoreChecks,
 } from './describe-restore';
 import { createRestorePlan, createRestoreStatus, SNAPSHOT } from './testing/restores';
 
@@ -91,22 +89,5 @@ describe('restore plan', () => {
       'access',
       'jobs',
     ]);
-  });
-  it('sorts failed checks and warnings first', () => {
-    const check = (outcome: 'passed' | 'warning' | 'failed') => ({
-      check: outcome,
-      replica: null,
-      outcome,
-      detail: '',
-      fix: null,
-    });
-    expect(
-      sortRestoreChecks([check('passed'), check('warning'), check('failed')]).map(({ outcome }) => outcome),
-    ).toEqual(['failed', 'warning', 'passed']);
-  });
-  it('labels a check with its replica or its subject', () => {
-    expect(getCheckLabel({ check: 'replica', replica: 'r2' })).toBe('r2');
-    expect(getCheckLabel({ check: 'ca', replica: null })).toBe('Cluster CA');
-    expect(getCheckLabel({ check: 'later', replica: null })).toBe('later');
   });
 });

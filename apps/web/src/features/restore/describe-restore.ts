@@ -93,25 +93,3 @@ export const describeRestoredCounts = ({ counts }: Pick<RestoreStatus, 'counts'>
 /** Returns the record kinds that would lose or regain records, or whose changes are unknown. */
 export const getChangedKinds = ({ changes }: Pick<RestorePlan, 'changes'>): RestorePlan['changes'] =>
   changes.filter(({ inSnapshot, now, lost, returning }) => inSnapshot !== now || lost !== 0 || returning !== 0);
-
-/** Sorts failed checks first and warnings next. Checks with the same outcome keep their order. */
-export const sortRestoreChecks = (checks: RestorePlan['checks']): RestorePlan['checks'] =>
-  checks.toSorted((a, b) => RANK[a.outcome] - RANK[b.outcome]);
-
-const RANK = { failed: 0, warning: 1, passed: 2 } as const satisfies Record<
-  RestorePlan['checks'][number]['outcome'],
-  number
->;
-
-const checkNames: Readonly<Record<string, string>> = {
-  file: 'File',
-  verified: 'Verification',
-  ca: 'Cluster CA',
-  quorum: 'Quorum',
-  joins: 'Joins',
-  changes: 'List of changes',
-};
-
-/** Returns the label of a check: the replica's name for a per-replica check, or the check's subject. */
-export const getCheckLabel = ({ check, replica }: Pick<RestorePlan['checks'][number], 'check' | 'replica'>): string =>
-  replica ?? checkNames[check] ?? check;

@@ -1,13 +1,23 @@
 import type { RestorePlan } from '@quorate/core/api/restore';
+import { CheckList } from '../../components/check-list';
 import { Consequences } from '../../components/consequences';
-import { TextWithTimes } from '../../components/text-with-times';
 import { TimeText } from '../../components/time-text';
-import { capitalize, formatBytes, formatCount, formatList, formatPlural } from '../../lib/format';
+import { formatBytes, formatCount, formatList, formatPlural } from '../../lib/format';
 import { DataTable } from '../../ui/data-table';
 import { Notice } from '../../ui/notice';
-import { TONE_STYLES, type Tone } from '../../ui/tone';
 import { ChangeList } from './change-list';
-import { getChangedKinds, getCheckLabel, sortRestoreChecks } from './describe-restore';
+import { getChangedKinds } from './describe-restore';
+
+const CHECK_TITLES = {
+  file: 'File',
+  verified: 'Verification',
+  etcd: 'etcd version',
+  ca: 'Cluster CA',
+  quorum: 'Quorum',
+  joins: 'Joins',
+  replica: 'Replica',
+  changes: 'List of changes',
+};
 
 /** Shows the plan of a cluster restore: the preflight checks, the records that would be lost and the consequences. */
 export const RestorePlanView = ({ plan }: { readonly plan: RestorePlan }) => (
@@ -22,53 +32,13 @@ export const RestorePlanView = ({ plan }: { readonly plan: RestorePlan }) => (
       {plan.revision === null ? '' : `, revision ${plan.revision}`} ({formatBytes(plan.sizeBytes)} on{' '}
       {formatPlural(plan.replicas.length, 'replica')}).
     </p>
-    <RestoreChecks checks={plan.checks} />
+    <CheckList label="Checks" checks={plan.checks} titles={CHECK_TITLES} />
     {plan.preview !== null && (
       <ChangeList summary={plan.preview} source={{ name: plan.name }} firstPage={plan.preview} />
     )}
     <RestoreChanges plan={plan} />
     <Consequences lines={plan.consequences} />
   </>
-);
-
-const outcomeStyles = {
-  passed: { tone: 'ok', label: 'Passed' },
-  warning: { tone: 'warning', label: 'Warning' },
-  failed: { tone: 'critical', label: 'Failed' },
-} as const satisfies Record<RestorePlan['checks'][number]['outcome'], { readonly tone: Tone; readonly label: string }>;
-
-/**
- * Lists the checks of the backup and of each replica, with failed checks first. A failed check includes its suggested
- * fix.
- */
-const RestoreChecks = ({ checks }: Pick<RestorePlan, 'checks'>) => (
-  <ul aria-label="Checks" className="flex flex-col divide-y divide-line border-y border-line">
-    {sortRestoreChecks(checks).map((check) => {
-      const { tone, label } = outcomeStyles[check.outcome];
-      const { icon: Icon, text } = TONE_STYLES[tone];
-      const name = getCheckLabel(check);
-      return (
-        <li key={`${check.check} ${name} ${check.detail}`} className="flex items-start gap-2.5 py-2">
-          <Icon aria-hidden className={`mt-0.5 size-4 shrink-0 ${text}`} />
-          <div className="flex min-w-0 grow flex-col">
-            <span className={`font-medium ${check.outcome === 'passed' ? '' : text}`}>
-              <span className="sr-only">{label}: </span>
-              {name}
-            </span>
-            <span className="text-xs wrap-anywhere text-soft">
-              <TextWithTimes text={`${capitalize(check.detail)}.`} />
-            </span>
-            {check.outcome === 'failed' && check.fix !== null && (
-              <span className="text-sm wrap-anywhere">
-                <span className="font-medium">To fix: </span>
-                {check.fix}
-              </span>
-            )}
-          </div>
-        </li>
-      );
-    })}
-  </ul>
 );
 
 /** Shows how many records of each type would be lost or recovered. */

@@ -15,6 +15,7 @@ import { findLockReason } from '@quorate/core/vms/unmet-spec';
 import { keepPreviousData, skipToken, useQuery } from '@tanstack/react-query';
 import { FolderInput, TextCursorInput } from 'lucide-react';
 import type { Control } from 'react-hook-form';
+import { CheckList } from '../../components/check-list';
 import { LINK_CLASSES } from '../../components/compute-components';
 import { ReadFailure } from '../../components/failure-notice';
 import { FormSelect } from '../../components/form/fields';
@@ -23,11 +24,9 @@ import { useApiForm } from '../../components/form/use-api-form';
 import { PageLink } from '../../components/page-link';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { POLL_MS, useComputeMutation, useNetworks } from '../../lib/compute-queries';
-import { capitalizeSentence } from '../../lib/format';
 import { replaceQuery } from '../../lib/navigate';
 import { ProjectScope, useProjects } from '../../lib/project-context';
 import { InitialFocus } from '../../ui/dialog';
-import { Notice } from '../../ui/notice';
 import { Skeleton } from '../../ui/skeleton';
 
 type Props = { readonly vm: Vm; readonly onClose: () => void };
@@ -178,20 +177,18 @@ const REMEDY_PAGES = [
 
 const MovePreview = ({ plan }: { readonly plan: VmMovePlan }) => (
   <section aria-label="Preview" className="flex flex-col gap-3">
-    {plan.blockers.map(({ message, hint }) => (
-      <Notice key={message} tone="critical" title={capitalizeSentence(message)}>
-        <p className="wrap-anywhere">{hint}</p>
-        {REMEDY_PAGES.filter(({ command }) => hint.includes(command)).map(({ action, label, href }) => (
-          <p key={href}>
-            You can also {action} on the{' '}
-            <PageLink href={href} className={LINK_CLASSES}>
-              {label} page
-            </PageLink>
-            .
-          </p>
-        ))}
-      </Notice>
-    ))}
+    {plan.blockers.length > 0 && <CheckList label="Blocking issues" checks={plan.blockers} />}
+    {REMEDY_PAGES.filter(({ command }) => plan.blockers.some(({ fix }) => fix?.includes(command))).map(
+      ({ action, label, href }) => (
+        <p key={href}>
+          You can also {action} on the{' '}
+          <PageLink href={href} className={LINK_CLASSES}>
+            {label} page
+          </PageLink>
+          .
+        </p>
+      ),
+    )}
     {describeVmMove(plan).map(({ title, lines }) => (
       <div key={title}>
         <h3 className="font-medium">{title}</h3>

@@ -73,8 +73,8 @@ describe('planRecovery', () => {
     expect(three.losses).toEqual([]);
     expect(three.blockers).toEqual([
       expect.objectContaining({
-        text: 'n1, n2, n3 still have their data, which is enough for a quorum of the 5 voters',
-        canAccept: true,
+        detail: 'n1, n2, n3 still have their data, which is enough for a quorum of the 5 voters',
+        verdict: 'warn',
       }),
     ]);
   });
@@ -150,12 +150,12 @@ describe('planRecovery', () => {
     ],
   ] as const)('is blocked by %s, even if data loss is accepted', (_title, local, reports, other, text) => {
     const { blockers } = plan(local, reports, [other, unreachable(3)]);
-    expect(blockers).toContainEqual(expect.objectContaining({ text: expect.stringMatching(text), canAccept: false }));
+    expect(blockers).toContainEqual(expect.objectContaining({ detail: expect.stringMatching(text), verdict: 'fail' }));
   });
 
   it('is blocked without a member list, unless data loss is accepted', () => {
     expect(plan(report('n1', { members: [] }), [], []).blockers).toMatchObject([
-      { text: expect.stringContaining('members.json'), canAccept: true },
+      { detail: expect.stringContaining('members.json'), verdict: 'warn' },
     ]);
   });
 

@@ -6,6 +6,7 @@
  * nothing is lost, and those voters should be started instead.
  */
 
+import type { Check } from '../../api/check';
 import { votesNeeded } from '../../cluster/quorum';
 import { formatTime, pluralize } from '../../text/format';
 import { compareLogs, type SurvivorReport } from './survivor-report';
@@ -31,9 +32,6 @@ export type RecoveryFacts = {
   readonly usedGeneration: number;
 };
 
-/** A problem that prevents the recovery. If `canAccept` is true, an operator can override it. */
-export type RecoveryBlocker = { readonly text: string; readonly fix: string; readonly canAccept: boolean };
-
 export type RecoveryPlan = {
   readonly memberName: string;
   readonly clusterId: string;
@@ -46,7 +44,8 @@ export type RecoveryPlan = {
   readonly missing: readonly string[];
   /** Messages that describe what may be lost. Empty if nothing is lost. */
   readonly losses: readonly string[];
-  readonly blockers: readonly RecoveryBlocker[];
+  /** The problems that prevent the recovery. An operator can accept those whose verdict is `warn`. */
+  readonly blockers: readonly Check[];
   /** The text that an operator must type to confirm this plan. */
   readonly confirmation: string;
 };
@@ -116,7 +115,7 @@ const describeLosses = (
 const findBlockers = (
   facts: RecoveryFacts,
   { survivors, mostRecent }: { survivors: readonly SurvivorReport[]; mostRecent: SurvivorReport },
-): RecoveryBlocker[] => [
+): Check[] => [
   ...localBlockers(facts.local),
   ...facts.reports
     .filter((report) => !matchesClusterAndGeneration(facts.local)(report))
@@ -126,81 +125,86 @@ const findBlockers = (
   ...(compareLogs(mostRecent, facts.local) > 0
     ? [
         {
-          text: `${mostRecent.memberName} has a more recent Raft log (term ${mostRecent.lastTerm}, index ${mostRecent.lastIndex}) than this replica (term ${facts.local.lastTerm}, index ${facts.local.lastIndex})`,
+          id: 'log',
+          verdict: 'warn' as const,
+          detail: `${mostRecent.memberName} has a more recent Raft log (term ${mostRecent.lastTerm}, index ${mostRecent.lastIndex}) than this replica (term ${facts.local.lastTerm}, index ${facts.local.lastIndex})`,
           fix: facts.local.members.some(({ name, role }) => name === mostRecent.memberName && role !== 'voter')
             ? `That replica is not a voter, so the cluster cannot be recovered from it. Writes that exist only on that replica will be lost.`
             : `Run the recovery on ${mostRecent.memberName} instead.`,
-          canAccept: true,
         },
       ]
     : []),
 ];
 
-const localBlockers = (local: SurvivorReport): RecoveryBlocker[] => {
-  const blockers: RecoveryBlocker[] = [];
+const localBlockers = (local: SurvivorReport): Check[] => {
+  const blockers: Check[] = [];
   if (!local.hasCaKey)
     blockers.push({
-      text: 'this host does not have the cluster CA key, which is required to sign the new cluster generation',
+      id: 'ca-key',
+      verdict: 'fail',
+      detail: 'this host does not have the cluster CA key, which is required to sign the new cluster generation',
       fix: 'Copy cluster-ca.key from another voter or from the recovery kit.',
-      canAccept: false,
     });
   if (local.members.length === 0)
     blockers.push({
-      text: 'members.json is missing, so this host cannot check whether other members are still running',
+      id: 'members',
+      verdict: 'warn',
+      detail: 'members.json is missing, so this host cannot check whether other members are still running',
       fix: 'Make sure that no other member is running, then retry with --accept-loss.',
-      canAccept: true,
     });
   const self = local.members.find(({ id, name }) => id === local.memberId || name === local.memberName);
   if (self !== undefined && self.role !== 'voter')
     blockers.push({
-      text: `${local.memberName} is a ${self.role}, not a voter`,
+      id: 'role',
+      verdict: 'fail',
+      detail: `${local.memberName} is a ${self.role}, not a voter`,
       fix: 'Run the recovery on a voter. This host can rejoin afterward.',
-      canAccept: false,
     });
   return blockers;
 };
 
-const mismatchedReportBlocker = (report: SurvivorReport, local: SurvivorReport): RecoveryBlocker => {
+const mismatchedReportBlocker = (report: SurvivorReport, local: SurvivorReport): Check => {
   if (report.clusterId !== local.clusterId)
     return {
-      text: `the report from ${report.memberName} belongs to a different cluster (${report.clusterId})`,
+      id: 'report',
+      verdict: 'fail',
+      detail: `the report from ${report.memberName} belongs to a different cluster (${report.clusterId})`,
       fix: 'Omit this report.',
-      canAccept: false,
     };
   const isNewer = report.generation > local.generation;
   return {
-    text: `the report from ${report.memberName} is for generation ${report.generation}, but this host is at generation ${local.generation}`,
+    id: 'report',
+    verdict: 'fail',
+    detail: `the report from ${report.memberName} is for generation ${report.generation}, but this host is at generation ${local.generation}`,
     fix: isNewer
       ? 'The cluster has already been recovered. Join this host to the recovered cluster.'
       : 'Omit this report, because it predates an earlier recovery.',
-    canAccept: false,
   };
 };
 
-const peerBlockers = (
-  { name, id, reachableAddresses, generation }: OtherMember,
-  local: SurvivorReport,
-): RecoveryBlocker[] => {
+const peerBlockers = ({ name, id, reachableAddresses, generation }: OtherMember, local: SurvivorReport): Check[] => {
   const label = name || id;
   if (generation !== null && generation > local.generation)
     return [
       {
-        text: `${label} is at generation ${generation}, so the cluster was recovered or restored without this host`,
+        id: 'generation',
+        verdict: 'fail',
+        detail: `${label} is at generation ${generation}, so the cluster was recovered or restored without this host`,
         fix: 'Rejoin the cluster with "quorated join … --force", which moves the data of this host to the set-aside directory.',
-        canAccept: false,
       },
     ];
   if (reachableAddresses.length === 0) return [];
   return [
     {
-      text: `${label} is still responding at ${reachableAddresses.join(' and ')}`,
+      id: 'other-members',
+      verdict: 'fail',
+      detail: `${label} is still responding at ${reachableAddresses.join(' and ')}`,
       fix: `Stop quorated on ${label} to prevent split brain.`,
-      canAccept: false,
     },
   ];
 };
 
-const quorumBlockers = (local: SurvivorReport, survivors: readonly SurvivorReport[]): RecoveryBlocker[] => {
+const quorumBlockers = (local: SurvivorReport, survivors: readonly SurvivorReport[]): Check[] => {
   const voters = local.members.filter(({ role }) => role === 'voter');
   const votersWithData = voters.filter(({ name, id }) =>
     survivors.some((survivor) => survivor.memberName === name || survivor.memberId === id),
@@ -208,9 +212,10 @@ const quorumBlockers = (local: SurvivorReport, survivors: readonly SurvivorRepor
   if (voters.length < 2 || votersWithData.length < votesNeeded(voters.length)) return [];
   return [
     {
-      text: `${votersWithData.map(({ name }) => name).join(', ')} still have their data, which is enough for a quorum of the ${voters.length} voters`,
+      id: 'quorum',
+      verdict: 'warn',
+      detail: `${votersWithData.map(({ name }) => name).join(', ')} still have their data, which is enough for a quorum of the ${voters.length} voters`,
       fix: 'Start quorated on those hosts. No recovery is needed, and no data is lost.',
-      canAccept: true,
     },
   ];
 };

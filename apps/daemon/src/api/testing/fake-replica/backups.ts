@@ -99,9 +99,9 @@ export const createFakeBackups = (base: BackupServices, status: () => ClusterSta
 };
 
 const passedReplicaCheck = (replica: string): RestorePlan['checks'][number] => ({
-  check: 'replica',
-  replica,
-  outcome: 'passed',
+  id: 'replica',
+  host: replica,
+  verdict: 'pass',
   detail: 'the replica is reachable, has matching keys and versions, and has 10 GiB free',
   fix: null,
 });

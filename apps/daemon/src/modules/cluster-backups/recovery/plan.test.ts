@@ -57,7 +57,7 @@ describe('buildRecoveryPlan', () => {
   it('is blocked by a member that responds but does not agree to stop', () => {
     const { blockers } = buildRecoveryPlan(makeSurvey([makeRunningPeer('n2', { rejection: 'there is a quorum' })]));
     expect(blockers).toEqual([
-      expect.objectContaining({ text: expect.stringContaining('n2 is still responding at'), canAccept: false }),
+      expect.objectContaining({ detail: expect.stringContaining('n2 is still responding at'), verdict: 'fail' }),
     ]);
   });
 
@@ -67,7 +67,7 @@ describe('buildRecoveryPlan', () => {
     );
     expect(mostRecent).toBe('n2');
     expect(blockers).toEqual([
-      expect.objectContaining({ text: expect.stringContaining('n2 has a more recent Raft log'), canAccept: true }),
+      expect.objectContaining({ detail: expect.stringContaining('n2 has a more recent Raft log'), verdict: 'warn' }),
     ]);
   });
 });

@@ -1,6 +1,8 @@
 /**
  * Builds the report and the plan for a quorum recovery from what one surviving replica can see of the other members.
  */
+
+import { listBlockingChecks } from '@quorate/core/api/check';
 import type { RecoveryPlanOutput, RecoveryReport, Survivor } from '@quorate/core/api/recovery';
 import { planRecovery } from '@quorate/core/cluster-backups/recovery/recovery-plan';
 import type { SurvivorReport } from '@quorate/core/cluster-backups/recovery/survivor-report';
@@ -82,11 +84,11 @@ export const assertPlanAccepted = (
   plan: RecoveryPlanOutput,
   { confirm, acceptLoss }: { readonly confirm: string; readonly acceptLoss: boolean },
 ): void => {
-  const blockers = plan.blockers.filter(({ canAccept }) => !(canAccept && acceptLoss));
+  const blockers = listBlockingChecks(plan.blockers, acceptLoss);
   if (blockers.length > 0)
     throw new AppError('RECOVERY_REFUSED', {
-      message: blockers.map(({ text }) => text).join('; '),
-      hint: `${blockers.map(({ fix }) => fix).join(' ')}${blockers.every(({ canAccept }) => canAccept) ? ' Alternatively, set "acceptLoss" to accept the data loss.' : ''}`,
+      message: blockers.map(({ detail }) => detail).join('; '),
+      hint: `${blockers.map(({ fix }) => fix).join(' ')}${blockers.every(({ verdict }) => verdict === 'warn') ? ' Alternatively, set "acceptLoss" to accept the data loss.' : ''}`,
       data: { blockers },
     });
   assertConfirmed(confirm, plan.confirmation);

@@ -4,7 +4,8 @@
  */
 
 import { basename, dirname, join } from 'node:path';
-import type { RestoreCheck, RestorePlan } from '@quorate/core/api/restore';
+import { type Check, type CheckResult, failed, passed, warning } from '@quorate/core/api/check';
+import type { RestorePlan } from '@quorate/core/api/restore';
 import { planChanges } from '@quorate/core/browse/restore-changes';
 import type { Member } from '@quorate/core/cluster/member';
 import type { RestoreSource, RestoreVoter } from '@quorate/core/cluster-backups/restore/operation';
@@ -107,7 +108,7 @@ export const planRestore = async (
       changes: [...changes],
       preview: null,
       consequences: CONSEQUENCES,
-      isAllowed: checks.every(({ outcome }) => outcome !== 'failed'),
+      isAllowed: checks.every(({ verdict }) => verdict !== 'fail'),
     },
   };
 };
@@ -143,15 +144,12 @@ export const listVoters = (members: readonly Member[]): RestoreVoter[] =>
     .filter(({ role }) => role === 'voter')
     .map(({ name, peerUrls, replicaUrl }) => ({ name, peerUrl: peerUrls[0] ?? '', replicaUrl: replicaUrl ?? '' }));
 
-type Verdict = Omit<RestoreCheck, 'check' | 'replica'>;
-const clusterCheck = (check: string, verdict: Verdict): RestoreCheck => ({ check, replica: null, ...verdict });
-const failedReplicaCheck = (replica: string, detail: string, fix: string): RestoreCheck => ({
-  check: 'replica',
-  replica,
+const clusterCheck = (id: string, result: CheckResult): Check => ({ id, ...result });
+const failedReplicaCheck = (host: string, detail: string, fix: string): Check => ({
+  id: 'replica',
+  host,
   ...failed(detail, fix),
 });
-const passed = (detail: string): Verdict => ({ outcome: 'passed', detail, fix: null });
-const failed = (detail: string, fix: string): Verdict => ({ outcome: 'failed', detail, fix });
 
 type Evidence = { readonly manifest: Manifest | null; readonly verification: Verification | null };
 
@@ -161,7 +159,7 @@ const checkFile = ({
   verification,
 }: Evidence & {
   readonly inspection: { readonly problem: string | null; readonly sha256: string };
-}): RestoreCheck[] => {
+}): Check[] => {
   if (inspection.problem !== null) return [clusterCheck('file', failed(inspection.problem, USE_ANOTHER_BACKUP_FIX))];
   if (manifest !== null && manifest.sha256 !== inspection.sha256)
     return [
@@ -176,11 +174,10 @@ const checkFile = ({
   if (verification === null)
     return [
       checksumCheck,
-      clusterCheck('verified', {
-        outcome: 'warning',
-        detail: notVerifiedDetail,
-        fix: 'To find out how long the restore will take, verify the backup before you start.',
-      }),
+      clusterCheck(
+        'verified',
+        warning(notVerifiedDetail, 'To find out how long the restore will take, verify the backup before you start.'),
+      ),
     ];
   if (isVerified(verification))
     return [
@@ -203,7 +200,7 @@ const checkFile = ({
 const USE_ANOTHER_BACKUP_FIX =
   'Use another copy of this backup, or a different backup. "quorate backup list" shows which backups are verified.';
 
-const checkStorageVersion = (storageVersion: string | null, { versions }: RestoreReadiness): RestoreCheck[] =>
+const checkStorageVersion = (storageVersion: string | null, { versions }: RestoreReadiness): Check[] =>
   isStorageVersionTooNew(storageVersion, versions.etcd)
     ? [
         clusterCheck(
@@ -220,7 +217,7 @@ const checkStorageVersion = (storageVersion: string | null, { versions }: Restor
  * Checks that the backup contains this cluster's CA. Replicas refuse to serve data whose CA differs from the CA on
  * disk, so this is checked in advance.
  */
-const checkCa = (local: RestoreReadiness, { manifest, verification }: Evidence): RestoreCheck => {
+const checkCa = (local: RestoreReadiness, { manifest, verification }: Evidence): Check => {
   const fingerprint = verification?.found?.caFingerprint ?? manifest?.cluster?.caFingerprint ?? null;
   if (fingerprint === null && verification !== null && isVerified(verification))
     return clusterCheck(
@@ -250,7 +247,7 @@ const checkCa = (local: RestoreReadiness, { manifest, verification }: Evidence):
   );
 };
 
-const checkCluster = (deps: PlanDeps): RestoreCheck[] => [
+const checkCluster = (deps: PlanDeps): Check[] => [
   deps.hasQuorum()
     ? clusterCheck('quorum', passed('the cluster has quorum'))
     : clusterCheck(
@@ -277,7 +274,7 @@ const checkMember = async (
   deps: PlanDeps,
   { member, local, sizeBytes }: MemberCheckInput,
   signal: AbortSignal,
-): Promise<RestoreCheck[]> => {
+): Promise<Check[]> => {
   const { name, role, replicaUrl } = member;
   // A standby does not take part. After the restore, it detects the newer generation and requests to rejoin.
   if (role === 'standby')

@@ -119,8 +119,7 @@ export const createPreviews = (deps: PreviewDeps) => {
      */
     plan: async (name: string, { showsCredentials, signal }: ReadOptions): Promise<RestorePlan> => {
       const plan = await deps.planChecks(name, signal);
-      if (plan.checks.some(({ check, outcome }) => outcome === 'failed' && BLOCKING_CHECKS.includes(check)))
-        return plan;
+      if (plan.checks.some(({ id, verdict }) => verdict === 'fail' && BLOCKING_CHECKS.includes(id))) return plan;
       try {
         return { ...plan, preview: await previewRestore({ name, limit: PLAN_PAGE_SIZE, showsCredentials }, signal) };
       } catch (error) {
@@ -129,7 +128,7 @@ export const createPreviews = (deps: PreviewDeps) => {
         const fix = 'Review them after the restore with "quorate restore changes".';
         return {
           ...plan,
-          checks: [...plan.checks, { check: 'changes', replica: null, outcome: 'warning', detail, fix }],
+          checks: [...plan.checks, { id: 'changes', verdict: 'warn', detail, fix }],
         };
       }
     },

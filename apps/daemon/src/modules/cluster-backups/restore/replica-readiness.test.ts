@@ -21,7 +21,7 @@ const check = (overrides: Partial<RestoreReadiness>) =>
 
 describe('checkReplicaReadiness', () => {
   it('returns a single passed check for a replica that is ready', () => {
-    expect(check({})).toMatchObject([{ replica: 'n1', outcome: 'passed', fix: null }]);
+    expect(check({})).toMatchObject([{ host: 'n1', verdict: 'pass', fix: null }]);
   });
 
   it('returns one failed check for each problem', () => {
@@ -39,7 +39,7 @@ describe('checkReplicaReadiness', () => {
     for (const [overrides, expectedDetail] of cases) {
       const checks = check(overrides);
       expect(checks).toHaveLength(1);
-      expect(checks[0]).toMatchObject({ outcome: 'failed' });
+      expect(checks[0]).toMatchObject({ verdict: 'fail' });
       expect(checks[0]?.detail).toMatch(expectedDetail);
       expect(checks[0]?.fix).toMatch(/^[A-Z].*\.$/);
     }

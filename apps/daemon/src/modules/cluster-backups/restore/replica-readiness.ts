@@ -1,4 +1,4 @@
-import type { RestoreCheck } from '@quorate/core/api/restore';
+import { type Check, failed, passed } from '@quorate/core/api/check';
 import type { RestoreReadiness } from '@quorate/core/cluster-backups/restore/wire';
 import { formatBytes } from '@quorate/core/text/format';
 
@@ -21,7 +21,7 @@ export const getRestoreSpaceBytes = (sizeBytes: number): number => SPACE_FACTOR 
 export const checkReplicaReadiness = (
   replica: RestoreReadiness,
   { coordinator, sizeBytes }: { readonly coordinator: RestoreReadiness; readonly sizeBytes: number },
-): RestoreCheck[] => {
+): Check[] => {
   const requiredBytes = getRestoreSpaceBytes(sizeBytes);
   const { name } = replica;
   const results: (Problem | null)[] = [
@@ -82,16 +82,9 @@ export const checkReplicaReadiness = (
   ];
   const problems = results.filter((problem) => problem !== null);
   if (problems.length > 0)
-    return problems.map(([detail, fix]) => ({ check: 'replica', replica: name, outcome: 'failed', detail, fix }));
-  return [
-    {
-      check: 'replica',
-      replica: name,
-      outcome: 'passed',
-      detail: `the replica is reachable, has matching CA, keys and versions, and has ${formatBytes(replica.freeBytes)} free`,
-      fix: null,
-    },
-  ];
+    return problems.map(([detail, fix]) => ({ id: 'replica', host: name, ...failed(detail, fix) }));
+  const detail = `the replica is reachable, has matching CA, keys and versions, and has ${formatBytes(replica.freeBytes)} free`;
+  return [{ id: 'replica', host: name, ...passed(detail) }];
 };
 
 /** A description of a problem and its suggested fix. */

@@ -42,11 +42,11 @@ export const startRestore = (context: RestoreContext, name: string, request: Res
     plan: async () => {
       // etcd has just stored the request, which proves the quorum. The observed status can be a second older.
       const { plan, source, voters } = await planLocally({ ...context, hasQuorum: () => true }, name, context.signal);
-      const failed = plan.checks.filter(({ outcome }) => outcome === 'failed');
+      const failed = plan.checks.filter(({ verdict }) => verdict === 'fail');
       const [first] = failed;
       if (first !== undefined)
         throw new AppError('RESTORE_REFUSED', {
-          message: `${first.replica ?? first.check}: ${first.detail}`,
+          message: `${first.host ?? first.id}: ${first.detail}`,
           data: { checks: failed },
         });
       const clusterToken = `${context.clusterToken.slice(0, 200)}-restored-${request.id}`;

@@ -281,7 +281,7 @@ describe('a VM with a device', () => {
     await create('a', { powerState: 'stopped' });
     await settle('a');
     const listBlockers = async () => (await vms.planMove({ name: 'a', toProject: 'lab', nics: [] }, signal)).blockers;
-    expect(await listBlockers()).toMatchObject([{ message: expect.stringContaining('not granted to project lab') }]);
+    expect(await listBlockers()).toMatchObject([{ detail: expect.stringContaining('not granted to project lab') }]);
     await change({ projects: ['default', 'lab'] });
     expect(await listBlockers()).toEqual([]);
     await expect(projects.delete({ name: 'lab' }, request())).rejects.toThrow('still has grants for devices (gpu)');

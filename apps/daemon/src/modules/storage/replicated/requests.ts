@@ -1,5 +1,6 @@
 /** Validates the requests that erase disks, and enqueues their job together with the change of the record. */
 import { randomUUID } from 'node:crypto';
+import { listBlockingChecks } from '@quorate/core/api/check';
 import {
   type AddStorageDisksInput,
   DEFAULT_STORAGE_POOL,
@@ -69,7 +70,7 @@ export const enableStorage = (deps: StorageDeps, input: EnableStorageInput, muta
     // The job repairs the monitors of an interrupted set-up. Until then, Ceph cannot list the disks that it has.
     const isCountUnknown = observation?.ceph === null && !observation.isAbsent && isResumed;
     const checks = checked.plan.checks.filter(
-      ({ topic, host }) => !isCountUnknown || topic !== 'hosts' || host !== null,
+      ({ id, host }) => !isCountUnknown || id !== 'hosts' || host !== undefined,
     );
     requirePassed({ ...checked.plan, checks }, input.acceptWarnings || isResumed);
     for (const orphan of orphans ?? []) {
@@ -218,11 +219,10 @@ const requireNoOtherCeph = async (deps: StorageDeps, { before, selection, lostFs
 };
 
 const requirePassed = ({ checks }: StoragePlan, acceptWarnings: boolean): void => {
-  const failures = checks.filter(({ result }) => result === 'failed');
-  const problems =
-    failures.length > 0 || acceptWarnings ? failures : checks.filter(({ result }) => result === 'warning');
+  const failures = checks.filter(({ verdict }) => verdict === 'fail');
+  const problems = failures.length > 0 ? failures : listBlockingChecks(checks, acceptWarnings);
   if (problems.length === 0) return;
-  const messages = problems.slice(0, MAX_LISTED_CHECKS).map(({ message }) => message);
+  const messages = problems.slice(0, MAX_LISTED_CHECKS).map(({ detail }) => detail);
   throw new AppError('STORAGE_CHECK_FAILED', {
     message: `the checks have ${failures.length > 0 ? 'failed' : 'warnings'}: ${messages.join(' ')}`,
     ...(failures.length === 0 && { hint: 'Nothing was changed. Fix the causes, or pass --accept-warnings.' }),

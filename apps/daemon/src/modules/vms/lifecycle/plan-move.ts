@@ -3,6 +3,7 @@
  * administrator can solve is collected instead of thrown, so that the preview lists all of them.
  */
 
+import { failed } from '@quorate/core/api/check';
 import type { PlanVmMoveInput, VmMovePlan } from '@quorate/core/api/vm-move';
 import { vmKind } from '@quorate/core/api/vms';
 import { isPublicImage } from '@quorate/core/catalog/public-images';
@@ -139,7 +140,7 @@ export const planMove = async (deps: VmsDeps, { vm, input }: Pick<Move, 'vm' | '
     quotas: [...quotas],
     ...effects,
     notes: [...(laterMove === null ? [] : [describeLaterMove(laterMove)]), ...effects.notes],
-    blockers: errors.map(({ code, message, hint }) => ({ code, message, hint })),
+    blockers: errors.map(({ code, message, hint }) => ({ id: code, ...failed(message, hint) })),
   };
   return { record, guard: { compares: [...compares, target.unchanged], then }, errors, preview, laterMove };
 };

@@ -167,14 +167,14 @@ describe('a move', () => {
     const { vms } = start();
     const { blockers, quotas } = await vms.planMove(TO_SHOP, signal);
     const codes = ['VM_STATE', 'CONFLICT', 'IN_USE', 'PROJECT_RESTRICTED', 'QUOTA_EXCEEDED'];
-    expect(blockers.map(({ code }) => code)).toEqual(codes);
+    expect(blockers.map(({ id }) => id)).toEqual(codes);
     expect(quotas).toMatchObject([
       { project: 'default', before: { cpus: 2 }, after: { cpus: 0 } },
       { project: 'shop', before: { cpus: 1 }, after: { cpus: 3 }, limits: { cpus: 1 } },
     ]);
     await expect(vms.move(TO_SHOP, request())).rejects.toMatchObject({ code: 'VM_STATE' });
     n1.isAlive = false;
-    expect((await vms.planMove(TO_SHOP, signal)).blockers[0]?.code).toBe('NODE_UNREACHABLE');
+    expect((await vms.planMove(TO_SHOP, signal)).blockers[0]?.id).toBe('NODE_UNREACHABLE');
     expect(await listNames()).toEqual(['web', 'web.shop']);
   });
 

@@ -1,8 +1,9 @@
-// Labels, ordering and summaries for the preflight checks of a join.
+// Titles, ordering and summaries for the checks of a plan.
 
-import type { CheckId, JoinCheck } from '@quorate/core/cluster/join-saga';
+import type { Check } from '@quorate/core/api/check';
+import type { CheckId } from '@quorate/core/cluster/join-saga';
 
-export const JOIN_CHECK_LABELS = {
+export const JOIN_CHECK_TITLES = {
   token: 'Join token',
   'cluster-token': 'Cluster token',
   name: 'Name',
@@ -24,15 +25,15 @@ export const JOIN_CHECK_LABELS = {
   queue: 'Join queue',
 } as const satisfies Record<CheckId, string>;
 
-const rank = { fail: 0, warn: 1, pass: 2 } as const satisfies Record<JoinCheck['verdict'], number>;
+const rank = { fail: 0, warn: 1, pass: 2 } as const satisfies Record<Check['verdict'], number>;
 
 /** Sorts failures first, then warnings, and otherwise keeps the original order. */
-export const sortJoinChecks = (checks: readonly JoinCheck[]): JoinCheck[] =>
+export const sortChecks = <T extends Check>(checks: readonly T[]): T[] =>
   [...checks].sort((a, b) => rank[a.verdict] - rank[b.verdict]);
 
 /** Summarizes the results, such as "2 checks failed, 1 warning, 15 passed". */
-export const summarizeJoinChecks = (checks: readonly JoinCheck[]): string => {
-  const count = (verdict: JoinCheck['verdict']): number => checks.filter((check) => check.verdict === verdict).length;
+export const summarizeChecks = (checks: readonly Check[]): string => {
+  const count = (verdict: Check['verdict']): number => checks.filter((check) => check.verdict === verdict).length;
   const failed = count('fail');
   const warned = count('warn');
   const passed = count('pass');
