@@ -18,6 +18,7 @@ import { createIssuer } from '@quorate/pki/leaf';
 import { nodeSerial, parseSubject } from '@quorate/pki/names';
 import type { PeerIdentity } from '@quorate/pki/types';
 import type { ServiceContext } from '../../platform/context';
+import { RETRY, retryOnConflict } from '../../platform/store/retry-on-conflict';
 import { commit, type Txn } from '../../platform/store/txn';
 import type { JoinService } from '../cluster/join/service';
 import { requireTokenName } from '../cluster/join/tokens';
@@ -129,7 +130,7 @@ export const createAdmission = (
     signal: AbortSignal,
   ): Promise<{ certPem: string }> => {
     const serial = serialForKey(publicKeyPem);
-    for (;;) {
+    return retryOnConflict({ signal }, async () => {
       const token = await verifyToken({ plaintext, joinId: serial }, signal);
       const { uses } = token.value;
       const isRetry = hasUsedToken(token.value, { serial, name });
@@ -159,8 +160,8 @@ export const createAdmission = (
       const used = { ...token.value, uses: [...uses, { joinId: serial, memberName: name, atMs, from }] };
       await context.stores.tokens.replace(token, used, { deferTxn: (txn) => parts.push(txn) });
       const txn = { compares: parts.flatMap(({ compares }) => compares), then: parts.flatMap(({ then }) => then) };
-      if ((await commit({ etcd }, txn, { signal })).ok) return certificate;
-    }
+      return (await commit({ etcd }, txn, { signal })).ok ? certificate : RETRY;
+    });
   };
 
   const withLock = createMutex();

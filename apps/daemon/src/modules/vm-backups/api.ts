@@ -17,6 +17,7 @@ import {
 import { vmKind } from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Actor } from '../../platform/rpc/actor';
+import { RETRY, retryOnConflict } from '../../platform/store/retry-on-conflict';
 import type { AuditedMutationContext } from '../../platform/store/txn';
 import { findRetriedJob, toEnqueueOptions } from '../jobs/queue/job-factory';
 import { notFoundError } from '../resources/api/writer';
@@ -237,7 +238,7 @@ const remove = async (
 ): Promise<VmBackupTask> => {
   const { clock, generation, store } = deps;
   const { jobFactory } = deps.queue;
-  for (;;) {
+  return retryOnConflict({ signal }, async () => {
     const found = await store.get(id, signal);
     if (found === null || found.value.phase === 'creating' || found.value.phase === 'deleted')
       throw backupNotFoundError(id);
@@ -277,6 +278,6 @@ const remove = async (
       store.put(id, { ...record, phase: 'deleting', work: { jobId, generation } }),
     ];
     const jobId = await enqueue({ compares: [store.unchanged(id, modRevision)], ops: markDeleting });
-    if (jobId !== null) return { id, jobId };
-  }
+    return jobId !== null ? { id, jobId } : RETRY;
+  });
 };

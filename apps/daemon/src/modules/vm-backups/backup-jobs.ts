@@ -10,6 +10,7 @@ import { repositoryCalls } from '@quorate/core/vm-backups/repository-calls';
 import { listFirmwareKinds } from '@quorate/core/vms/firmware';
 import { getSlot } from '@quorate/core/vms/vm';
 import { getVmSettings } from '@quorate/core/vms/vm-settings';
+import { RETRY, retryOnConflict } from '../../platform/store/retry-on-conflict';
 import { commit } from '../../platform/store/txn';
 import type { CommittingRun } from '../jobs/job-kind';
 import { requireProject } from '../resources/definitions/project';
@@ -96,7 +97,7 @@ const describeVm = ({ spec, metadata }: VmRecord): Manifest['vm'] => ({
  */
 const insertRecord = async (deps: BackupsDeps, record: VmBackupRecord, signal: AbortSignal): Promise<void> => {
   const { store } = deps;
-  for (;;) {
+  return retryOnConflict({ signal }, async () => {
     const { allocationGuard } = await deps.vms.inventory(signal);
     if (!(await locationExists(deps, record.place, signal))) throw noAccessError(record.place);
     const project = await requireProject(deps.resources, record.vm.project, signal);
@@ -107,7 +108,8 @@ const insertRecord = async (deps: BackupsDeps, record: VmBackupRecord, signal: A
     const then = [store.put(record.id, record), ...allocationGuard.then];
     if ((await commit(deps, { compares, then }, { signal })).ok) return;
     if ((await store.get(record.id, signal)) !== null) throw supersededError();
-  }
+    return RETRY;
+  });
 };
 
 type NewBackup = {

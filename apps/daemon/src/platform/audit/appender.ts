@@ -7,6 +7,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { Compare, KeyValue, Op } from '@quorate/etcd/api';
 import { type AuditKeys, keysForAudit } from '../store/keys';
 import type { RecordsEtcd } from '../store/records';
+import { RETRY, retryOnConflict } from '../store/retry-on-conflict';
 import { createBatchLimiter } from '../store/shared-commit';
 import { type CommitOptions, commit } from '../store/txn';
 import {
@@ -55,11 +56,15 @@ export const createAppender = (etcd: RecordsEtcd, auditClass: AuditClass) => {
   let isDraining = false;
 
   const appendNow = async ({ drafts, arePending, other, write }: Append): Promise<Appended> => {
+    write.signal?.throwIfAborted();
     // A large batch is expensive to build, so it starts from the current head and gets only one round.
     const isLarge = drafts.length > SMALL_BATCH_SIZE;
     if (isLarge) cachedHead = null;
-    for (let round = 0; round < APPEND_ROUNDS; round += 1) {
-      write.signal?.throwIfAborted();
+    const createError = () =>
+      new AppError('CONFLICT', {
+        message: 'failed to write to the audit log because of too many concurrent writes',
+      });
+    return retryOnConflict({ signal: write.signal, maxAttempts: APPEND_ROUNDS, createError }, async () => {
       const current: HeadState = cachedHead ?? toHeadState(keys, await readKey(etcd, keys.head, write));
       const entries = linkEntries(current.head ?? EMPTY_HEAD, drafts, auditClass);
       const { seq, hash, totalBytes } = entries.at(-1) ?? EMPTY_HEAD;
@@ -93,11 +98,7 @@ export const createAppender = (etcd: RecordsEtcd, auditClass: AuditClass) => {
       cachedHead = toHeadState(keys, found);
       // If the head is unchanged, one of the pending entries is gone.
       const isStale = arePending && cachedHead.head?.hash === current.head?.hash;
-      if (isLarge || isStale || !other.holds(reads)) return { ok: false, reads };
-    }
-    cachedHead = null;
-    throw new AppError('CONFLICT', {
-      message: 'failed to write to the audit log because of too many concurrent writes',
+      return isLarge || isStale || !other.holds(reads) ? { ok: false, reads } : RETRY;
     });
   };
 

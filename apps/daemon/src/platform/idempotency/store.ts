@@ -10,6 +10,7 @@ import { confirmedRead } from '../store/confirmed-read';
 import { keys } from '../store/keys';
 import type { Fence } from '../store/lock';
 import { createCodec, type ReadOptions, type RecordsEtcd, type Stored, tryDecode } from '../store/records';
+import { RETRY, retryOnConflict } from '../store/retry-on-conflict';
 import { createSharedCommit } from '../store/shared-commit';
 import { type CommitOptions, commit, type Txn } from '../store/txn';
 import { notActiveError } from './not-active';
@@ -165,8 +166,8 @@ export const createIdempotencyStore = (
 
   return {
     /** Creates the record of a new mutation in one transaction, or returns the existing state of the ID. */
-    begin: async (id: string, record: MutationRecord, write: BeginOptions = {}): Promise<MutationState> => {
-      for (;;) {
+    begin: (id: string, record: MutationRecord, write: BeginOptions = {}): Promise<MutationState> =>
+      retryOnConflict({ signal: write.signal }, async () => {
         const lease = await leases.take(write.isCharged === true ? 'chosen' : getRecordKeyKind(id));
         const reads = [keys.storedResponse(id), keys.runningMutation(id)];
         const result = await commitStart(
@@ -183,9 +184,8 @@ export const createIdempotencyStore = (
             record: { value: record, modRevision: result.revision, createRevision: result.revision, lease },
           };
         const found = toMutationState(result.reads[0] ?? null, result.reads[1] ?? null);
-        if (found !== null) return found;
-      }
-    },
+        return found ?? RETRY;
+      }),
     /** Returns the current state of an ID, or null if the ID is unknown. */
     find: async (id: string, read: ReadOptions = {}): Promise<MutationState | null> => {
       const call = read.signal ? { signal: read.signal } : {};

@@ -14,6 +14,7 @@ import { z } from 'zod';
 import { confirmedRead } from '../store/confirmed-read';
 import { keysForResource } from '../store/keys';
 import { createCodec, tryDecode } from '../store/records';
+import { RETRY, retryOnConflict } from '../store/retry-on-conflict';
 import { commit, type Txn } from '../store/txn';
 import { createIndexedCopy } from './indexed-copy';
 import { createStatusStore } from './resource-status';
@@ -219,28 +220,27 @@ const createRecordAccess = <R extends ResourceRecord, Report, Index extends stri
      *   `commit`, the resource is read again.
      * @throws The errors of `plan` and `commit`, or AppError `RECORD_UNREADABLE`, or `CONFLICT` for a taken name.
      */
-    modify: async (
+    modify: (
       name: string,
       plan: PlanWrite<R>,
       { signal, acceptsUnreadable }: { readonly signal: AbortSignal; readonly acceptsUnreadable?: boolean },
-    ): Promise<Resource<R> | null> => {
-      for (;;) {
+    ): Promise<Resource<R> | null> =>
+      retryOnConflict({ signal }, async () => {
         const kv = await readKey(name, signal);
         const current = kv && decode(kv, acceptsUnreadable);
         const write = await planUnlessOutdated({ name, kv, current }, plan, signal);
-        if (write === 'outdated') continue;
+        if (write === 'outdated') return RETRY;
         if (write === null) return current;
         const { newName, buildTxn } = await prepareWrite({ name, kv, current }, write, signal);
         if (write.commit !== undefined) {
           if (await write.commit(buildTxn)) return get(newName, signal);
-          continue;
+          return RETRY;
         }
         const result = await commit({ etcd }, buildTxn(), { signal });
-        if (!result.ok) continue;
+        if (!result.ok) return RETRY;
         const createRevision = newName === name && kv !== null ? kv.createRevision : result.revision;
         return write.record && toResource(definition, write.record, { modRevision: result.revision, createRevision });
-      }
-    },
+      }),
     /** Compares a record's revision. A revision of 0 means that the record must not exist. */
     unchanged,
     /**

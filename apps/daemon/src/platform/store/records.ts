@@ -9,6 +9,7 @@ import { isEtcdFailure } from '@quorate/etcd/errors';
 import { systemClock } from '@quorate/kit/clock';
 import type { z } from 'zod';
 import { confirmedRead } from './confirmed-read';
+import { RETRY, retryOnConflict } from './retry-on-conflict';
 import {
   type CommitOptions,
   commit,
@@ -150,7 +151,7 @@ export const modifyRecord = async <T>(
 ): Promise<Modified<T>> => {
   const decode = (kv: KeyValue): T | null =>
     ifUnreadable === undefined ? codec.decode(kv).value : (tryDecode(codec, kv) ?? ifUnreadable);
-  for (;;) {
+  return retryOnConflict({ signal: write.signal }, async () => {
     const kv = await confirmedRead(etcd, () => etcd.get(key, write.signal ? { signal: write.signal } : {}));
     const before = kv && decode(kv);
     const change = await decide(before);
@@ -159,8 +160,8 @@ export const modifyRecord = async <T>(
     const op: Op = value === null ? { kind: 'delete', key } : put(key, codec.encode(value), lease);
     const compares = [{ kind: 'mod-revision', key, equals: kv?.modRevision ?? 0n } as const];
     const result = await commit({ etcd }, { compares, then: [...extraOps, op, ...finalOps] }, write);
-    if (result.ok) return { before, after: value, revision: result.revision };
-  }
+    return result.ok ? { before, after: value, revision: result.revision } : RETRY;
+  });
 };
 
 const isCommitted = (outcome: WriteOutcome): boolean => outcome === 'committed';

@@ -11,6 +11,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { formatTokenId, TOKEN_ID_BYTES } from '@quorate/core/join/token';
 import type { Clock } from '@quorate/kit/clock';
 import type { Actor, ActorMutationContext } from '../../../platform/rpc/actor';
+import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
 import type { AccessView } from '../authentication/access-view';
 import { getAncestorTokens, getApiTokenState, MAX_TOKEN_ANCESTORS, sha256 } from '../authentication/authenticate';
 import { findBudgetOwner, getUserRoles } from '../authentication/effective-roles';
@@ -121,8 +122,8 @@ export const createApiTokensService = (deps: ApiTokensDeps) => {
      *
      * @throws AppError `NOT_FOUND` if the token does not exist or the caller may not see it.
      */
-    revoke: async (id: string, { actor, signal }: ActorMutationContext): Promise<ApiToken> => {
-      for (;;) {
+    revoke: (id: string, { actor, signal }: ActorMutationContext): Promise<ApiToken> =>
+      retryOnConflict({ signal }, async () => {
         const stored = await store.get(id, signal);
         if (!stored || !canSeeToken(view, stored.value, actor))
           throw new AppError('NOT_FOUND', {
@@ -133,11 +134,10 @@ export const createApiTokensService = (deps: ApiTokensDeps) => {
         if (stored.value.revokedAtMs !== null) return toApiToken(stored.value);
         const record = { ...stored.value, revokedAtMs: deps.clock.now() };
         const result = await store.revoke(stored, record, { signal });
-        if (!result.ok) continue;
+        if (!result.ok) return RETRY;
         await view.waitForRevision(result.revision, signal);
         return toApiToken(record);
-      }
-    },
+      }),
   };
 };
 

@@ -8,6 +8,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import type { ActorMutationContext } from '../../../platform/rpc/actor';
+import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
 import type { AccessView } from '../authentication/access-view';
 import type { SessionsStore } from '../definitions/session';
 import { type StoredUser, type UserRecord, type UsersStore, withoutIdentityLink } from '../definitions/user';
@@ -81,7 +82,7 @@ export const createIdentityLink = (deps: LinkDeps) => ({
     // Tickets are issued only to unlinked users, so an earlier attempt of this request must have created the link.
     if (idempotency.isRetry && currentUser.user.value.oidcSubject !== null) return { revoked: 0, change: null };
     const { identity } = await deps.exchange.redeem(response, signal);
-    for (;;) {
+    return retryOnConflict({ signal }, async () => {
       const stored = await loadCallerAccount(deps, mutation);
       requireUnlinked(stored);
       const owner = await deps.users.byOidcSubject(identity.subject, signal);
@@ -100,8 +101,8 @@ export const createIdentityLink = (deps: LinkDeps) => ({
         { stored, record: { ...stored.user.value, oidcSubject: identity.subject, linkedAtMs: deps.clock.now() } },
         mutation,
       );
-      if (result !== null) return result;
-    }
+      return result ?? RETRY;
+    });
   },
 
   /**
@@ -109,20 +110,19 @@ export const createIdentityLink = (deps: LinkDeps) => ({
    *
    * @throws AppError `SIGN_IN_REFUSED` for a wrong password, or `CONFLICT` if the user has no password.
    */
-  removeIdentityLink: async (input: { password: string }, mutation: ActorMutationContext): Promise<LinkResult> => {
-    for (let isPasswordVerified = false; ; isPasswordVerified = true) {
+  removeIdentityLink: (input: { password: string }, mutation: ActorMutationContext): Promise<LinkResult> =>
+    retryOnConflict({ signal: mutation.signal }, async (attempt) => {
       const stored = await loadCallerAccount(deps, mutation);
       if (stored.credentials.value.password === null)
         throw new AppError('CONFLICT', {
           message: 'cannot unlink the identity provider, because this account has no password',
           hint: 'Ask an administrator to reset your password, then unlink the identity provider.',
         });
-      if (!isPasswordVerified) await verifyPassword(deps, { stored, password: input.password }, mutation);
+      if (attempt === 1) await verifyPassword(deps, { stored, password: input.password }, mutation);
       if (stored.user.value.oidcSubject === null) return { revoked: 0, change: null };
       const result = await saveLink(deps, { stored, record: withoutIdentityLink(stored.user.value) }, mutation);
-      if (result !== null) return result;
-    }
-  },
+      return result ?? RETRY;
+    }),
 });
 
 /**

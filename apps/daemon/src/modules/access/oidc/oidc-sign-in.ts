@@ -7,6 +7,7 @@ import type { OidcConfig } from '@quorate/core/config/oidc-schema';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { Logger } from '@quorate/kit/logger';
 import type { Origin } from '../../../platform/rpc/actor';
+import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
 import { type AccessKeyGetter, requireKey } from '../authentication/signed-secrets';
 import type { SessionIssuer, SignInResult } from '../sessions/session-issuer';
 import type { Throttle } from '../sessions/throttle';
@@ -92,16 +93,15 @@ const startOidcSession = async (
 ): Promise<StartedSession> => {
   const request = { ...authorized, syncsRole: deps.getConfig()?.role_map !== undefined };
   const sessionOptions = { method: 'oidc', idToken: authorized.identity.idToken, origin } as const;
-  for (let conflicts = 0; conflicts < MAX_CONFLICTS; conflicts += 1) {
+  return retryOnConflict({ signal, maxAttempts: MAX_CONFLICTS }, async () => {
     const provisioned = await provisionUser({ ...deps, label: deps.exchange.label ?? '' }, request, signal);
     const signedIn = await deps.sessionIssuer.startSession(
       provisioned.stored,
       { ...sessionOptions, credentials: provisioned.stored.credentials.value },
       signal,
     );
-    if (signedIn !== null) return { ...signedIn, change: toAuditChange(provisioned) };
-  }
-  throw new AppError('CONFLICT', { message: 'the account is being modified by another request; try again' });
+    return signedIn !== null ? { ...signedIn, change: toAuditChange(provisioned) } : RETRY;
+  });
 };
 
 const toAuditChange = ({ change }: ProvisionResult): StartedSession['change'] =>

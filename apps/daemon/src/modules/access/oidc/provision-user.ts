@@ -11,6 +11,7 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { RecordEvent } from '@quorate/core/events/event';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
+import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
 import type { AccessView } from '../authentication/access-view';
 import type { StoredUser, UserRecord, UsersStore } from '../definitions/user';
 import type { CheckRoles } from '../project-members/role-check';
@@ -62,7 +63,7 @@ export const provisionUser = async (
 ): Promise<ProvisionResult> => {
   const { subject } = request.identity;
   const names = listCandidateNames(request.identity);
-  for (let conflicts = 0; conflicts < MAX_CONFLICTS; conflicts += 1) {
+  return retryOnConflict({ signal, maxAttempts: MAX_CONFLICTS }, async () => {
     const stored = await deps.users.byOidcSubject(subject, signal);
     if (stored?.user.value.isDisabled) {
       const user = stored.user.value.userName;
@@ -78,26 +79,25 @@ export const provisionUser = async (
         ? await createOidcUser(deps, { request, userName: names[0] ?? '' }, signal)
         : await syncRole(deps, { request, stored }, signal);
     if (result !== null) return result;
-    if (stored !== null) continue;
+    if (stored !== null) return RETRY;
     // Either the username is taken, or a concurrent sign-in created the user for this identity.
     if ((await deps.users.byName(names[0] ?? '', signal)) !== null && names.length > 1) names.shift();
-  }
-  throw new AppError('CONFLICT', { message: 'the account is being modified by another request; try again' });
+    return RETRY;
+  });
 };
 
 /** Clears the groups of a user whose sign-in was rejected, so that existing sessions and tokens lose their roles too. */
-export const removeGroups = async (
+export const removeGroups = (
   { users, view }: Pick<ProvisionDeps, 'users' | 'view'>,
   subject: string,
   signal: AbortSignal,
-): Promise<void> => {
-  for (;;) {
+): Promise<void> =>
+  retryOnConflict({ signal }, async () => {
     const stored = (await users.byOidcSubject(subject, signal))?.user;
     if (stored === undefined || (stored.value.groups ?? []).length === 0) return;
     const saved = await users.save(stored, { user: { ...stored.value, groups: [] } }, { signal });
-    if (saved.ok) return view.waitForRevision(saved.revision, signal);
-  }
-};
+    return saved.ok ? view.waitForRevision(saved.revision, signal) : RETRY;
+  });
 
 /** Creates the user. Returns null if the username or the subject is already taken. */
 const createOidcUser = async (

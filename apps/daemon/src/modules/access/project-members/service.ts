@@ -5,6 +5,7 @@ import type { ProjectMember, RevokeProjectRoleInput } from '@quorate/core/api/pr
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
 import type { ActorMutationContext } from '../../../platform/rpc/actor';
+import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
 import type { CommitResult } from '../../../platform/store/txn';
 import type { AccessRecord } from '../authentication/access-records';
 import type { AccessView } from '../authentication/access-view';
@@ -120,7 +121,7 @@ const requireUsableByToken = async (
 /** Changes one role with a compare-and-swap, and returns the previous role. */
 const writeRole = async (deps: Deps, change: RoleChange, signal: AbortSignal): Promise<ProjectRole | null> => {
   const { project, kind, name, role } = change;
-  for (;;) {
+  return retryOnConflict({ signal }, async () => {
     const found = await readRoles(deps, change, signal);
     const previous = getGrantedRole(found?.projectRoles, project);
     if (previous === role) return previous;
@@ -132,10 +133,10 @@ const writeRole = async (deps: Deps, change: RoleChange, signal: AbortSignal): P
       signal,
     );
     const result = await found.save(projectRoles);
-    if (!result.ok) continue;
+    if (!result.ok) return RETRY;
     await deps.view.waitForRevision(result.revision, signal);
     return previous;
-  }
+  });
 };
 
 type StoredRoles = Pick<Grantee, 'projectRoles'> & {

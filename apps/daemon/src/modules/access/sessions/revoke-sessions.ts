@@ -2,6 +2,7 @@
 // user's credentials, so incrementing that epoch invalidates every session.
 
 import { AppError } from '@quorate/core/errors/app-error';
+import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
 import type { AccessView } from '../authentication/access-view';
 import type { SessionsStore } from '../definitions/session';
 import type { CredentialsRecord, UserChange, UsersStore } from '../definitions/user';
@@ -13,12 +14,12 @@ type RevokeDeps = {
 };
 
 /** Revokes all sessions of a user. Returns the number of revoked sessions according to this replica's view. */
-export const revokeAllSessions = async (
+export const revokeAllSessions = (
   deps: RevokeDeps,
   target: { userId: string },
   signal: AbortSignal,
-): Promise<{ revoked: number }> => {
-  for (;;) {
+): Promise<{ revoked: number }> =>
+  retryOnConflict({ signal }, async () => {
     const stored = await deps.users.get(target.userId, signal);
     if (!stored) return { revoked: 0 };
     const revoked = await saveWithNewEpoch(
@@ -26,9 +27,8 @@ export const revokeAllSessions = async (
       { stored: stored.credentials, credentials: stored.credentials.value, keep: null },
       signal,
     );
-    if (revoked !== null) return revoked;
-  }
-};
+    return revoked ?? RETRY;
+  });
 
 type CredentialsUpdate = {
   readonly stored: Parameters<UsersStore['saveCredentials']>[0];

@@ -14,6 +14,7 @@ import { toClientNetworkKey } from '@quorate/kit/client-network';
 import type { Clock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
 import type { Logger } from '@quorate/kit/logger';
+import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
 import type {
   AccountLockoutRecord,
   AddressCountRecord,
@@ -68,13 +69,14 @@ export const createThrottle = ({ store, clock, logger }: ThrottleDeps) => {
     decide: (state: ThrottleState) => Counters,
     signal: AbortSignal,
   ): Promise<void> => {
-    for (let conflicts = 0; conflicts < MAX_CONFLICTS; conflicts += 1) {
+    const createError = () =>
+      new AppError('RATE_LIMITED', {
+        message: 'too many concurrent sign-in attempts',
+        data: { retryAfterSeconds: 1 },
+      });
+    return retryOnConflict({ signal, maxAttempts: MAX_CONFLICTS, createError }, async () => {
       const before = await store.read(ids, signal);
-      if (await store.write(ids, { before, ...decide(before) }, { signal })) return;
-    }
-    throw new AppError('RATE_LIMITED', {
-      message: 'too many concurrent sign-in attempts',
-      data: { retryAfterSeconds: 1 },
+      return (await store.write(ids, { before, ...decide(before) }, { signal })) ? undefined : RETRY;
     });
   };
   return {

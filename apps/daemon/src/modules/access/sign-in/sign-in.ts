@@ -7,6 +7,7 @@ import type { Clock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
 import type { Logger } from '@quorate/kit/logger';
 import type { Origin } from '../../../platform/rpc/actor';
+import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
 import type { AccessView } from '../authentication/access-view';
 import { isSessionActive } from '../authentication/authenticate';
 import type { LastUsedTracker } from '../authentication/last-used';
@@ -70,7 +71,7 @@ export const createSignIn = (deps: SignInDeps) => ({
     withThrottle(deps, { attempt: { account: null, from: origin.from, isTrusted: false }, signal }, async () => {
       const userId = Buffer.from(assertion.userHandle ?? '', 'base64url').toString('utf8');
       const passkeyUse = { assertion, isPasswordless: true, by: randomHex(16), signal };
-      for (let conflicts = 0; conflicts < MAX_CONFLICTS; conflicts += 1) {
+      return retryOnConflict({ signal, maxAttempts: MAX_CONFLICTS }, async () => {
         const stored = await deps.users.get(/^[a-z0-9]{1,64}$/.test(userId) ? userId : 'none', signal);
         const credentials = await verifyPasskey(
           deps,
@@ -79,9 +80,8 @@ export const createSignIn = (deps: SignInDeps) => ({
         );
         const signedIn =
           stored && (await deps.sessionIssuer.startSession(stored, { credentials, method: 'passkey', origin }, signal));
-        if (signedIn !== null) return signedIn;
-      }
-      throw conflictError();
+        return signedIn ?? RETRY;
+      });
     }),
 });
 
@@ -140,7 +140,7 @@ const signInWithPassword = async (
     signal,
   };
   let verifiedHash: string | null = null;
-  for (let conflicts = 0; conflicts < MAX_CONFLICTS; conflicts += 1) {
+  return retryOnConflict({ signal, maxAttempts: MAX_CONFLICTS }, async () => {
     const stored = await deps.users.byName(input.userName, signal);
     const hash = stored?.credentials.value.password ?? null;
     // After a conflict, the expensive verification is repeated only if the password hash has changed.
@@ -156,9 +156,8 @@ const signInWithPassword = async (
     const credentials = await rehashIfWeak(deps, afterSecondFactor, password);
     const method = credentials.twoFactor === null ? 'password' : 'password+two-factor';
     const signedIn = await deps.sessionIssuer.startSession(stored, { credentials, method, origin }, signal);
-    if (signedIn !== null) return signedIn;
-  }
-  throw conflictError();
+    return signedIn ?? RETRY;
+  });
 };
 
 /**
@@ -196,5 +195,3 @@ const rehashIfWeak = async (
 
 const invalidCredentialsError = (): AppError =>
   new AppError('SIGN_IN_REFUSED', { message: 'the username or password is incorrect' });
-const conflictError = (): AppError =>
-  new AppError('CONFLICT', { message: 'the account is being modified by another request; try again' });

@@ -10,6 +10,7 @@ import { chunkText } from '@quorate/core/text/strings';
 import type { Clock } from '@quorate/kit/clock';
 import { Secret, TOTP } from 'otpauth';
 import type { ActorMutationContext } from '../../../platform/rpc/actor';
+import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
 import type { AccessView } from '../authentication/access-view';
 import { type AccessKeyGetter, requireKey } from '../authentication/signed-secrets';
 import type { SessionsStore } from '../definitions/session';
@@ -81,7 +82,7 @@ const createPasswordMethods = (deps: AccountDeps) => ({
     mutation: ActorMutationContext,
   ): Promise<{ revoked: number }> => {
     const { signal, idempotency, actor } = mutation;
-    for (;;) {
+    return retryOnConflict({ signal }, async () => {
       const stored = await loadCallerAccount(deps, mutation);
       const next = requireStrongPassword(input.next, stored.user.value.userName);
       const { password } = stored.credentials.value;
@@ -108,8 +109,8 @@ const createPasswordMethods = (deps: AccountDeps) => ({
         { stored: stored.credentials, credentials, keep: actor.sessionId },
         signal,
       );
-      if (result !== null) return result;
-    }
+      return result ?? RETRY;
+    });
   },
 });
 
@@ -294,18 +295,17 @@ const requireRecentSignIn = async (
 };
 
 /** Applies `update` to the caller's credentials, and retries on a conflict. `update` returns null to change nothing. */
-export const updateCallerCredentials = async (
+export const updateCallerCredentials = (
   deps: Pick<AccountDeps, 'users' | 'view'>,
   mutation: ActorMutationContext,
   update: (credentials: CredentialsRecord) => CredentialsRecord | null,
-): Promise<void> => {
-  for (;;) {
+): Promise<void> =>
+  retryOnConflict({ signal: mutation.signal }, async () => {
     const stored = await loadCallerAccount(deps, mutation);
     const credentials = update(stored.credentials.value);
     if (credentials === null) return;
     const result = await deps.users.saveCredentials(stored.credentials, { credentials }, { signal: mutation.signal });
-    if (!result.ok) continue;
+    if (!result.ok) return RETRY;
     await deps.view.waitForRevision(result.revision, mutation.signal);
-    return;
-  }
-};
+    return undefined;
+  });

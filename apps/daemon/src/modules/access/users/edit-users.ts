@@ -8,6 +8,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
 import type { ActorMutationContext } from '../../../platform/rpc/actor';
 import type { Stored } from '../../../platform/store/records';
+import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
 import type { AccessView } from '../authentication/access-view';
 import type { ApiTokensStore } from '../definitions/api-token';
 import type { SessionsStore } from '../definitions/session';
@@ -76,7 +77,7 @@ export const createUser = async (
     createdAtMs: deps.clock.now(),
     createdBy: mutation.actor.name,
   };
-  for (;;) {
+  return retryOnConflict({ signal }, async () => {
     const admins = await planAdminsChange(deps, { before: null, after: user }, signal);
     const result = await deps.users.create({ user, credentials, ...admins }, { signal });
     if (result.ok) {
@@ -90,7 +91,8 @@ export const createUser = async (
         message: `user ${input.userName} already exists`,
         hint: `Choose a different name. To reset the password of the existing user, run "quorate user reset-password ${input.userName}".`,
       });
-  }
+    return RETRY;
+  });
 };
 
 /**
@@ -98,12 +100,12 @@ export const createUser = async (
  *
  * @throws AppError `NOT_FOUND`, `STALE_EDIT` if `ifMatch` is outdated or `LAST_ADMIN`.
  */
-export const updateUser = async (
+export const updateUser = (
   deps: EditDeps,
   input: UpdateUserInput,
   { idempotency, signal }: ActorMutationContext,
-): Promise<User> => {
-  for (;;) {
+): Promise<User> =>
+  retryOnConflict({ signal }, async () => {
     const stored = (await deps.users.get(input.id, signal))?.user;
     if (!stored) throw userNotFoundError(input.id);
     const user = applyUpdate(stored.value, input);
@@ -114,36 +116,34 @@ export const updateUser = async (
     await deps.checkRoles({ before: stored.value, after: user }, signal);
     const admins = await planAdminsChange(deps, { before: stored.value, after: user }, signal);
     const result = await deps.users.save(stored, { user, ...admins }, { signal });
-    if (!result.ok) continue;
+    if (!result.ok) return RETRY;
     await deps.view.waitForRevision(result.revision, signal);
     if (user.isDisabled && !stored.value.isDisabled) await revokeAllSessions(deps, { userId: user.id }, signal);
     return getUser(deps, input.id, toStored(user, result.revision));
-  }
-};
+  });
 
 /**
  * Deletes a user, which invalidates the user's sessions and API tokens. Returns the deleted user.
  *
  * @throws AppError `NOT_FOUND`, `STALE_EDIT` if `ifMatch` is outdated, or `LAST_ADMIN`.
  */
-export const removeUser = async (
+export const removeUser = (
   deps: EditDeps,
   input: { id: string; ifMatch?: string | undefined },
   { signal }: ActorMutationContext,
-): Promise<User> => {
-  for (;;) {
+): Promise<User> =>
+  retryOnConflict({ signal }, async () => {
     const stored = (await deps.users.get(input.id, signal))?.user;
     if (!stored) throw userNotFoundError(input.id);
     requireMatch(stored, input.ifMatch);
     const before = getUser(deps, input.id, stored);
     const admins = await planAdminsChange(deps, { before: stored.value, after: null }, signal);
     const result = await deps.users.remove(stored, admins, { signal });
-    if (!result.ok) continue;
+    if (!result.ok) return RETRY;
     await deps.view.waitForRevision(result.revision, signal);
     await tryCleanup(() => cleanUpDeletedUser(deps, input.id, signal));
     return before;
-  }
-};
+  });
 
 /** Deletes the sessions of a deleted user and marks the API tokens as revoked. Both are already invalid. */
 const cleanUpDeletedUser = async (

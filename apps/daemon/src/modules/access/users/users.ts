@@ -6,6 +6,7 @@ import { normalizePassword } from '@quorate/core/access/password';
 import { formatProjectRoles } from '@quorate/core/access/project-access';
 import type { CreateUserInput, InitInput, UpdateUserInput, User } from '@quorate/core/api/access';
 import type { ActorMutationContext } from '../../../platform/rpc/actor';
+import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
 import type { AccessView } from '../authentication/access-view';
 import { byUserName } from '../authentication/ordered-table';
 import { withoutIdentityLink } from '../definitions/user';
@@ -66,7 +67,7 @@ export const createUsersService = (deps: UsersDeps) => {
       const password = deriveTemporaryPassword(idempotency.seed('reset password'));
       const resetTag = idempotency.seed('reset tag').subarray(0, 8).toString('hex');
       const hash = await deps.hasher.hash(normalizePassword(password));
-      for (;;) {
+      return retryOnConflict({ signal }, async () => {
         const stored = await deps.users.get(input.id, signal);
         if (!stored) throw userNotFoundError(input.id);
         const before = stored.credentials.value;
@@ -87,10 +88,10 @@ export const createUsersService = (deps: UsersDeps) => {
         if (
           (await saveWithNewEpoch(deps, { stored: stored.credentials, credentials, keep: null, user }, signal)) === null
         )
-          continue;
+          return RETRY;
         await deps.throttle.unlock(listLockoutIds(view, stored.user.value.userName), signal);
         return { user: getUser(deps, input.id, stored.user), password };
-      }
+      });
     },
 
     /**

@@ -5,6 +5,7 @@
 import type { RecordRestore } from '@quorate/core/api/record-restore';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import type { Failpoint } from '@quorate/kit/failpoint';
+import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
 import { toRecordRestore } from './describe-restore';
 import { packParts, toUndoRecord } from './parts';
 import type { RestoreUnit } from './plan-restore';
@@ -84,7 +85,7 @@ const writePart = async (
   { store }: ApplyDeps,
   { units, stored, progress, lease, context, signal }: WritePartOptions,
 ): Promise<StoredRestore> => {
-  for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt += 1) {
+  return retryOnConflict({ signal, maxAttempts: MAX_ATTEMPTS }, async () => {
     const fresh = await refreshUnits({ store, context }, units, signal);
     if (fresh.changed.length > 0) throw stalePlanError(fresh.changed);
     const next = {
@@ -99,16 +100,13 @@ const writePart = async (
       { stored, progress: next, lease, part: fresh.units.map(toUndoRecord), writes, adminChanges },
       signal,
     );
-    if (result.ok)
-      return {
-        value: next,
-        modRevision: result.revision,
-        createRevision: stored?.createRevision ?? result.revision,
-        lease,
-      };
-  }
-  throw new AppError('CONFLICT', {
-    message: 'the selected records or this restore operation are being modified by another request',
+    if (!result.ok) return RETRY;
+    return {
+      value: next,
+      modRevision: result.revision,
+      createRevision: stored?.createRevision ?? result.revision,
+      lease,
+    };
   });
 };
 

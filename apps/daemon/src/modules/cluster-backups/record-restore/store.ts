@@ -9,6 +9,7 @@ import { z } from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys } from '../../../platform/store/keys';
 import { createCodec, type Stored } from '../../../platform/store/records';
+import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
 import { type CommitOptions, type CommitResult, commit, grantLease } from '../../../platform/store/txn';
 import { adminsCodec } from '../../access/definitions/user';
 import type { AdminChange, KeyWrite } from './evaluation';
@@ -202,7 +203,7 @@ const commitWithAdmins = async (
   options: CommitOptions,
 ): Promise<CommitResult> => {
   if (adminChanges.length === 0) return commit({ etcd }, { compares, then }, options);
-  for (let attempt = 0; ; attempt += 1) {
+  return retryOnConflict({ signal: options.signal }, async (attempt) => {
     const kv = await confirmedRead(etcd, () => etcd.get(keys.admins, options.signal ? { signal: options.signal } : {}));
     if (kv === null)
       throw new AppError('SETUP_NEEDED', {
@@ -220,8 +221,9 @@ const commitWithAdmins = async (
       reads: [keys.admins],
     };
     const result = await commit({ etcd }, txn, options);
-    if (result.ok || attempt >= MAX_RETRIES || result.reads[0]?.modRevision === kv.modRevision) return result;
-  }
+    const haveAdminsChanged = !result.ok && result.reads[0]?.modRevision !== kv.modRevision;
+    return haveAdminsChanged && attempt <= MAX_RETRIES ? RETRY : result;
+  });
 };
 
 const applyAdminChanges = (ids: readonly string[], adminChanges: readonly AdminChange[]): string[] => {

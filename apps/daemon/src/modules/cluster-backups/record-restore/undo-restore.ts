@@ -6,6 +6,7 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import type { JobCaller } from '@quorate/core/jobs/job-access';
 import type { KeyValue } from '@quorate/etcd/api';
+import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
 import { pathToKey } from '../../../platform/store/walk-records';
 import type { AdminChange, KeyWrite } from './evaluation';
 import { toKeyValue } from './parts';
@@ -55,7 +56,7 @@ const undoPart = async (
   options: UndoOptions,
 ): Promise<{ stored: StoredRestore; skipped: readonly string[] }> => {
   const { stored, signal } = options;
-  for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt += 1) {
+  return retryOnConflict({ signal, maxAttempts: MAX_ATTEMPTS }, async () => {
     const { writes, adminChanges, undone, skipped } = await planPartUndo(store, part, options);
     if (skipped.length > 0 && !options.skipChanged) throw changedAfterRestoreError(skipped);
     const progress = {
@@ -64,10 +65,7 @@ const undoPart = async (
       left: stored.value.left - part.records.length,
     };
     const result = await store.write({ stored, progress, lease: stored.lease, part, writes, adminChanges }, signal);
-    if (result.ok) return { stored: { ...stored, value: progress, modRevision: result.revision }, skipped };
-  }
-  throw new AppError('CONFLICT', {
-    message: 'the selected records or this restore operation are being modified by another request',
+    return result.ok ? { stored: { ...stored, value: progress, modRevision: result.revision }, skipped } : RETRY;
   });
 };
 

@@ -5,6 +5,7 @@
 
 import type { RestoreOperation, RestorePhase, RestoreRecord } from '@quorate/core/cluster-backups/restore/operation';
 import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error';
+import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
 import { buildRestoreCompletion, toJournalRecord } from './completion';
 import { coordinateRestore } from './coordinate';
 import { findHighestRevision, nextGeneration } from './high-water-marks';
@@ -200,8 +201,9 @@ export const isHandling = ({ coordinating, inFlightRequests }: RestoreContext, i
  *
  * @throws AppError `RESTORE_REFUSED` if the request was aborted or another operation is in progress.
  */
-const registerRequest = async (context: RestoreContext, outcomeRecord: OutcomeRecord): Promise<boolean> => {
-  for (let supersedes: string | null = null; ; ) {
+const registerRequest = (context: RestoreContext, outcomeRecord: OutcomeRecord): Promise<boolean> => {
+  let supersedes: string | null = null;
+  return retryOnConflict({ signal: context.signal }, async () => {
     const found: OutcomeRecord | null = await context.register
       .request(outcomeRecord, { supersedes, signal: context.signal })
       .catch((error: unknown) => rethrowWithUndoHint(outcomeRecord, error));
@@ -221,7 +223,8 @@ const registerRequest = async (context: RestoreContext, outcomeRecord: OutcomeRe
         data: { inProgress: current.id },
       });
     supersedes = current.id;
-  }
+    return RETRY;
+  });
 };
 
 /** Records the request as aborted in etcd, so that every replica rejects a retry, then rethrows the error. */

@@ -15,6 +15,7 @@ import { withBoundedRanges } from '../../../platform/store/bounded-ranges';
 import { countFamilies, getKeyFamily } from '../../../platform/store/key-families';
 import { keys } from '../../../platform/store/keys';
 import { createCodec, type RecordsEtcd } from '../../../platform/store/records';
+import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
 import { type CommitOptions, commit } from '../../../platform/store/txn';
 import { buildDeleteOps } from '../../cluster/supervisor/after-restore';
 import { type HistorySource, type PreservedCounts, preserveHistory } from './preserve-history';
@@ -104,11 +105,11 @@ export const createRestoreStore = (etcd: Etcd) => {
      * Records a new request and returns null. If the same operation is already recorded, or another pending operation
      * other than `supersedes`, the method returns that record instead.
      */
-    request: async (
+    request: (
       outcomeRecord: OutcomeRecord,
       { supersedes = null, ...options }: CommitOptions & { readonly supersedes?: string | null } = {},
-    ): Promise<OutcomeRecord | null> => {
-      for (;;) {
+    ): Promise<OutcomeRecord | null> =>
+      retryOnConflict({ signal: options.signal }, async () => {
         const found = await find(options);
         const current = found.outcomeRecord;
         if (
@@ -117,15 +118,14 @@ export const createRestoreStore = (etcd: Etcd) => {
         )
           return current;
         const put: Op = { kind: 'put', key: keys.restored, value: codec.encode(outcomeRecord) };
-        if ((await commit({ etcd }, { compares: [unchanged(found)], then: [put] }, options)).ok) return null;
-      }
-    },
+        return (await commit({ etcd }, { compares: [unchanged(found)], then: [put] }, options)).ok ? null : RETRY;
+      }),
     /**
      * Commits the operation if it is still in the state `requested`, and returns the resulting outcome. If the call
      * throws, the commit may still have been written.
      */
-    decide: async (id: string, atMs: number, options: CommitOptions = {}): Promise<RestoreOutcome> => {
-      for (;;) {
+    decide: (id: string, atMs: number, options: CommitOptions = {}): Promise<RestoreOutcome> =>
+      retryOnConflict({ signal: options.signal }, async () => {
         const found = await find(options);
         if (found.outcomeRecord?.id !== id) return 'aborted';
         if (found.outcomeRecord.outcome !== 'requested') return found.outcomeRecord.outcome;
@@ -134,9 +134,8 @@ export const createRestoreStore = (etcd: Etcd) => {
           key: keys.restored,
           value: codec.encode({ ...found.outcomeRecord, outcome: 'decided', atMs }),
         };
-        if ((await commit({ etcd }, { compares: [unchanged(found)], then: [put] }, options)).ok) return 'decided';
-      }
-    },
+        return (await commit({ etcd }, { compares: [unchanged(found)], then: [put] }, options)).ok ? 'decided' : RETRY;
+      }),
     /**
      * Records the end of an operation once, on whichever replica is first. A single transaction writes the outcome, the
      * audit entry and the event, and deletes the records that must not be restored. A committed operation cannot become
@@ -150,7 +149,7 @@ export const createRestoreStore = (etcd: Etcd) => {
       options: CommitOptions = {},
     ): Promise<OutcomeRecord | null> => {
       const isAborted = outcomeRecord.outcome === 'aborted' || outcomeRecord.outcome === 'returned';
-      for (;;) {
+      return retryOnConflict({ signal: options.signal }, async () => {
         const found = await find(options);
         const current = found.outcomeRecord;
         if (current?.id === outcomeRecord.id && !TRANSITIONS[current.outcome].includes(outcomeRecord.outcome))
@@ -174,8 +173,8 @@ export const createRestoreStore = (etcd: Etcd) => {
           { compares: [unchanged(found)], then, reads: [keys.restored], holds },
           options,
         );
-        if (written.ok) return outcomeRecord;
-      }
+        return written.ok ? outcomeRecord : RETRY;
+      });
     },
     /**
      * Copies events and audit entries from the previous data. Call this method before `close`. See `preserveHistory`

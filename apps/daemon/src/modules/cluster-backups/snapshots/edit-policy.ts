@@ -19,6 +19,7 @@ import { type BackupConfig, type BackupDestination, BackupRulesSchema } from '@q
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
 import { type ClusterKey, isEncryptedSecret } from '@quorate/pki/secret-cipher';
+import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
 import type { MutationContext } from '../../../platform/store/txn';
 import { readBackupStates } from './backups';
 import type { BackupReplica } from './choose-replica';
@@ -96,7 +97,7 @@ const setPolicy = async (
 ): Promise<PolicyChanged> => {
   // The edit ID is a random 64-bit number that stays the same when the request is retried.
   const edit = idempotency.seed('set backup policy').readBigUInt64BE(0).toString();
-  for (;;) {
+  return retryOnConflict({ signal }, async () => {
     const found = await deps.policies.find(signal);
     const before = found?.record ?? null;
     if (before?.edit === edit && idempotency.isRetry)
@@ -114,12 +115,12 @@ const setPolicy = async (
       edit,
     } as const;
     const result = await deps.policies.put(record, found?.modRevision ?? 0n, { signal });
-    if (result.ok)
-      return {
-        before: toAuditValue(deps, before),
-        after: await describePolicy(deps, { modRevision: result.revision, record }, signal),
-      };
-  }
+    if (!result.ok) return RETRY;
+    return {
+      before: toAuditValue(deps, before),
+      after: await describePolicy(deps, { modRevision: result.revision, record }, signal),
+    };
+  });
 };
 
 /**
@@ -201,21 +202,20 @@ export const decryptPolicySecret = (clusterKey: () => ClusterKey | null, text: s
   });
 };
 
-const resetPolicy = async (
+const resetPolicy = (
   deps: PolicyDeps,
   { ifMatch }: ResetBackupPolicy,
   { idempotency, signal }: MutationContext,
-): Promise<PolicyChanged> => {
-  for (;;) {
+): Promise<PolicyChanged> =>
+  retryOnConflict({ signal }, async () => {
     const found = await deps.policies.find(signal);
     if (found === null && (idempotency.isRetry || ifMatch === undefined))
       return { before: null, after: await describePolicy(deps, null, signal) };
     requireMatch(ifMatch, found);
     await requireBucketKept(deps, { before: found?.record?.place?.s3, after: undefined }, signal);
-    if (found === null || (await deps.policies.remove(found.modRevision, { signal })).ok)
-      return { before: toAuditValue(deps, found?.record ?? null), after: await describePolicy(deps, null, signal) };
-  }
-};
+    if (found !== null && !(await deps.policies.remove(found.modRevision, { signal })).ok) return RETRY;
+    return { before: toAuditValue(deps, found?.record ?? null), after: await describePolicy(deps, null, signal) };
+  });
 
 const requireMatch = (ifMatch: string | undefined, found: FoundBackupPolicy | null): void => {
   const etag = found === null ? NO_POLICY_ETAG : (found.record?.edit ?? null);

@@ -18,6 +18,7 @@ import { keys } from '../../../platform/store/keys';
 import { type EtcdLock, type LockEtcd, tryLock } from '../../../platform/store/lock';
 import { createMirror } from '../../../platform/store/mirror';
 import { createCodec, modifyRecord, readAll, tryDecode } from '../../../platform/store/records';
+import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
 import { type CommitOptions, commit } from '../../../platform/store/txn';
 
 // @stored etcd/backups/deletions
@@ -182,7 +183,7 @@ export const createBackupsStore = (etcd: BackupsEtcd) => {
       options: CommitOptions & { readonly signal: AbortSignal },
     ): Promise<CatalogRecord | null> => {
       const key = keys.snapshot(copy.replica, copy.name);
-      for (;;) {
+      return retryOnConflict({ signal: options.signal }, async () => {
         const found = await find(copy.replica, copy.name, options.signal);
         const before = found?.record ?? null;
         const after = edit(before);
@@ -191,9 +192,9 @@ export const createBackupsStore = (etcd: BackupsEtcd) => {
           after === null
             ? ({ kind: 'delete', key } as const)
             : ({ kind: 'put', key, value: recordCodec.encode(after) } as const);
-        if (await commitRecord({ compares: [unchanged(key, found?.modRevision ?? 0n)], then: [op] }, options))
-          return after;
-      }
+        const txn = { compares: [unchanged(key, found?.modRevision ?? 0n)], then: [op] };
+        return (await commitRecord(txn, options)) ? after : RETRY;
+      });
     },
 
     ...createStateStore(etcd),
@@ -230,11 +231,12 @@ export const createBackupsStore = (etcd: BackupsEtcd) => {
     ): Promise<void> => {
       const requestKey = keys.snapshotDeletion(copy.replica, copy.name);
       const key = keys.snapshot(copy.replica, copy.name);
-      for (;;) {
+      return retryOnConflict({ signal: options.signal }, async () => {
         const found = await find(copy.replica, copy.name, options.signal);
         const then = [{ kind: 'delete', key } as const, { kind: 'delete', key: requestKey } as const];
-        if (await commitRecord({ compares: [unchanged(key, found?.modRevision ?? 0n)], then }, options)) return;
-      }
+        const txn = { compares: [unchanged(key, found?.modRevision ?? 0n)], then };
+        return (await commitRecord(txn, options)) ? undefined : RETRY;
+      });
     },
 
     /** Yields the locations whose catalog records or deletion requests change, until the signal aborts. */

@@ -25,6 +25,7 @@ import type { Op } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
 import { lazy } from '@quorate/kit/lazy';
 import type { Stored } from '../../../platform/store/records';
+import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
 import type { JoinTokenRecord, JoinTokensStore } from './tokens-store';
 
@@ -135,8 +136,8 @@ export const createJoinTokens = (deps: TokensDeps) => ({
    *
    * @throws AppError `NOT_FOUND` if the token does not exist.
    */
-  revoke: async (id: string, { actor, idempotency, audit, signal }: AuditedMutationContext): Promise<JoinToken> => {
-    for (;;) {
+  revoke: (id: string, { actor, idempotency, audit, signal }: AuditedMutationContext): Promise<JoinToken> =>
+    retryOnConflict({ signal }, async () => {
       const stored = await deps.store.get(id, { signal });
       if (!stored) throw new AppError('NOT_FOUND', { message: `join token ${id} does not exist`, data: { id } });
       if (stored.value.revokedAtMs !== null) return describeToken(stored.value, deps.clock.now());
@@ -150,12 +151,11 @@ export const createJoinTokens = (deps: TokensDeps) => ({
         extraOps: [eventOp],
         deferTxn: idempotency.deferTxn,
       });
-      if (outcome === 'conflict') continue;
+      if (outcome === 'conflict') return RETRY;
       const [before, after] = [stored.value, record].map((version) => describeToken(version, deps.clock.now()));
       audit.change({ target: id, before, after });
       return describeToken(record, deps.clock.now());
-    }
-  },
+    }),
 });
 
 /** Returns what follows the invitation in the commands of a replacement. */

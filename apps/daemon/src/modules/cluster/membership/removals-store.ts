@@ -5,6 +5,7 @@ import { z } from 'zod';
 import type { EventsStore } from '../../../platform/events/store';
 import { keys } from '../../../platform/store/keys';
 import { createRecords, type ReadOptions, type RecordsEtcd, type Stored } from '../../../platform/store/records';
+import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
 import { type CommitOptions, commit, grantLease } from '../../../platform/store/txn';
 import { buildRevokeMemberOps } from '../certificates/revocations-store';
 import { FORMER_URL_RETENTION_MS } from '../definitions/replica';
@@ -66,14 +67,14 @@ export const createRemovalsStore = (
     /** Writes the record, replacing that of an earlier attempt, and returns the stored record. */
     begin: async (record: RemovalRecord, write: CommitOptions = {}): Promise<Stored<RemovalRecord>> => {
       const read = write.signal ? { signal: write.signal } : {};
-      for (;;) {
+      return retryOnConflict({ signal: write.signal }, async () => {
         const existing = await records.get(record.memberId, read);
         const written = existing
           ? await records.replace(record.memberId, { value: record, expected: existing.modRevision }, write)
           : await records.create(record.memberId, record, write);
         const stored = written ? await records.get(record.memberId, read) : null;
-        if (stored) return stored;
-      }
+        return stored ?? RETRY;
+      });
     },
 
     /**

@@ -6,6 +6,7 @@ import { canonicalAddress, parseAddress, parsePlainUrl } from '@quorate/core/tex
 import { dialBack } from '@quorate/host/dial-back';
 import type { ServiceContext } from '../../../platform/context';
 import type { Actor } from '../../../platform/rpc/actor';
+import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
 import { type AuditedMutationContext, commit } from '../../../platform/store/txn';
 import type { AccessService } from '../../access/access';
 import { describeClusterSettings } from './describe';
@@ -64,7 +65,7 @@ export const createSettingsEditor = (context: EditorContext) => {
       then: receipts ? [receipts.put(edit, {})] : [],
     };
     audit.change({ target: 'settings' });
-    for (;;) {
+    return retryOnConflict({ signal }, async () => {
       const stored = await store.read(signal);
       const before = getRecord(stored) ?? NO_SETTINGS;
       if (before.edit === edit || (await receipts?.find(edit, signal)) !== undefined) return list(signal);
@@ -81,10 +82,10 @@ export const createSettingsEditor = (context: EditorContext) => {
         compares: [compare, ...receipt.compares],
         then: [put, event, ...receipt.then],
       };
-      if (!(await commit({ etcd }, txn, { signal })).ok) continue;
+      if (!(await commit({ etcd }, txn, { signal })).ok) return RETRY;
       audit.change({ before: toAuditValue(before, changedKeys), after: toAuditValue(after, changedKeys) });
       return list(signal);
-    }
+    });
   };
 
   return {

@@ -17,6 +17,7 @@ import { formatBytes } from '@quorate/core/text/format';
 import { raceAbort } from '@quorate/kit/abort';
 import type { ByteRange, TransferDirection, TransferTickets } from '@quorate/kit/transfer-tickets';
 import type { ServiceContext } from '../../../platform/context';
+import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
 import type { BlobStore, ReadOptions } from './blob-store';
 import { createContentCheck } from './content-check';
@@ -115,11 +116,11 @@ export const createFiles = (deps: FilesDeps) => {
      * Deletes a file, or cancels its upload.
      * @throws AppError `NOT_FOUND`, `STALE_EDIT` or `IN_USE`.
      */
-    remove: async (
+    remove: (
       { name, sha256 }: DeleteFileInput,
       { audit, idempotency, signal }: AuditedMutationContext,
-    ): Promise<{ name: string }> => {
-      for (;;) {
+    ): Promise<{ name: string }> =>
+      retryOnConflict({ signal }, async () => {
         const { files, unreadable } = await store.read(signal);
         const file = files.find((candidate) => candidate.name === name);
         const modRevision = file?.modRevision ?? unreadable.get(name);
@@ -134,9 +135,8 @@ export const createFiles = (deps: FilesDeps) => {
             hint: `Delete the image instead: "quorate image delete ${image}".`,
           });
         audit.change({ target: name, before: file?.record });
-        if (await store.remove(file ?? { name, modRevision }, { signal })) return { name };
-      }
-    },
+        return (await store.remove(file ?? { name, modRevision }, { signal })) ? { name } : RETRY;
+      }),
   };
 };
 export type Files = ReturnType<typeof createFiles>;
@@ -260,7 +260,7 @@ const beginUpload = async (
   const { store, peers, clock } = deps;
   const { name, sha256, sizeBytes, project } = requested;
   audit.change({ target: name });
-  for (;;) {
+  return retryOnConflict({ signal }, async () => {
     const snapshot = await store.read(signal);
     const replicas = await peers.queryAll(signal);
     const file = snapshot.files.find((candidate) => candidate.name === name);
@@ -292,7 +292,9 @@ const beginUpload = async (
       ...(requested.needsContent && { needsContent: true as const }),
     } as const;
     await store.create({ name, record, snapshot }, { signal });
-  }
+    // The next attempt finds the file, whether this request or another one has created it.
+    return RETRY;
+  });
 };
 
 const requireLimits = ({ config }: FilesDeps, requested: UploadRequest, { files }: FilesSnapshot): void => {

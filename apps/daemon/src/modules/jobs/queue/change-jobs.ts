@@ -13,6 +13,7 @@ import { type JobPhase, PHASES_BY_JOB_ACTION } from '@quorate/core/jobs/phase';
 import { decideRestoredJob } from '@quorate/core/jobs/restored-jobs';
 import { isTransient } from '@quorate/etcd/errors';
 import type { Clock } from '@quorate/kit/clock';
+import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
 import type { Idempotency } from '../../../platform/store/txn';
 import { prepareCancellation } from '../lifecycle/cancel-inactive';
 import {
@@ -84,7 +85,7 @@ export const createChangeJobs = ({ etcd, clock, engine, replica }: ChangeDeps) =
     { id, action, signal, isRetry }: ChangeRequest & ChangeOptions,
     apply: (job: FoundJob, write: Write, tries: number) => Promise<boolean>,
   ): Promise<FoundJob> => {
-    for (let tries = 0; tries < MAX_TRIES; tries += 1) {
+    return retryOnConflict({ signal, maxAttempts: MAX_TRIES }, async (attempt) => {
       const changed = await withChannel(async (channel) => {
         const job = await find(id, signal);
         if (isRetry && PHASES_AFTER_ACTION[action]?.includes(job.phase)) return job;
@@ -92,14 +93,13 @@ export const createChangeJobs = ({ etcd, clock, engine, replica }: ChangeDeps) =
         return (await apply(
           job,
           async (write) => (await channel.write(write, { signal, retryUntilKnown: false })).ok,
-          tries,
+          attempt - 1,
         ))
           ? job
           : null;
       });
-      if (changed !== null) return changed;
-    }
-    throw new AppError('CONFLICT', { message: `could not update job ${id} because of repeated concurrent changes` });
+      return changed ?? RETRY;
+    });
   };
 
   /** Cancels a job whose undo is decided, unless a worker must undo it. After a conflict, the primary worker does. */

@@ -14,6 +14,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { DEFAULT_QUEUE_RETENTION, type HistoryGroup, type QueueRetention } from '@quorate/core/jobs/eviction';
 import { formatElapsed } from '@quorate/core/text/format';
 import type { Clock } from '@quorate/kit/clock';
+import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
 import { createHistoryReader, getBacklog } from '../store/history-store';
 import { readRunning } from '../store/limits-store';
 import { changeQueue, ensureQueue, findQueue, type KnownQueue, type QueueRules } from '../store/queues-store';
@@ -55,16 +56,15 @@ export const createQueueSettings = ({ etcd, clock }: SettingsDeps) => {
   };
 
   const setRules = async (name: string, getRules: GetRules, signal: AbortSignal): Promise<ChangedQueue> => {
-    for (let tries = 0; tries < MAX_TRIES; tries += 1) {
+    return retryOnConflict({ signal, maxAttempts: MAX_TRIES }, async () => {
       const queue = await requireQueue(name, signal);
       const rules = getRules(queue);
       const isSame = isDeepStrictEqual(toSettings(queue), toSettings({ ...queue, ...rules }));
       const after = isSame ? queue : await changeQueue(etcd, { queue, rules }, signal);
-      if (after === null) continue;
+      if (after === null) return RETRY;
       const toView = await readView(name, signal);
       return { before: toView(queue), after: toView(after) };
-    }
-    throw new AppError('CONFLICT', { message: `queue ${name} is being modified by another request` });
+    });
   };
 
   /** Counts the running jobs exactly, from the claims instead of the counters. */

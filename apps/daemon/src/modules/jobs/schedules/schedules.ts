@@ -19,6 +19,7 @@ import type { Clock } from '@quorate/kit/clock';
 import { memoizeByObject } from '@quorate/kit/memoize';
 import type { z } from 'zod';
 import type { Stored } from '../../../platform/store/records';
+import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
 import type { MutationContext } from '../../../platform/store/txn';
 import { findRetriedJob, type JobFactory, toEnqueueOptions } from '../queue/job-factory';
 import { formatScheduleCreator, type RequireReplica, toScheduledJob } from './ports';
@@ -113,7 +114,7 @@ const putSchedule = async (
 ): Promise<ScheduleChanged> => {
   requireCreateJob(actor, input.job);
   const etag = deriveEtag(idempotency.seed('put schedule'));
-  for (;;) {
+  return retryOnConflict({ signal }, async () => {
     const found = await deps.store.find(input.name, signal);
     const old = found?.stored?.value ?? null;
     if (old !== null) requireChangeSchedule(actor, old.job.kind);
@@ -129,9 +130,9 @@ const putSchedule = async (
     const record = buildRecord({ ...input, job }, { old, nowMs, actor, edit: etag });
     if (old !== null && isSame(deps, old, record)) return { before: describe(deps, old), after: describe(deps, old) };
     const outcome = await deps.store.put(record, found?.modRevision ?? 0n, { signal, deferTxn: idempotency.deferTxn });
-    if (outcome !== 'conflict')
-      return { before: old === null ? null : describe(deps, old), after: describe(deps, record) };
-  }
+    if (outcome === 'conflict') return RETRY;
+    return { before: old === null ? null : describe(deps, old), after: describe(deps, record) };
+  });
 };
 
 /** The job from a request, with any encrypted secrets that are kept from the stored schedule. */
@@ -225,7 +226,7 @@ const editSchedule = async (
 ): Promise<ScheduleChanged> => {
   const { actor, idempotency, signal } = mutation;
   const etag = deriveEtag(idempotency.seed('change schedule'));
-  for (;;) {
+  return retryOnConflict({ signal }, async () => {
     const stored = await requireSchedule(deps, input.name, signal);
     requireChangeSchedule(actor, stored.value.job.kind);
     const before = describe(deps, stored.value);
@@ -235,16 +236,17 @@ const editSchedule = async (
     if (!record.isPaused) requireCreateJob(actor, record.job);
     if (record.isPaused === stored.value.isPaused) return { before, after: before };
     const outcome = await deps.store.put(record, stored.modRevision, { signal, deferTxn: idempotency.deferTxn });
-    if (outcome !== 'conflict') return { before, after: describe(deps, record) };
-  }
+    if (outcome === 'conflict') return RETRY;
+    return { before, after: describe(deps, record) };
+  });
 };
 
-const removeSchedule = async (
+const removeSchedule = (
   deps: SchedulesDeps,
   input: ChangeSchedule,
   { actor, idempotency, signal }: MutationContext<JobCaller>,
-): Promise<Schedule | null> => {
-  for (;;) {
+): Promise<Schedule | null> =>
+  retryOnConflict({ signal }, async () => {
     const found = await deps.store.find(input.name, signal);
     if (found === null && idempotency.isRetry) return null;
     if (found === null) throw notFoundError(input.name);
@@ -252,9 +254,9 @@ const removeSchedule = async (
     if (old !== null) requireChangeSchedule(actor, old.job.kind);
     requireMatch(input, old);
     const result = await deps.store.remove(input.name, found.modRevision, { signal });
-    if (result.ok) return old === null ? null : describe(deps, old);
-  }
-};
+    if (!result.ok) return RETRY;
+    return old === null ? null : describe(deps, old);
+  });
 
 /**
  * Creates the list operation. It scans the cached schedules, reads large ones from etcd, and searches only redacted

@@ -13,6 +13,7 @@ import { randomHex } from '@quorate/kit/ids';
 import type { z } from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys } from '../../../platform/store/keys';
+import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
 import { readOrNull, workerCodec } from './records';
 import {
   changeWorker,
@@ -86,7 +87,12 @@ export const createExternalRegistry = ({
   find: (id, signal) => findWorker(etcd, id, signal),
   call: async (knownWorker, requests, signal) => {
     let worker = knownWorker;
-    for (let tries = 0; tries < MAX_TRIES; tries += 1) {
+    const createError = () =>
+      new AppError('CONFLICT', {
+        message: `worker ${knownWorker.registration.id} sent several claim requests at the same time`,
+        hint: 'Send only one claim request at a time for each worker.',
+      });
+    return retryOnConflict({ signal, maxAttempts: MAX_TRIES, createError }, async () => {
       const { registration, modRevision, name, startedAtMs, leaseSeconds } = worker;
       const external = {
         leaseSeconds,
@@ -100,10 +106,7 @@ export const createExternalRegistry = ({
       );
       if (revision !== null) return revision;
       worker = await findWorker(etcd, registration.id, signal);
-    }
-    throw new AppError('CONFLICT', {
-      message: `worker ${knownWorker.registration.id} sent several claim requests at the same time`,
-      hint: 'Send only one claim request at a time for each worker.',
+      return RETRY;
     });
   },
   renew: async ({ registration: { id, lease } }, signal) => {

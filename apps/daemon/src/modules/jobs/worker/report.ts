@@ -9,6 +9,7 @@
 import type { JobLogLine } from '@quorate/core/api/job-log';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
+import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
 import { createBatcher } from '../store/batcher';
 import {
   EMPTY_LOG,
@@ -271,12 +272,13 @@ const isDue = (entry: AttemptState, now: number): boolean => {
  * longer registered.
  */
 const write = async (deps: ReportDeps, parts: readonly PendingWrite[], signal: AbortSignal): Promise<void> => {
-  for (let tries = 0; tries < MAX_TRIES; tries += 1) {
+  const createError = () => new Error("the worker is no longer registered, or another worker is writing the job's log");
+  return retryOnConflict({ signal, maxAttempts: MAX_TRIES, createError }, async () => {
     const result = await writeOnce(deps, parts, signal);
     if (result.ok) return;
     for (const { entry } of parts) entry.tail = null;
-  }
-  throw new Error("the worker is no longer registered, or another worker is writing the job's log");
+    return RETRY;
+  });
 };
 
 const writeOnce = async (

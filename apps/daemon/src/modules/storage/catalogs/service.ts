@@ -22,6 +22,7 @@ import { downloadText } from '@quorate/kit/download-text';
 import { z } from 'zod';
 import type { ServiceContext } from '../../../platform/context';
 import type { Parsing } from '../../../platform/parsing/service';
+import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
 import { type AuditedMutationContext, commit } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
 import type { JobQueue } from '../../jobs/service';
@@ -218,7 +219,7 @@ const setCatalog = async (
 ): Promise<Catalog> => {
   const { store } = deps;
   const builtInUrl = BUILT_IN_CATALOGS.find((catalog) => catalog.name === name)?.url;
-  for (;;) {
+  return retryOnConflict({ signal }, async () => {
     const found = await store.get(name, signal);
     const url = requestedUrl ?? found?.value.url ?? null;
     if (url === null && builtInUrl === undefined)
@@ -240,10 +241,10 @@ const setCatalog = async (
     };
     audit.change({ target: name, before: found?.value, after: record });
     const txn = { compares: [store.unchanged(name, found?.modRevision ?? 0n)], then: [store.put(name, record)] };
-    if (!(await commit(deps, txn, { signal })).ok) continue;
+    if (!(await commit(deps, txn, { signal })).ok) return RETRY;
     const catalog = (await listCatalogs(deps, signal)).find((entry) => entry.name === name);
-    if (catalog !== undefined) return catalog;
-  }
+    return catalog ?? RETRY;
+  });
 };
 
 const removeCatalog = async (deps: CatalogsDeps, name: string, mutation: AuditedMutationContext) => {

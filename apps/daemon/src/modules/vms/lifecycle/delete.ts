@@ -7,6 +7,7 @@ import { getKeptVolumes } from '@quorate/core/vm-backups/instant-restore';
 import { requireUnprotected } from '@quorate/core/vms/deletion-protection';
 import { getOwnedVolumes, hasProcess } from '@quorate/core/vms/vm';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
+import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
 import { commit } from '../../../platform/store/txn';
 import type { CommittingRun } from '../../jobs/job-kind';
 import type { VmRecord, VmResource } from '../../resources/definitions/vm';
@@ -137,14 +138,16 @@ export const requireDeletable = async (deps: VmsDeps, task: TaskContext): Promis
 export const withLiveNode = async (deps: VmsDeps, task: TaskContext): Promise<TaskContext> => {
   const { run } = task;
   const { name } = task.record.spec;
-  for (;;) {
+  return retryOnConflict({ signal: run.signal }, async () => {
     const { value: current, modRevision } = await findVm(deps, name, run.signal);
     if (current.task?.jobId !== run.id) throw supersededError(name);
     const { record, allocationGuard: guard } = await planDeletion(deps, current, run.signal);
     if (guard === undefined) return createTaskContext(deps, record, run);
     const compares = [deps.store.unchanged(name, modRevision), ...guard.compares];
     await commit(deps, { compares, then: [deps.store.put(record), ...guard.then] }, { signal: run.signal });
-  }
+    // The plan of the next attempt shows whether this write was applied.
+    return RETRY;
+  });
 };
 
 /**

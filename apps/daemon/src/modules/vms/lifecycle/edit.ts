@@ -9,6 +9,7 @@ import type { VmSpec } from '@quorate/core/vms/vm';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { getAllDisks, withChangedDisk } from '@quorate/core/vms/vm-disks';
 import { z } from 'zod';
+import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
 import { withMetadata } from '../../resources/api/writer';
 import type { VmRecord } from '../../resources/definitions/vm';
 import { getRequirements, planPlacementRules, readPlacementState } from '../placement/placement-state';
@@ -129,7 +130,7 @@ const commitEdit = async (deps: VmsDeps, task: CommittingTask, input: UpdateVmIn
   const { record, isos } = await planEdit(deps, { record: task.record, input }, run.signal);
   const { iso, secondIso } = await withInsertedIsos(deps, { record, run }, isos);
   const firmware = await provideFirmwareForEdit(task, record.spec);
-  for (;;) {
+  return retryOnConflict({ signal: run.signal }, async () => {
     const { value: before, modRevision } = await findVm(deps, name, run.signal);
     if (before.task?.jobId !== run.id) throw supersededError(name);
     const { record: edited, allocationGuard } = await planEdit(deps, { record: before, input }, run.signal);
@@ -137,8 +138,8 @@ const commitEdit = async (deps: VmsDeps, task: CommittingTask, input: UpdateVmIn
     const after = markTaskCommitted({ ...edited, spec: { ...edited.spec, ...firmware, iso, secondIso } });
     const { record: admitted, guard } = await admitVm(deps, { before, after, allocationGuard }, run.signal);
     const compares = [store.unchanged(name, modRevision), ...guard.compares];
-    if (await run.commit({ compares, then: [store.put(admitted), ...guard.then] })) return admitted.spec;
-  }
+    return (await run.commit({ compares, then: [store.put(admitted), ...guard.then] })) ? admitted.spec : RETRY;
+  });
 };
 
 export const createEditHandlers = (deps: VmsDeps): readonly TaskHandler[] => [

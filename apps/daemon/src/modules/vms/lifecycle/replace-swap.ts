@@ -8,6 +8,7 @@ import { toClonedNicRequest } from '@quorate/core/networks/nic-options';
 import { getLocalName, toFullName } from '@quorate/core/resources/names';
 import type { VmNic, VmSpec } from '@quorate/core/vms/vm';
 import { getInsertedIsos } from '@quorate/core/vms/vm-disks';
+import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
 import { commit, type Txn } from '../../../platform/store/txn';
 import type { VmRecord } from '../../resources/definitions/vm';
 import { getRequirements, readPlacementState } from '../placement/placement-state';
@@ -81,7 +82,7 @@ const retire = ({ old, successor }: Pair): VmRecord => {
 export const commitSwap = async (deps: VmsDeps, { record, run }: CommittingTask, successor: VmRecord) => {
   const { store, generation } = deps;
   const { name, id: vmId } = record.spec;
-  for (;;) {
+  return retryOnConflict({ signal: run.signal }, async () => {
     const { value: old, modRevision } = await findVm(deps, name, run.signal);
     if (old.task?.jobId !== run.id) throw supersededError(name);
     const guard = await requireStillAvailable(deps, { old, successor }, run.signal);
@@ -99,8 +100,8 @@ export const commitSwap = async (deps: VmsDeps, { record, run }: CommittingTask,
       store.operations.write({ vmId, jobId: run.id }, null),
       ...guard.then,
     ];
-    if (await run.commit({ compares, then })) return;
-  }
+    return (await run.commit({ compares, then })) ? undefined : RETRY;
+  });
 };
 
 /**
@@ -109,7 +110,7 @@ export const commitSwap = async (deps: VmsDeps, { record, run }: CommittingTask,
  */
 export const swapBack = async (deps: VmsDeps, { record, run: { id: jobId, signal } }: TaskContext): Promise<void> => {
   const { store } = deps;
-  for (;;) {
+  return retryOnConflict({ signal }, async () => {
     const { allocationGuard, revision } = await store.inventory(signal);
     const retired = await findVm(deps, record.spec.name, signal);
     const { task, spec } = retired.value;
@@ -121,7 +122,7 @@ export const swapBack = async (deps: VmsDeps, { record, run: { id: jobId, signal
     if (holder !== null && holder.value.task?.jobId !== jobId) {
       if ((await commit(deps, { compares, then: [store.put({ ...retired.value, task: failed })] }, { signal })).ok)
         return;
-      continue;
+      return RETRY;
     }
     const generation = retired.metadata.generation + 1;
     const change = { id: jobId, generation, power: { state: 'running' }, state: 'pending', error: null } as const;
@@ -137,6 +138,6 @@ export const swapBack = async (deps: VmsDeps, { record, run: { id: jobId, signal
     if (holder !== null)
       then.push(await markDeleted(deps, { record: holder.value, revision, wasOnNode: true }, signal));
     compares.push(store.unchanged(name, holder?.modRevision ?? 0n));
-    if ((await commit(deps, { compares, then }, { signal })).ok) return storeStatus(deps, { name }, signal);
-  }
+    return (await commit(deps, { compares, then }, { signal })).ok ? storeStatus(deps, { name }, signal) : RETRY;
+  });
 };

@@ -20,6 +20,7 @@ import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { findDisk } from '@quorate/core/vms/vm-disks';
 import { randomHex } from '@quorate/kit/ids';
 import { z } from 'zod';
+import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
 import { commit as commitTxn } from '../../../platform/store/txn';
 import type { CommittingRun, JobRun } from '../../jobs/job-kind';
 import type { VmRecord } from '../../resources/definitions/vm';
@@ -257,7 +258,7 @@ const switchVolumes = async (
   const { events, store } = deps;
   const { name } = spec;
   const id = { vmId: spec.id, jobId };
-  for (;;) {
+  return retryOnConflict({ signal }, async () => {
     const inventory = await store.inventory(signal);
     // The operation is read first, so the VM's record shows a switch that has already changed the operation.
     const operation = await store.operations.get(id, signal);
@@ -286,8 +287,8 @@ const switchVolumes = async (
       ],
       then: [put, store.operations.write(operation.value, cleanup), event, ...then],
     };
-    if (await commit(txn)) return;
-  }
+    return (await commit(txn)) ? undefined : RETRY;
+  });
 };
 
 /** Opens the change again that a cluster restore has failed, unless the node has received a later request. */

@@ -13,6 +13,7 @@ import type { EtcdClient, Op } from '@quorate/etcd/api';
 import { confirmedRead } from '../../../../platform/store/confirmed-read';
 import { keys } from '../../../../platform/store/keys';
 import { createCodec, tryDecode } from '../../../../platform/store/records';
+import { RETRY, retryOnConflict } from '../../../../platform/store/retry-on-conflict';
 import { commit } from '../../../../platform/store/txn';
 
 export const acmeSettingsCodec = createCodec(AcmeSettingsRecordSchema);
@@ -70,14 +71,13 @@ export const createAcmeStore = (etcd: Pick<EtcdClient, 'get' | 'range' | 'status
      *
      * @returns False if `decide` returned null.
      */
-    change: async (decide: (stored: StoredAcme) => Change | null, signal: AbortSignal): Promise<boolean> => {
-      for (;;) {
+    change: (decide: (stored: StoredAcme) => Change | null, signal: AbortSignal): Promise<boolean> =>
+      retryOnConflict({ signal }, async () => {
         const { stored, compares } = await load(signal, false);
         const change = decide(stored);
         if (change === null) return false;
-        if ((await commit({ etcd }, { compares, then: toOps(change) }, { signal })).ok) return true;
-      }
-    },
+        return (await commit({ etcd }, { compares, then: toOps(change) }, { signal })).ok ? true : RETRY;
+      }),
   };
 };
 export type AcmeStore = ReturnType<typeof createAcmeStore>;
