@@ -8,7 +8,8 @@ import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
 import { tryParseJson } from '@quorate/core/text/json';
-import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
+import { ignoreMissing, readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
+import { warnAndContinue } from '@quorate/kit/failure-log';
 import { mkdir, readdir, rm, stat } from '@quorate/kit/isolated-fs';
 import type { Logger } from '@quorate/kit/logger';
 import { isProcessAlive, processStartTime } from '@quorate/kit/process-info';
@@ -102,7 +103,9 @@ const openInTempDir = async (
     };
     return { client: etcd.client, restoreMs, close };
   } catch (error) {
-    await remove().catch(() => undefined);
+    await remove().catch(
+      warnAndContinue(deps.logger, 'failed to delete the temporary copy of an etcd snapshot', { directory }),
+    );
     throw error instanceof AppError && error.code === 'DATA_DIR_CORRUPT'
       ? new AppError('SNAPSHOT_CORRUPT', {
           message: `etcd failed to start from ${file}: ${error.message}`,
@@ -145,7 +148,10 @@ export const removeLeftoverSnapshotDirs = async ({
   directory,
   logger,
 }: Pick<OpenerDeps, 'directory' | 'logger'>): Promise<void> => {
-  for (const name of await readdir(directory).catch(() => [])) {
+  const names = await readdir(directory)
+    .catch(ignoreMissing)
+    .catch(warnAndContinue(logger, 'failed to list the temporary copies of etcd snapshots', { directory }));
+  for (const name of names ?? []) {
     if (!name.startsWith(TEMP_DIR_PREFIX)) continue;
     const tempDir = join(directory, name);
     try {

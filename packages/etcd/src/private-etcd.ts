@@ -6,6 +6,7 @@ import { constants } from 'node:fs';
 import { cp, mkdir, mkdtemp, open, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { warnAndContinue } from '@quorate/kit/failure-log';
 import type { Logger } from '@quorate/kit/logger';
 import type { EtcdClient } from './api';
 import { buildLearnerLimitArguments } from './arguments';
@@ -120,7 +121,7 @@ export const verifyEtcdStarts = async (
     throw error;
   }
   // Do not wait for the removal, which takes as long as the check itself. Leftovers are removed with the original data.
-  remove().catch(() => undefined);
+  remove().catch(warnAndContinue(options.logger, 'failed to delete a temporary copy of etcd data'));
 };
 
 const copyMember = async (from: string, to: string): Promise<void> => {

@@ -5,6 +5,7 @@
 import { open, readdir, readFile, stat, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
+import { ignoreMissing } from '@quorate/kit/atomic-file';
 import {
   encodeWalRecord,
   readVarintFields,
@@ -118,7 +119,9 @@ const skimFile = async (file: string): Promise<SkimmedFile> => {
 };
 
 const listSegments = async (directory: string): Promise<string[]> =>
-  (await readdir(directory).catch(() => [])).filter((name) => /^[0-9a-f]{16}-[0-9a-f]{16}\.wal$/.test(name)).sort();
+  ((await readdir(directory).catch(ignoreMissing)) ?? [])
+    .filter((name) => /^[0-9a-f]{16}-[0-9a-f]{16}\.wal$/.test(name))
+    .sort();
 
 const emptySummary = (): MutableSummary => ({
   memberId: 0n,

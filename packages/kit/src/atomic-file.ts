@@ -55,6 +55,9 @@ export const removeFile = async (path: string): Promise<void> => {
   await syncDirectory(dirname(path)).catch(ignoreMissing);
 };
 
+/** Returns false only if the path does not exist. Every other error, such as a failing disk, is thrown. */
+export const pathExists = async (path: string): Promise<boolean> => (await stat(path).catch(ignoreMissing)) !== null;
+
 /** Reads a UTF-8 file. Returns null if the file or its directory does not exist. */
 export const readFileIfExists = async (path: string): Promise<string | null> =>
   (await readBytesIfExists(path))?.toString('utf8') ?? null;

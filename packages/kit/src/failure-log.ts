@@ -1,8 +1,9 @@
-// Rate-limited logging of the failures of a background loop. `runLoop` creates one failure log for each loop.
+// Logs failures that must not stop the caller: those of optional work, and those of a background loop, with a rate
+// limit. `runLoop` creates one failure log for each loop.
 
 import { isAppError } from '@quorate/core/errors/app-error';
 import type { Clock } from './clock';
-import type { Logger } from './logger';
+import type { LogFields, Logger } from './logger';
 
 /** A repeating failure is logged immediately, and then at most once per this interval. */
 const REPEAT_LOG_MS = 60_000;
@@ -13,6 +14,22 @@ const REPEAT_LOG_MS = 60_000;
  */
 export const isLearnerRejection = (error: unknown): boolean =>
   isAppError(error, 'LEARNER_READ_ONLY') || (error instanceof Error && isLearnerRejection(error.cause));
+
+/**
+ * Returns a handler for `catch` that logs a warning and lets the caller continue. Use it for work whose failure is not
+ * expected but must not stop the caller or replace its error, such as a cleanup.
+ *
+ * @param options - More fields for the log. Nothing is logged if `signal` has aborted, because the failure is then expected.
+ */
+export const warnAndContinue =
+  (
+    logger: Pick<Logger, 'warn'>,
+    message: string,
+    { signal, ...fields }: LogFields & { readonly signal?: AbortSignal } = {},
+  ) =>
+  (err: unknown): undefined => {
+    if (!signal?.aborted) logger.warn({ ...fields, err }, message);
+  };
 
 export type FailureLog = {
   /** Records a failed iteration. `consecutive` includes this failure. */

@@ -1,4 +1,4 @@
-import { mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readdir, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -31,6 +31,16 @@ describe('setAside and restoreSetAside', () => {
     await setAside({ dataDir, items: [join(dataDir, 'etcd')] }, 'a');
     expect(await setAside(oldData(), 'a')).toEqual([join(dataDir, 'identity.json')]);
     expect((await readdir(join(dataDir, 'set-aside', 'a'))).sort()).toEqual(['etcd', 'identity.json']);
+  });
+
+  it('keeps the old data if one of its items cannot be examined', async () => {
+    await writeData('old');
+    await setAside(oldData(), 'a');
+    const folder = join(dataDir, 'set-aside', 'a');
+    await rm(join(folder, 'identity.json'));
+    await symlink('identity.json', join(folder, 'identity.json'));
+    await expect(restoreSetAside(oldData(), 'a')).rejects.toMatchObject({ code: 'ELOOP' });
+    expect(await readdir(folder)).toEqual(['identity.json']);
   });
 
   it('restores all items, replacing the files of a failed join', async () => {

@@ -7,7 +7,7 @@
  */
 import { mkdir, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { syncDirectory, writeFileAtomic } from './atomic-file';
+import { ignoreMissing, pathExists, syncDirectory, writeFileAtomic } from './atomic-file';
 
 /** The number of set-aside folders to keep. */
 const MAX_FOLDERS = 3;
@@ -31,7 +31,7 @@ export const setAsideFolderName = (nowMs: number): string =>
 export const setAside = async (oldData: OldData, folder: string): Promise<readonly string[]> => {
   const target = join(setAsideRoot(oldData.dataDir), folder);
   const present: string[] = [];
-  for (const item of oldData.items) if (await exists(item)) present.push(item);
+  for (const item of oldData.items) if (await pathExists(item)) present.push(item);
   if (present.length === 0) return [];
   await mkdir(target, { recursive: true, mode: 0o700 });
   for (const item of present) {
@@ -52,7 +52,7 @@ export const restoreSetAside = async (oldData: OldData, folder: string): Promise
   const source = join(setAsideRoot(oldData.dataDir), folder);
   const moved: string[] = [];
   for (const item of oldData.items) {
-    if (!(await exists(join(source, basename(item))))) continue;
+    if (!(await pathExists(join(source, basename(item))))) continue;
     await rm(item, { recursive: true, force: true });
     await mkdir(dirname(item), { recursive: true, mode: 0o700 });
     await move(join(source, basename(item)), item);
@@ -65,7 +65,7 @@ export const restoreSetAside = async (oldData: OldData, folder: string): Promise
 
 /** Returns true if `set-aside/<folder>` exists and is not empty. */
 export const hasSetAsideData = async (dataDir: string, folder: string): Promise<boolean> =>
-  (await readdir(join(setAsideRoot(dataDir), folder)).catch(() => [])).length > 0;
+  ((await readdir(join(setAsideRoot(dataDir), folder)).catch(ignoreMissing)) ?? []).length > 0;
 
 /**
  * Renames a file or directory. A file on another file system is copied instead, and deleted when the copy is complete.
@@ -96,9 +96,3 @@ const pruneSetAside = async (dataDir: string, latest: string): Promise<void> => 
   for (const folder of folders.slice(0, Math.max(0, folders.length - MAX_FOLDERS)))
     await rm(join(setAsideRoot(dataDir), folder), { recursive: true, force: true });
 };
-
-const exists = (path: string): Promise<boolean> =>
-  stat(path).then(
-    () => true,
-    () => false,
-  );

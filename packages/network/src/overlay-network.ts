@@ -2,6 +2,7 @@
 import { compileFilter, type Endpoints } from '@quorate/core/networks/network-rules';
 import { type LocalPort, type Overlay, type ResolvedBalancer, toShortVmId } from '@quorate/core/networks/network-state';
 import { getProxyAddresses } from '@quorate/core/networks/overlay-addresses';
+import { warnAndContinue } from '@quorate/kit/failure-log';
 import { memoizeLast } from '@quorate/kit/memoize';
 import { createNameServer, removeDnsmasq } from './dnsmasq';
 import { createFilters } from './firewall/filters';
@@ -192,7 +193,9 @@ const applyTaps = async (
     const foreign = node.getSettings().ports.filter(({ network }) => network !== name);
     const kept = [...taps, ...listCurrent()];
     // A device that cannot be returned is deleted, because it must not stay in the wrong network.
-    await returnPorts(node, vni, foreign).catch(() => undefined);
+    await returnPorts(node, vni, foreign).catch(
+      warnAndContinue(host.logger, 'failed to return TAP devices to the host', { vni }),
+    );
     await deleteObsoleteTaps(host, vni, kept);
     const current = listCurrent();
     const movable = filtered.filter((tap) => current.has(tap));
@@ -219,7 +222,9 @@ export const removeOverlayNetwork = async (node: NodeState, vni: number): Promis
   if (ports.length > 0 && host.listNamespaces().includes(network)) {
     // A namespace whose process has died can be entered only after the process has been replaced.
     await host.ensureNamespace(network);
-    await returnPorts(node, vni, ports).catch(() => undefined);
+    await returnPorts(node, vni, ports).catch(
+      warnAndContinue(host.logger, 'failed to return TAP devices to the host', { vni }),
+    );
   }
   for (const namespace of [network, `proxy-${vni}`] as const) {
     node.rulesets.forget(namespace);

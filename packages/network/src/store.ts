@@ -4,6 +4,7 @@ import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { HostFingerprintSchema, isDifferentHost, readHostFingerprint } from '@quorate/host/host-fingerprint';
 import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
+import { warnAndContinue } from '@quorate/kit/failure-log';
 import type { Logger } from '@quorate/kit/logger';
 import { z } from 'zod';
 import { type NodeSettings, NodeSettingsSchema } from './protocol';
@@ -60,7 +61,7 @@ export const openStore = async (dir: string, logger: Logger) => {
       writeFileAtomic(settingsFile, JSON.stringify({ v: 1, settings })).catch(async (error: unknown) => {
         logger.warn({ error }, 'failed to store the network settings');
         // A restarted service would otherwise delete the TAP devices of newer VMs.
-        await removeFile(settingsFile).catch(() => undefined);
+        await removeFile(settingsFile).catch(warnAndContinue(logger, 'failed to delete the outdated network settings'));
       }),
   };
 };

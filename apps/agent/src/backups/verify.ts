@@ -15,6 +15,8 @@ import {
 import { isDataLoss, PackIdsSchema } from '@quorate/core/vm-backups/repository-calls';
 import type { VmDisk, VmSpec, Volume } from '@quorate/core/vms/vm';
 import { getDiskBootOrder, getVmSettings } from '@quorate/core/vms/vm-settings';
+import { ignoreMissing } from '@quorate/kit/atomic-file';
+import { warnAndContinue } from '@quorate/kit/failure-log';
 import { mkdir, readdir, stat } from '@quorate/kit/isolated-fs';
 import { type BootTestResult, bootTestRunName, runBootTest } from '@quorate/qemu/boot-test';
 import { writeSmallVolume } from '@quorate/qemu/firmware/small-volume';
@@ -50,8 +52,11 @@ const failed = (message: string): BootTestResult => ({
 });
 
 /** Kills and removes the test VMs of an agent that died while they were running. */
-export const removeBootTests = async ({ bootTestRoot, launcher }: BackupContext): Promise<void> => {
-  for (const id of await readdir(bootTestRoot).catch(() => [])) {
+export const removeBootTests = async ({ bootTestRoot, launcher, logger }: BackupContext): Promise<void> => {
+  const ids = await readdir(bootTestRoot)
+    .catch(ignoreMissing)
+    .catch(warnAndContinue(logger, 'failed to list the test VMs of backups'));
+  for (const id of ids ?? []) {
     const dir = join(bootTestRoot, id);
     const leftover = await findQemu(dir);
     if (leftover !== null) await launcher.kill({ name: bootTestRunName(id), pid: leftover.pid });

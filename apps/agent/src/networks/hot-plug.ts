@@ -9,6 +9,7 @@ import type { Forward } from '@quorate/core/vms/forward';
 import type { GuestAgentReport } from '@quorate/core/vms/guest-addresses';
 import type { NetworkBackend } from '@quorate/core/vms/network-backend';
 import type { VmSpec } from '@quorate/core/vms/vm';
+import { warnAndContinue } from '@quorate/kit/failure-log';
 import type { Logger } from '@quorate/kit/logger';
 import type { Launcher, NetworkAccess } from '@quorate/qemu/launcher';
 import type { Qmp } from '@quorate/qemu/qmp';
@@ -101,7 +102,9 @@ export const createNicHotPlug = (deps: HotPlugDeps) => {
       try {
         await attachments.activate(vm, [{ ...nic, forwards: [...nic.forwards, forward] }]);
       } catch (error) {
-        await removeForwards(vm, nic, [forward]).catch(() => undefined);
+        await removeForwards(vm, nic, [forward]).catch(
+          warnAndContinue(deps.logger, 'failed to clean up a port forward that could not be added'),
+        );
         throw error;
       }
     },

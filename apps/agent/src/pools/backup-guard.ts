@@ -3,7 +3,8 @@ import { basename, dirname, join } from 'node:path';
 import { parseSnapshotTime } from '@quorate/core/cluster-backups/snapshots/snapshot-name';
 import { DELETED_DIR } from '@quorate/core/config/backup-schema';
 import { AppError } from '@quorate/core/errors/app-error';
-import { realpath, stat } from '@quorate/kit/isolated-fs';
+import { pathExists } from '@quorate/kit/atomic-file';
+import { realpath } from '@quorate/kit/isolated-fs';
 
 /** Returns true for the name of a cluster backup or its metadata. A pool's directory can also be a backup directory. */
 export const isBackupFile = (name: string): boolean =>
@@ -22,8 +23,7 @@ export const requireNoBackupFile = (name: string): string => {
  */
 export const requireOutsideBackups = async (root: string, markerFile: string): Promise<void> => {
   for (let dir = await realpath(root); dir !== dirname(dir); dir = dirname(dir)) {
-    const holdsRepositories =
-      basename(dir) === 'restic' && (await stat(join(dirname(dir), markerFile)).catch(() => null)) !== null;
+    const holdsRepositories = basename(dir) === 'restic' && (await pathExists(join(dirname(dir), markerFile)));
     if (holdsRepositories || basename(dir) === DELETED_DIR)
       throw new AppError('POOL_UNUSABLE', {
         message: `${root} cannot be a storage pool, because ${dir} holds backups`,

@@ -11,6 +11,7 @@ import {
   withChangedDisk,
 } from '@quorate/core/vms/vm-disks';
 import { getVmSettings } from '@quorate/core/vms/vm-settings';
+import { warnAndContinue } from '@quorate/kit/failure-log';
 import { diskNode } from '@quorate/qemu/arguments';
 import { resolveBacking } from '@quorate/qemu/disk-chain';
 import { type Disks, findSnapshot, type OfflineDisks, offlineDisks, onlineDisks } from '@quorate/qemu/disks';
@@ -140,7 +141,12 @@ export const createSnapshot = async (
     call.signal.throwIfAborted();
     return { name, createdAt: new Date(context.clock.now()).toISOString(), hasMemory, ...captured, disks: layout };
   } catch (error) {
-    await deleteSnapshot(vm, name).catch(() => undefined);
+    await deleteSnapshot(vm, name).catch(
+      warnAndContinue(context.logger, 'failed to delete an incomplete VM snapshot', {
+        vm: record.spec.name,
+        snapshot: name,
+      }),
+    );
     throw error;
   }
 };

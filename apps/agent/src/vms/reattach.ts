@@ -1,6 +1,7 @@
 import { errorChain } from '@quorate/core/errors/app-error';
 import { needsClientRecords } from '@quorate/core/placement/devices';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
+import { warnAndContinue } from '@quorate/kit/failure-log';
 import { closeBitmapStore } from '@quorate/qemu/backup/bitmaps';
 import { removePointInTime } from '@quorate/qemu/backup/point-in-time';
 import { resumeGuest } from '@quorate/qemu/migration';
@@ -73,5 +74,12 @@ export const reattach = async (vm: ManagedVm): Promise<void> => {
     }
     await resumeGuest(qmp);
   };
-  await raceAbort(inspect(), withTimeout(undefined, REATTACH_TIMEOUT_MS)).catch(() => undefined);
+  const inspected = inspect().catch(
+    warnAndContinue(context.logger, 'failed to reattach to a running VM', {
+      vm: run.spec.name,
+      signal: context.signal,
+    }),
+  );
+  // An unresponsive QEMU must not delay the agent's start. The inspection continues in the background.
+  await raceAbort(inspected, withTimeout(undefined, REATTACH_TIMEOUT_MS)).catch(() => undefined);
 };

@@ -7,6 +7,7 @@ import { errorChain } from '@quorate/core/errors/app-error';
 import { createStartBarrier, sortInTurns } from '@quorate/core/vms/start-order';
 import { MAX_VMS_PER_TURN_REQUEST, type StartTurns, vmRequests } from '@quorate/core/vms/vm-calls';
 import { withTimeout } from '@quorate/kit/abort';
+import { warnAndContinue } from '@quorate/kit/failure-log';
 import { runLoop } from '@quorate/kit/loop';
 import type { VmContext } from './deps';
 import { findPoolOutage } from './lost-pools';
@@ -79,7 +80,11 @@ export const startRestartLoop = (context: VmContext, listVms: () => readonly Man
         if (!(await tryRestart(vm, isLast, lockSignal))) failedSinceMs.set(vm, sinceMs);
       };
       // The lock is lost only if a forced stop or the end of the agent interrupts the attempt.
-      await vm.withLock(null, signal, attempt).catch(() => undefined);
+      await vm
+        .withLock(null, signal, attempt)
+        .catch(
+          warnAndContinue(logger, 'an attempt to restart a VM was interrupted', { vm: vm.record.spec.name, signal }),
+        );
       if (!isAwaitingRestart(vm) && clock.monotonic() - roundAtMs > MAX_ROUND_MS) break;
     }
     if (isRetryDue && failedSinceMs.size > 0)

@@ -5,7 +5,7 @@ import { hostname } from 'node:os';
 import path from 'node:path';
 import { CreateApiTokenOutputSchema, RevokeApiTokenOutputSchema } from '@quorate/core/api/access';
 import { WhoAmISchema } from '@quorate/core/api/session';
-import { AppError } from '@quorate/core/errors/app-error';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { createClient, type QuorateClient } from '../client';
 import { chooseDestination, type Destination, readTokenOption } from '../context/connection';
 import { type Context, ContextNameSchema, type Contexts, type Credential, withContext } from '../context/contexts';
@@ -144,13 +144,18 @@ const loginWithPassword = async (
       });
     });
     const previousTokenId = destination.context?.credential?.tokenId ?? null;
-    // A failure is ignored, because the previous token expires on its own.
+    // The login has succeeded, so a failure is only a warning. The token of a deleted or other user is not found.
     if (previousTokenId !== null)
       await client
         .request(RevokeApiTokenOutputSchema, (api, callOptions) =>
           api.access.tokens.revoke.mutate({ id: previousTokenId }, callOptions),
         )
-        .catch(() => undefined);
+        .catch((error: unknown) => {
+          if (isAppError(error, 'NOT_FOUND')) return;
+          session.terminal.err(
+            `Warning: the previous token was not revoked. To revoke it, run "quorate token revoke ${previousTokenId}".\n`,
+          );
+        });
     return credential;
   });
 };

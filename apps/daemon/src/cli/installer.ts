@@ -8,7 +8,8 @@ import { ANSWER_FILE, readAnswerFile, readHardware } from '@quorate/host/install
 import { IMAGE_FILE, install, releaseDisks, verifyInstallation } from '@quorate/host/installer/install';
 import { askForInstallation, describeInstallation, type Terminal } from '@quorate/host/installer/questions';
 import { type Installation, planInstallation } from '@quorate/host/installer/settings';
-import { exists, run } from '@quorate/host/service/disks/programs';
+import { run } from '@quorate/host/service/disks/programs';
+import { pathExists } from '@quorate/kit/atomic-file';
 import { acquireLock } from '@quorate/kit/file-lock';
 import { LineCounter, parseDocument } from 'yaml';
 
@@ -21,7 +22,7 @@ const print = (text: string): void => void process.stdout.write(`${text}\n`);
 
 /** Installs the system, and then reboots or powers off the host. */
 export const runInstaller = async ({ unattended: isUnattended = false }: { unattended?: boolean }): Promise<void> => {
-  if (process.getuid?.() !== 0 || !(await exists(IMAGE_FILE)))
+  if (process.getuid?.() !== 0 || !(await pathExists(IMAGE_FILE)))
     throw new AppError('UNSUPPORTED', {
       message: 'the installer runs only on a host that was booted from the installer image',
       hint: 'Build the image with "npm run package -- --iso", and boot the host from it.',

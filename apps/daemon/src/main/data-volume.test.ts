@@ -50,6 +50,13 @@ describe.runIf(hasDisk)('a data directory on a separate volume', () => {
     expect(await readdir(home)).toEqual(['data']);
   });
 
+  it('does not take an unreadable marker for a missing one while the directory is empty', async () => {
+    await mkdir(join(home, 'quorate.yaml.volume.json'));
+    await requireDataVolumeMounted(options());
+    await unmount();
+    await expect(requireDataVolumeMounted(options())).rejects.toMatchObject({ code: 'EISDIR' });
+  });
+
   it('accepts an empty directory on a host that never used a separate volume', async () => {
     await unmount();
     await requireDataVolumeMounted(options());

@@ -8,7 +8,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { DATA_MISSING } from '@quorate/core/exit-reasons/exit-reasons';
 import { tryParseJson } from '@quorate/core/text/json';
 import { isOnSeparateFileSystem } from '@quorate/host/disk';
-import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
+import { pathExists, readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { z } from 'zod';
 
 // @stored data/volume-marker
@@ -21,17 +21,16 @@ const getMarkerFile = (configFile: string): string => `${configFile}.volume.json
 /**
  * Checks that the data volume is mounted. Call this before anything is created in the data directory.
  *
- * @throws AppError `DATA_DIR_CORRUPT` with the reason `DATA_MISSING` if the volume is not mounted.
+ * @throws AppError `DATA_DIR_CORRUPT` with the reason `DATA_MISSING` if the volume is not mounted, or the file
+ *   system's error if the directory is empty and the marker cannot be read.
  */
 export const requireDataVolumeMounted = async ({ configFile, paths: { dataDir } }: VolumeOptions): Promise<void> => {
   if (configFile === null) return;
-  const text = await readFileIfExists(getMarkerFile(configFile)).catch(() => null);
-  if (text === null || VolumeMarkerSchema.safeParse(tryParseJson(text)).data?.dataDir !== dataDir) return;
-  if (
-    (await isOnSeparateVolume(dataDir)) ||
-    (await readFileIfExists(join(dataDir, 'identity.json')).catch(() => '')) !== null
-  )
-    return;
+  // A missing directory is on no volume. Later steps of the start report a data directory that cannot be read.
+  const isSeparate = await isOnSeparateFileSystem(dataDir).catch(() => false);
+  if (isSeparate || (await pathExists(join(dataDir, 'identity.json')).catch(() => true))) return;
+  const text = await readFileIfExists(getMarkerFile(configFile));
+  if (VolumeMarkerSchema.safeParse(tryParseJson(text)).data?.dataDir !== dataDir) return;
   throw new AppError('DATA_DIR_CORRUPT', {
     message: `${dataDir} is empty and is on the system disk, but this replica stored its data on a separate volume that is not mounted`,
     hint: `Mount the volume. The replica will then start automatically. To start over without that data, delete ${getMarkerFile(configFile)}.`,
@@ -41,21 +40,13 @@ export const requireDataVolumeMounted = async ({ configFile, paths: { dataDir } 
 
 /**
  * Writes the marker file if the data directory is on a separate file system, and removes the marker otherwise. Call
- * this once the replica is serving. Write errors are ignored, so the next start then runs without the check.
+ * this once the replica is serving. Throws the file system's errors.
  */
 export const recordDataVolume = async ({ configFile, paths: { dataDir } }: VolumeOptions): Promise<void> => {
   if (configFile === null) return;
   const file = getMarkerFile(configFile);
-  const hasMarker = (await readFileIfExists(file).catch(() => null)) !== null;
-  const isSeparate = await isOnSeparateVolume(dataDir);
-  if (isSeparate === hasMarker) return;
-  if (isSeparate)
-    await writeFileAtomic(
-      file,
-      `${JSON.stringify({ v: 1, dataDir } satisfies z.output<typeof VolumeMarkerSchema>)}\n`,
-    ).catch(() => undefined);
-  else await removeFile(file).catch(() => undefined);
+  const isSeparate = await isOnSeparateFileSystem(dataDir);
+  if (isSeparate === (await pathExists(file))) return;
+  const marker = { v: 1, dataDir } satisfies z.output<typeof VolumeMarkerSchema>;
+  await (isSeparate ? writeFileAtomic(file, `${JSON.stringify(marker)}\n`) : removeFile(file));
 };
-
-/** Returns false for a directory that does not exist yet. */
-const isOnSeparateVolume = (dataDir: string): Promise<boolean> => isOnSeparateFileSystem(dataDir).catch(() => false);

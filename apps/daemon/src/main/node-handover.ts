@@ -12,7 +12,7 @@ import type { Invitation } from '@quorate/core/join/invitation';
 import { reapOrphan } from '@quorate/etcd/orphan';
 import { AGENT_UNIT, DAEMON_UNIT, systemctl } from '@quorate/host/systemd';
 import { withTimeout } from '@quorate/kit/abort';
-import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
+import { pathExists, readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { acquireLock } from '@quorate/kit/file-lock';
 import { setAside, setAsideFolderName } from '@quorate/kit/set-aside';
 import type { ReplicaPaths } from '../config/paths';
@@ -53,7 +53,9 @@ export const joinReplicaAsNode = async (
  * moved to the set-aside directory. A node becomes a replica again through `quorated join` or `quorated restore`.
  */
 export const retireReplica = async (paths: ReplicaPaths, mode: Config['etcd']['mode']): Promise<boolean> => {
-  const emptyClusterId = await readFileIfExists(handoverFile(paths)).catch(() => null);
+  // The start of the replica reports a data directory that cannot be read, with its remedy.
+  if (!(await pathExists(handoverFile(paths)).catch(() => false))) return false;
+  const emptyClusterId = await readFileIfExists(handoverFile(paths));
   if (emptyClusterId === null) return false;
   const lock = await acquireLock(join(paths.dataDir, 'quorated.lock'));
   try {

@@ -8,6 +8,7 @@ import { QUORATE_VERSION } from '@quorate/core/version';
 import { parsePeerUrl } from '@quorate/host/addresses';
 import { systemClock } from '@quorate/kit/clock';
 import { coalesce } from '@quorate/kit/coalesce';
+import { warnAndContinue } from '@quorate/kit/failure-log';
 import { type Loop, runLoop } from '@quorate/kit/loop';
 import { ensureLeaves } from '@quorate/pki/leaf-files';
 import { leafHosts } from '@quorate/pki/leaf-hosts';
@@ -170,7 +171,12 @@ const beginServing = async (
   certs.follow(() => renewCertificates(deps));
   context.setServing();
   runLog.step('ready');
-  await recordDataVolume(context);
+  await recordDataVolume(context).catch(
+    warnAndContinue(
+      context.logger,
+      'failed to record the data volume, so the next start cannot check that it is mounted',
+    ),
+  );
   const { name, memberId, publicUrl } = context.self();
   // An administrator needs the URL and the CA fingerprint to adopt this host into another cluster.
   logger.info({ name, memberId, publicUrl, caFingerprint: context.ca().fingerprint }, 'ready');

@@ -2,7 +2,7 @@
  * Keeps space in the etcd database for Quorate itself. Each replica measures its own member, compacts old revisions
  * when they take too much space, and admits users' data only below a limit. See `modules/cluster/database/DESIGN.md`.
  */
-import { AppError } from '@quorate/core/errors/app-error';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import {
   type DatabaseBudgets,
   findSpaceShortage,
@@ -167,7 +167,7 @@ const startMeter = (deps: SpaceDeps, onSample: () => void) => {
     signal,
     logger,
     clock,
-    run: () => run().catch(() => undefined),
+    run: () => run().catch((error: unknown) => (isAppError(error) ? undefined : Promise.reject(error))),
   });
   const requestMeasurement = (): void => {
     if (!isRequested) loop.wake();

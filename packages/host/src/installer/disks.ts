@@ -2,6 +2,7 @@
 import { readFile } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { formatBytes } from '@quorate/core/text/format';
+import { pathExists } from '@quorate/kit/atomic-file';
 import { z } from 'zod';
 import {
   type BlockDisk,
@@ -12,7 +13,7 @@ import {
   listBlockDisks,
 } from '../service/disks/block-devices';
 import { readFingerprint, readSignatures } from '../service/disks/inspect';
-import { exists, run } from '../service/disks/programs';
+import { run } from '../service/disks/programs';
 
 export type TargetDisk = {
   readonly device: BlockDisk;
@@ -47,7 +48,7 @@ const PartitionTableSchema = z.object({
 });
 
 /** Returns true if the host was booted with UEFI. */
-export const isUefi = (): Promise<boolean> => exists('/sys/firmware/efi');
+export const isUefi = (): Promise<boolean> => pathExists('/sys/firmware/efi');
 
 /** Lists all disks of the host. It only reads them. */
 export const listTargetDisks = async (): Promise<TargetDisk[]> => {

@@ -3,8 +3,9 @@ import { mkdir, readFile, readlink, stat } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { HostLink } from '@quorate/core/hosts/network/report';
+import { pathExists } from '@quorate/kit/atomic-file';
 import { systemClock } from '@quorate/kit/clock';
-import { exists, run } from '../service/disks/programs';
+import { run } from '../service/disks/programs';
 import { observeLinks } from '../service/network/links';
 import { listTargetDisks, SETTINGS_LABEL } from './disks';
 import type { Hardware } from './settings';
@@ -58,7 +59,7 @@ export const readAnswerFile = async (): Promise<string> => {
   await run('mount', ['-t', 'vfat,iso9660,udf', '-o', 'ro', devices.join(), MOUNT_POINT]);
   try {
     const file = `${MOUNT_POINT}/${ANSWER_FILE}`;
-    if (!(await exists(file)))
+    if (!(await pathExists(file)))
       throw new AppError('INVALID_INPUT', { message: `${devices} has no file ${ANSWER_FILE}`, hint });
     if ((await stat(file)).size > MAX_FILE_BYTES)
       throw new AppError('INVALID_INPUT', { message: `${ANSWER_FILE} is larger than 64 KiB`, hint });

@@ -3,9 +3,10 @@ import { randomBytes, randomUUID } from 'node:crypto';
 import { constants } from 'node:fs';
 import { chmod, mkdir, open, readdir, rename, writeFile } from 'node:fs/promises';
 import { AppError } from '@quorate/core/errors/app-error';
+import { pathExists } from '@quorate/kit/atomic-file';
 import { getDevicePaths, listBlockDisks } from '../service/disks/block-devices';
 import { readFingerprint, readSignatures } from '../service/disks/inspect';
-import { exists, run } from '../service/disks/programs';
+import { run } from '../service/disks/programs';
 import { configureSystem, type FileSystem, MOUNT_POINTS } from './configure';
 import { getPartitionPath, planPartitions, ROOT_PARTITION, type TargetDisk } from './disks';
 import type { Installation } from './settings';
@@ -110,7 +111,7 @@ export const install = async (
 /** Unmounts the target and stops its mirrors, also if an installer that was killed has left them behind. */
 export const releaseDisks = async (): Promise<void> => {
   await run('sh', ['-c', `! mountpoint --quiet ${TARGET} || umount --recursive ${TARGET}`], SLOW);
-  const arrays = (await exists('/dev/md')) ? await readdir('/dev/md') : [];
+  const arrays = (await pathExists('/dev/md')) ? await readdir('/dev/md') : [];
   await run('udevadm', ['settle']);
   for (const name of arrays.filter((entry) => entry.startsWith(ARRAY_PREFIX)))
     await run('mdadm', ['--stop', `/dev/md/${name}`]);

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { toAppError } from '@quorate/core/errors/app-error';
 import type { LocalPort, Member } from '@quorate/core/networks/network-state';
 import { getEui64Address } from '@quorate/core/text/ip-ranges';
+import { warnAndContinue } from '@quorate/kit/failure-log';
 import { memoizeLast } from '@quorate/kit/memoize';
 import type { Host } from '../host';
 import type { Namespace } from '../layout';
@@ -185,7 +186,9 @@ const createBlocker = ({ host, namespace, prefix }: FilterOptions) => {
     /** Returns the outcome as a part of a message. */
     block: async (taps: readonly string[]): Promise<string> => {
       for (const tap of taps) blocked.add(tap);
-      await writeFile(file, [...blocked].join('\n')).catch(() => undefined);
+      await writeFile(file, [...blocked].join('\n')).catch(
+        warnAndContinue(host.logger, 'failed to record the blocked NICs'),
+      );
       return setStates(taps, 'blocked').then(
         () => ', so the NICs are blocked',
         () => ', and not all NICs could be blocked',

@@ -11,6 +11,7 @@ import {
   type StateVersion,
 } from '@quorate/core/networks/network-state';
 import { removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
+import { warnAndContinue } from '@quorate/kit/failure-log';
 import type { Logger } from '@quorate/kit/logger';
 import { shareNextRun } from '@quorate/kit/mutex';
 import { z } from 'zod';
@@ -113,7 +114,9 @@ const createWriter = (file: string, copy: StateCopy, logger: Pick<Logger, 'warn'
       appendableBytes = 0;
       savedOrigin = null;
       // A restart would otherwise restore outdated rules.
-      await removeFile(file).catch(() => undefined);
+      await removeFile(file).catch(
+        warnAndContinue(logger, 'failed to delete the outdated state of a network', { file }),
+      );
     }),
   );
 };

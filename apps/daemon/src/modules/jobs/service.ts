@@ -6,6 +6,7 @@ import type { EnqueueJob, Job } from '@quorate/core/api/jobs';
 import { AppError } from '@quorate/core/errors/app-error';
 import { splitList } from '@quorate/core/text/address';
 import { createLatch } from '@quorate/kit/abort';
+import { warnAndContinue } from '@quorate/kit/failure-log';
 import type { ServiceContext } from '../../platform/context';
 import { createExternalWorkers } from './external-workers/external-workers';
 import type { Fencing } from './fencing/service';
@@ -75,9 +76,9 @@ export const startJobQueue = (context: JobQueueContext) => {
   const started = createLatch<true>();
   if (workers.enabled) {
     const stopping = new AbortController();
+    const stopSignal = AbortSignal.any([stopping.signal, signal]);
     // Wait for a reliable clock, so that delayed jobs do not start at the wrong time.
     const work = async (): Promise<void> => {
-      const stopSignal = AbortSignal.any([stopping.signal, signal]);
       await started.wait(stopSignal);
       await clock.settled(stopSignal);
       await context.suspension.lineage(stopSignal);
@@ -93,7 +94,9 @@ export const startJobQueue = (context: JobQueueContext) => {
       };
       while (!stopSignal.aborted) await runOutsideMaintenance(observer, workUntil, stopSignal);
     };
-    const workerDone = work().catch(() => undefined);
+    const workerDone = work().catch(
+      warnAndContinue(context.logger, 'the job worker has stopped', { signal: stopSignal }),
+    );
     context.closer.push(
       'jobs',
       () => {

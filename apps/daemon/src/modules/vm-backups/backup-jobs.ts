@@ -10,6 +10,7 @@ import { repositoryCalls } from '@quorate/core/vm-backups/repository-calls';
 import { listFirmwareKinds } from '@quorate/core/vms/firmware';
 import { getSlot } from '@quorate/core/vms/vm';
 import { getVmSettings } from '@quorate/core/vms/vm-settings';
+import { warnAndContinue } from '@quorate/kit/failure-log';
 import { RETRY, retryOnConflict } from '../../platform/store/retry-on-conflict';
 import { commit } from '../../platform/store/txn';
 import type { CommittingRun } from '../jobs/job-kind';
@@ -161,7 +162,9 @@ const storeBackup = async (
   } catch (error) {
     // After an outage, the next attempt only has to write the manifest.
     if (run.isCommitted() && isRetryableVmJobError(toAppError(error))) throw error;
-    await rollBackBackup(deps, record, AbortSignal.timeout(CLEANUP_TIMEOUT_MS)).catch(() => undefined);
+    await rollBackBackup(deps, record, AbortSignal.timeout(CLEANUP_TIMEOUT_MS)).catch(
+      warnAndContinue(deps.logger, 'failed to roll back a VM backup', { backup: record.id }),
+    );
     throw error;
   }
 };

@@ -7,6 +7,7 @@ import { toVmSubject } from '@quorate/core/events/event';
 import type { Payload } from '@quorate/core/jobs/payload-secrets';
 import { repositoryCalls } from '@quorate/core/vm-backups/repository-calls';
 import { withTimeout } from '@quorate/kit/abort';
+import { warnAndContinue } from '@quorate/kit/failure-log';
 import type { CommittingRun, JobRun } from '../jobs/job-kind';
 import { hasSnapshot, type StoredVmBackup, type VmBackupRecord } from '../resources/definitions/vm-backup';
 import { type BackupOwner, toSeries } from '../resources/definitions/vm-backup-index';
@@ -258,7 +259,9 @@ export const undoBackup = async (deps: BackupsDeps, { id, signal }: JobRun): Pro
   if (record?.work?.jobId !== id) return;
   const marked = await updateBackupRecord(deps, { record, change: markIncomplete }, signal);
   if (marked !== undefined)
-    await discardBackup(deps, marked, withTimeout(signal, CLEANUP_TIMEOUT_MS)).catch(() => undefined);
+    await discardBackup(deps, marked, withTimeout(signal, CLEANUP_TIMEOUT_MS)).catch(
+      warnAndContinue(deps.logger, 'failed to clean up a VM backup', { backup: id }),
+    );
 };
 
 /** Undoes the request of the job `vm.backup-delete`. A backup that an earlier deletion has changed stays unlisted. */

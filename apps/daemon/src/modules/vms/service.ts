@@ -11,6 +11,7 @@ import { migrationRequests } from '@quorate/core/vms/migration-calls';
 import { TASK_KINDS, type TaskKindName } from '@quorate/core/vms/task-kinds';
 import { vmRequests } from '@quorate/core/vms/vm-calls';
 import { withTimeout } from '@quorate/kit/abort';
+import { warnAndContinue } from '@quorate/kit/failure-log';
 import { lazy } from '@quorate/kit/lazy';
 import { createRateLimit } from '@quorate/kit/rate-limit';
 import type { AuditedMutationContext } from '../../platform/store/txn';
@@ -266,7 +267,12 @@ const registerNodeHandlers = (deps: VmsDeps, reconcile: (node: string) => void):
     const reconcileLater = () => clock.sleep(RECONCILE_DELAY_MS, deps.signal).then(() => reconcile(requester.node));
     // The VM may have no record, so reconcile the node once it has acted on the verdict.
     if (verdict.kind === 'keep' && (verdict.isStale || request.mark.generation !== deps.generation))
-      void reconcileLater().catch(() => undefined);
+      void reconcileLater().catch(
+        warnAndContinue(deps.logger, 'failed to reconcile a node after a migration', {
+          node: requester.node,
+          signal: deps.signal,
+        }),
+      );
     if (verdict.kind !== 'keep') return verdict;
     const { node, signal } = requester;
     return { ...verdict, signed: await signCurrentRecord(deps, { id: request.id, node }, signal) };

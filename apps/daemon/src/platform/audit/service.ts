@@ -4,6 +4,7 @@
 import { AUDIT_CLASSES } from '@quorate/core/audit/entry';
 import { systemClock } from '@quorate/kit/clock';
 import { coalesce } from '@quorate/kit/coalesce';
+import { warnAndContinue } from '@quorate/kit/failure-log';
 import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../context';
 import type { AuditLog } from './audit-log';
@@ -86,8 +87,9 @@ export const createAuditService = (context: AuditContext, { log, mayWrite, secre
     waitForBacklog: async (): Promise<void> => {
       while (backlog >= MAX_BACKLOG && mayWrite()) await chainPending();
     },
-    /** Records a rejected request, subject to rate limits. Throws if etcd rejects the write. */
-    recordRejection: rejections.note,
+    /** Records a rejected request, subject to rate limits. A failed write is logged, and never thrown. */
+    recordRejection: (...args: Parameters<typeof rejections.note>): Promise<void> =>
+      rejections.note(...args).catch(warnAndContinue(logger, 'failed to record a rejected request', { signal })),
     /** Serializes a value for the log without the secrets of `procedure`. Returns null for undefined. */
     auditText: (procedure: string, value: unknown): string | null => toAuditJson(value, secrets.get(procedure)),
     /** Starts the maintenance loop. `sweep` records mutations with an unknown outcome and resolves to their number. */

@@ -233,7 +233,7 @@ export const auditAccessDenied = async (
     rawInput: withProject(await denied.rawInput().catch(() => null), ctx.project),
   };
   const rejection = { ...toPlannedEntry(call), code: denied.error.code };
-  await services.mutations.recordRejection(rejection, actor.budgetOwner).catch(() => undefined);
+  await services.mutations.recordRejection(rejection, actor.budgetOwner);
 };
 
 type RunOptions = Pick<Mutation, 'key' | 'signal' | 'isOneWrite' | 'budgetAccount' | 'budgetError'> & {
@@ -276,7 +276,7 @@ const runAnonymous = async (
     );
   }
   if (shouldAuditRejection(outcome.error))
-    await call.mutations.recordRejection({ ...toPlannedEntry(call), code: outcome.error.code }).catch(() => undefined);
+    await call.mutations.recordRejection({ ...toPlannedEntry(call), code: outcome.error.code });
   return outcome;
 };
 

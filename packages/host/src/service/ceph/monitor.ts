@@ -2,8 +2,8 @@
 import { mkdir, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
-import { syncDirectory, writeFileAtomic } from '@quorate/kit/atomic-file';
-import { exists, run } from '../disks/programs';
+import { pathExists, syncDirectory, writeFileAtomic } from '@quorate/kit/atomic-file';
+import { run } from '../disks/programs';
 import { removeMonitor } from './changes';
 import { ensureUser, giveToCeph, runCommands, waitUntil } from './commands';
 import {
@@ -44,7 +44,7 @@ type Seed = { readonly keyring: string; readonly monmap: string };
 
 /** Creates the monitor's database unless it exists. It is renamed into place, so an existing one is complete. */
 const createDatabase = async (runtime: CephRuntime, { name }: Member, writeSeed: (seed: Seed) => Promise<void>) => {
-  if (await exists(join(runtime.dir, 'mon'))) return;
+  if (await pathExists(join(runtime.dir, 'mon'))) return;
   const work = join(runtime.dir, 'mon.new');
   const seed = { keyring: join(work, 'keyring'), monmap: join(work, 'monmap') };
   await rm(work, { recursive: true, force: true });
@@ -144,7 +144,7 @@ export const deleteRemovedMonitor = async (runtime: CephRuntime, member: Member)
 export const deleteMonitor = async (runtime: CephRuntime, member: Member): Promise<Member> => {
   for (const kind of ['mon', 'mgr'] as const) await runtime.disable(describeDaemon(runtime, kind, member));
   await rm(join(runtime.dir, 'mon.new'), { recursive: true, force: true });
-  if (await exists(join(runtime.dir, 'mon'))) await rename(join(runtime.dir, 'mon'), join(runtime.dir, 'mon.new'));
+  if (await pathExists(join(runtime.dir, 'mon'))) await rename(join(runtime.dir, 'mon'), join(runtime.dir, 'mon.new'));
   for (const name of ['mon.new', 'mgr']) await rm(join(runtime.dir, name), { recursive: true, force: true });
   return saveMember(runtime, { ...member, monitor: 'none' });
 };

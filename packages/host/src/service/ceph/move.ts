@@ -4,7 +4,8 @@ import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type CephCallInput, type MonitorMap, MonitorMapSchema } from '@quorate/core/storage/ceph';
-import { exists, run } from '../disks/programs';
+import { pathExists } from '@quorate/kit/atomic-file';
+import { run } from '../disks/programs';
 import { giveToCeph, runCommands } from './commands';
 import {
   type CephRuntime,
@@ -21,7 +22,7 @@ const MAX_FORMER_ADDRESSES = 8;
 
 /** The file is in the monitor's directory, because `ceph-mon` accesses it as the daemons' user. */
 const getMapPath = ({ dir }: CephRuntime): string => join(dir, 'mon', 'edited.monmap');
-const hasDatabase = ({ dir }: CephRuntime): Promise<boolean> => exists(join(dir, 'mon'));
+const hasDatabase = ({ dir }: CephRuntime): Promise<boolean> => pathExists(join(dir, 'mon'));
 
 const runMonitor = (runtime: CephRuntime, { name }: Member, option: '--extract-monmap' | '--inject-monmap') =>
   run('ceph-mon', [...getDaemonOptions(runtime, name), option, getMapPath(runtime)]);

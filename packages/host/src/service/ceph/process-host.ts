@@ -9,11 +9,12 @@ import { join } from 'node:path';
 import type { HostReport } from '@quorate/core/api/host-service';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Disk } from '@quorate/core/hosts/disks';
+import { pathExists } from '@quorate/kit/atomic-file';
 import { systemClock } from '@quorate/kit/clock';
 import { exec } from '@quorate/kit/exec';
 import { changedError } from '../disks/erase';
 import { readOsdLabel } from '../disks/osd-disks';
-import { exists, PROGRAM_ENV, run } from '../disks/programs';
+import { PROGRAM_ENV, run } from '../disks/programs';
 import { serveHostCalls } from '../socket';
 import { type CephRuntime, type Daemon, describeDaemon, describeOsd, readMember } from './local';
 import { createCeph } from './service';
@@ -166,7 +167,7 @@ export const startProcessCephHost = async (options: Options) => {
   const diskIds = Array.from({ length: diskCount }, (_, index) => `disk-${index + 1}`);
   await mkdir(dir, { recursive: true, mode: 0o700 });
   for (const path of diskIds.map((id) => join(dir, id)))
-    if (!(await exists(path))) await writeFile(path, '').then(() => truncate(path, diskBytes));
+    if (!(await pathExists(path))) await writeFile(path, '').then(() => truncate(path, diskBytes));
   // The path of a Unix socket is limited to 107 bytes.
   const serviceDir = await mkdtemp(join(tmpdir(), 'quorate-host-'));
   const { runtime, killAll } = createRuntime(options, diskIds);
@@ -176,7 +177,7 @@ export const startProcessCephHost = async (options: Options) => {
     if (stop !== null) return;
     const member = await readMember(runtime);
     if (member?.monitor === 'joined') await runtime.enable(describeDaemon(runtime, 'mgr', member));
-    if (member && (await exists(join(runtime.dir, 'mon'))))
+    if (member && (await pathExists(join(runtime.dir, 'mon'))))
       await runtime.enable(describeDaemon(runtime, 'mon', member));
     for (const osd of member?.osds ?? []) if (osd.isComplete) await runtime.enable(describeOsd(runtime, osd));
     const closing = new AbortController();

@@ -6,11 +6,11 @@ import { totalmem } from 'node:os';
 import { dirname, join } from 'node:path';
 import type { HostLink } from '@quorate/core/hosts/network/report';
 import { CEPH_PORTS, type CephPreflight } from '@quorate/core/storage/ceph';
-import { removeFile } from '@quorate/kit/atomic-file';
+import { pathExists, removeFile } from '@quorate/kit/atomic-file';
 import { listBlockDisks } from '../disks/block-devices';
 import { findDisk } from '../disks/erase';
 import { CEPH_DIR } from '../disks/osd-disks';
-import { exists, hasProgram, run } from '../disks/programs';
+import { hasProgram, run } from '../disks/programs';
 import type { Disks } from '../disks/service';
 import { CEPH_PACKAGES } from '../updates';
 import { type CephRuntime, type Daemon, type FilterRules, writeIfChanged } from './local';
@@ -143,7 +143,7 @@ const enable = async (daemon: Daemon): Promise<void> => {
 };
 
 const removeUnit = async (unit: string): Promise<void> => {
-  if (!(await exists(join(UNIT_DIR, unit)))) return;
+  if (!(await pathExists(join(UNIT_DIR, unit)))) return;
   await run('systemctl', ['disable', '--now', unit]);
   await removeFile(join(UNIT_DIR, unit));
   await run('systemctl', ['daemon-reload']);

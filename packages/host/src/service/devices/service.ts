@@ -12,6 +12,7 @@ import {
   MAX_HOST_DEVICES,
   matchSelector,
 } from '@quorate/core/hosts/devices';
+import { warnAndContinue } from '@quorate/kit/failure-log';
 import { runLoop } from '@quorate/kit/loop';
 import { createMutex, shareNextRun } from '@quorate/kit/mutex';
 import type { z } from 'zod';
@@ -172,7 +173,9 @@ const claimDevice = async (deps: Deps, request: ClaimRequest, getUptimeMs: () =>
   try {
     await takeDevices(kernel, claim);
   } catch (error) {
-    await release(deps, claim).catch(() => undefined);
+    await release(deps, claim).catch(
+      warnAndContinue(deps.logger, 'failed to release a device that could not be claimed', { vm, slot }),
+    );
     throw error;
   }
   return { functions: selector.type === 'pci' ? devices.map(({ address }) => address) : [], files };

@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import { constants } from 'node:fs';
 import { type FileHandle, open, readdir, readFile, readlink, realpath } from 'node:fs/promises';
 import type { DiskUse, OldStorageKind } from '@quorate/core/hosts/disks';
+import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { z } from 'zod';
 import { type BlockDisk, findListedUse, findMemberUse, getDevicePaths } from './block-devices';
 import { listOsdDevices } from './osd-disks';
@@ -142,7 +143,7 @@ export const listConfiguredDevices = async (directory = '/etc') => {
   const entries: { file: string; source: string; path: string | null }[] = [];
   for (const [name, column] of Object.entries({ fstab: 0, crypttab: 1 })) {
     const file = `${directory}/${name}`;
-    const lines = (await readFile(file, 'utf8').catch(() => '')).split('\n').filter((line) => !/^\s*#/.test(line));
+    const lines = ((await readFileIfExists(file)) ?? '').split('\n').filter((line) => !/^\s*#/.test(line));
     for (const line of lines) {
       const source = (line.trim().split(/\s+/)[column] ?? '').replaceAll('\\040', ' ');
       if (DEVICE_TAG.test(source) || DEVICE_PATH.test(source))

@@ -5,6 +5,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { type DiskCallInput, getMountPoint } from '@quorate/core/hosts/disks';
 import { formatBytes } from '@quorate/core/text/format';
 import { BASE_NAME } from '@quorate/core/vms/image-header';
+import { pathExists } from '@quorate/kit/atomic-file';
 import { requireNoBackupsIn } from './backups';
 import { type BlockDisk, listBlockDisks } from './block-devices';
 import { withErasedDisks } from './erase';
@@ -19,7 +20,7 @@ import {
   startMount,
   stopMount,
 } from './mounts';
-import { exists, refreshUdev, requirePackages, run } from './programs';
+import { refreshUdev, requirePackages, run } from './programs';
 import { findReservedDisks } from './reserved-disks';
 
 export const listOwnedStorage = async (store: MountStore): Promise<OwnedStorage> => {
@@ -162,7 +163,7 @@ const requireErasable = async (pool: string, eraseFiles: boolean): Promise<void>
 
 /** wipefs itself rejects a disk that is in use. A failed disk that cannot be read is skipped. */
 const eraseOwnDisk = async (path: string, uuid: string): Promise<void> => {
-  const signatures = (await exists(path)) ? await readSignatures([path]).catch(() => []) : [];
+  const signatures = (await pathExists(path)) ? await readSignatures([path]).catch(() => []) : [];
   if (signatures.some((signature) => signature.uuid === uuid)) await run('wipefs', ['--all', path]);
 };
 

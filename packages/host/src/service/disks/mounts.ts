@@ -3,9 +3,9 @@ import { chmod, mkdir, readdir, readFile, rmdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import { getMountPoint, HostMountSchema, MAX_HOST_POOLS } from '@quorate/core/hosts/disks';
-import { removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
+import { pathExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { z } from 'zod';
-import { exists, run } from './programs';
+import { run } from './programs';
 
 const UNIT_DIR = '/etc/systemd/system';
 /** Quorate's units start after the NFS mounts, so this is the longest delay that a server can cause during a boot. */
@@ -24,7 +24,7 @@ export type MountRecord = z.infer<typeof MountRecordSchema>;
 /** Stores one JSON file for each mount in `directory`. */
 export const createMountStore = (directory: string) => {
   const list = async (): Promise<MountRecord[]> => {
-    const names = (await exists(directory)) ? await readdir(directory) : [];
+    const names = (await pathExists(directory)) ? await readdir(directory) : [];
     const files = names.filter((name) => name.endsWith('.json')).sort();
     const texts = await Promise.all(files.map((name) => readFile(join(directory, name), 'utf8').catch(unlessDeleted)));
     return texts.flatMap((text) => (text === null ? [] : [MountRecordSchema.parse(JSON.parse(text))]));
@@ -81,8 +81,8 @@ export const requireFreeMountPoint = async (pool: string): Promise<void> => {
   const path = getMountPoint(pool);
   const isTaken =
     (await isMounted(pool)) ||
-    (await exists(join(UNIT_DIR, getUnitName(pool)))) ||
-    ((await exists(path)) && (await readdir(path)).length > 0);
+    (await pathExists(join(UNIT_DIR, getUnitName(pool)))) ||
+    ((await pathExists(path)) && (await readdir(path)).length > 0);
   if (isTaken) throw new AppError('CONFLICT', { message: `${path} is already in use`, hint: 'Choose another name.' });
 };
 
@@ -102,13 +102,13 @@ export const startMount = async (record: MountRecord): Promise<void> => {
 
 /** Unmounts a pool, and keeps its unit. Throws `HOST_COMMAND_FAILED` if the file system is busy. */
 export const stopMount = async (pool: string): Promise<void> => {
-  if ((await isMounted(pool)) || (await exists(join(UNIT_DIR, getUnitName(pool))))) await controlUnit('stop', pool);
+  if ((await isMounted(pool)) || (await pathExists(join(UNIT_DIR, getUnitName(pool))))) await controlUnit('stop', pool);
 };
 
 /** Removes the unit and the mount point of a pool that is not mounted. */
 export const removeMount = async (pool: string): Promise<void> => {
   const unit = getUnitName(pool);
-  if (await exists(join(UNIT_DIR, unit))) {
+  if (await pathExists(join(UNIT_DIR, unit))) {
     await run('systemctl', ['disable', '--no-reload', unit]);
     await removeFile(join(UNIT_DIR, unit));
     await run('systemctl', ['daemon-reload']);
@@ -124,7 +124,7 @@ export const removeMount = async (pool: string): Promise<void> => {
  */
 const protectMountPoint = async (path: string): Promise<void> => {
   if (await mkdir(dirname(path), { recursive: true })) await chmod(dirname(path), 0o755);
-  if (!(await exists(path))) await mkdir(path, { mode: 0o555 });
+  if (!(await pathExists(path))) await mkdir(path, { mode: 0o555 });
   // This fails if the directory is already immutable.
   await chmod(path, 0o555).catch(() => undefined);
   await run('chattr', ['+i', path]).catch(() => undefined);

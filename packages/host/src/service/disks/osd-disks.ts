@@ -1,7 +1,8 @@
 /** Recognizes the disks of the host's replicated storage, so that no one wipes the disk of an OSD that is only stopped. */
 import { readdir } from 'node:fs/promises';
+import { ignoreMissing, pathExists } from '@quorate/kit/atomic-file';
 import { listBlockDisks } from './block-devices';
-import { exists, run } from './programs';
+import { run } from './programs';
 
 /** Holds the configuration and the daemons' directories. Purging Quorate's package keeps it. */
 export const CEPH_DIR = '/var/lib/quorate-ceph';
@@ -14,11 +15,11 @@ export const readOsdLabel = async (path: string): Promise<string | null> => {
 
 /** Returns the paths of the disks that have one of this host's OSDs. A disk that cannot be read cannot be erased either. */
 export const listOsdDevices = async (): Promise<string[]> => {
-  if (!(await readdir(CEPH_DIR).catch(() => [])).some((name) => name.startsWith('osd-'))) return [];
+  if (!(await readdir(CEPH_DIR).catch(ignoreMissing))?.some((name) => name.startsWith('osd-'))) return [];
   const isOwn = async (path: string): Promise<boolean> => {
     const uuid = await readOsdLabel(path).catch(() => null);
     // Ceph writes this file last when it creates an OSD.
-    return uuid !== null && exists(`${CEPH_DIR}/osd-${uuid}/ready`);
+    return uuid !== null && pathExists(`${CEPH_DIR}/osd-${uuid}/ready`);
   };
   const paths = (await listBlockDisks()).map(({ kname }) => kname);
   const results = await Promise.all(paths.map(isOwn));

@@ -1,6 +1,5 @@
-/** Runs the programs that inspect and change disks. */
-import { access } from 'node:fs/promises';
 import { AppError } from '@quorate/core/errors/app-error';
+import { pathExists } from '@quorate/kit/atomic-file';
 import { type ExecOptions, exec } from '@quorate/kit/exec';
 import { runOrThrow } from '../context';
 
@@ -19,19 +18,13 @@ type Package = keyof typeof PROGRAM_BY_PACKAGE;
 export const run = (file: string, args: readonly string[], options: ExecOptions = {}): Promise<string> =>
   runOrThrow({ run: exec }, [file, ...args], { env: PROGRAM_ENV, timeoutMs: 120_000, maxBytes: 2 ** 22, ...options });
 
-export const exists = (path: string): Promise<boolean> =>
-  access(path).then(
-    () => true,
-    () => false,
-  );
-
 /** Waits until udev has read the devices again. Does nothing if udev is not running, because the wait would not end. */
 export const refreshUdev = async (paths: readonly string[]): Promise<void> => {
-  if (await exists('/run/udev/control')) await run('udevadm', ['trigger', '--settle', ...paths]);
+  if (await pathExists('/run/udev/control')) await run('udevadm', ['trigger', '--settle', ...paths]);
 };
 
 export const hasProgram = async (program: string): Promise<boolean> =>
-  (await Promise.all(DIRECTORIES.map((directory) => exists(`${directory}/${program}`)))).includes(true);
+  (await Promise.all(DIRECTORIES.map((directory) => pathExists(`${directory}/${program}`)))).includes(true);
 
 export const listMissingPackages = async (): Promise<string[]> => {
   const missing: string[] = [];

@@ -15,6 +15,7 @@ import {
   type HostDisks,
   type HostMount,
 } from '@quorate/core/hosts/disks';
+import { pathExists } from '@quorate/kit/atomic-file';
 import { createMutex, shareNextRun } from '@quorate/kit/mutex';
 import type { HostContext, HostHandlers } from '../context';
 import { type BlockDisk, describeContents, listBlockDisks } from './block-devices';
@@ -34,7 +35,7 @@ import {
 } from './mounts';
 import { deactivateDisks, findNeededDisks } from './needed-disks';
 import { inspectOldStorage, readStorageFacts, type StorageFacts } from './old-storage';
-import { exists, listMissingPackages, requirePackages, run } from './programs';
+import { listMissingPackages, requirePackages, run } from './programs';
 import { findReservedDisks } from './reserved-disks';
 import { createSmartReader } from './smart';
 import {
@@ -156,7 +157,7 @@ export type Disks = ReturnType<typeof createDisks>;
 const readStorage = async (disks: readonly BlockDisk[]): Promise<HostStorage> => ({
   disks,
   arrays: await listArrays(),
-  hasBootloaderProgram: await exists(INSTALL_BOOTLOADER),
+  hasBootloaderProgram: await pathExists(INSTALL_BOOTLOADER),
 });
 
 const eraseDisk = (host: EraseHost, selection: DiskSelection, steps: EraseSteps): Promise<void> => {

@@ -5,10 +5,9 @@
 import { mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
-import { writeFileAtomic } from '@quorate/kit/atomic-file';
+import { pathExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { type BlockDisk, type Device, flatten, listOldStorageKinds } from './block-devices';
 import { isInZfsCache, ZFS_CACHE_FILE } from './old-storage';
-import { exists } from './programs';
 
 /** Returns the members of such storage. `lsblk` takes their UUIDs from the disk, so they are not safe as file names. */
 const listMembers = (disks: readonly BlockDisk[]) =>
@@ -27,7 +26,7 @@ export const createUsedStorage = (directory: string) => ({
     const zfsCache = await readFile(ZFS_CACHE_FILE).catch(() => Buffer.alloc(0));
     for (const { device, fileName } of listMembers(disks)) {
       const file = join(directory, fileName);
-      if (!(isMounted(device) || isInZfsCache(device, zfsCache)) || (await exists(file))) continue;
+      if (!(isMounted(device) || isInZfsCache(device, zfsCache)) || (await pathExists(file))) continue;
       await mkdir(directory, { recursive: true, mode: 0o700 });
       await writeFileAtomic(file, '');
     }
@@ -35,7 +34,7 @@ export const createUsedStorage = (directory: string) => ({
   /** Throws `DISK_HAS_BACKUPS` if the disks have recorded storage. `isExempt` selects members that need no record. */
   requireUnused: async (disks: readonly BlockDisk[], isExempt: (device: Device) => boolean): Promise<void> => {
     for (const { device, fileName } of listMembers(disks))
-      if (!isExempt(device) && (await exists(join(directory, fileName))))
+      if (!isExempt(device) && (await pathExists(join(directory, fileName))))
         throw new AppError('DISK_HAS_BACKUPS', {
           message: `${device.kname} may contain backups, because its storage was mounted on this host`,
           hint: `If you no longer need its data, stop its volume group or array, and run "wipefs --all ${device.kname}" as root on the host.`,

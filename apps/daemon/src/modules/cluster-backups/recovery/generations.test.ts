@@ -162,7 +162,7 @@ it('reports a replica that is still starting only if its cluster was not suspend
   };
   await fence();
   expect(other.reportedGeneration()).toBeNull();
-  await createLocalStateFile(options.dataDir, CLUSTER_ID).update({ row: ORIGINAL_CLUSTER });
+  await createLocalStateFile(options.dataDir, CLUSTER_ID, silentLogger).update({ row: ORIGINAL_CLUSTER });
   await fence();
   expect(other.reportedGeneration()).toMatchObject({ isBlocking: true });
 });
@@ -230,7 +230,7 @@ it.each([
 /** Creates a replica whose last known suspension record names the lineage. */
 const createInLineage = async (lineage: string, options: ReplicaOptions) => {
   const dataDir = options.dataDir ?? (await createDataDir());
-  await createLocalStateFile(dataDir, CLUSTER_ID).update({ row: { ...ORIGINAL_CLUSTER, lineage } });
+  await createLocalStateFile(dataDir, CLUSTER_ID, silentLogger).update({ row: { ...ORIGINAL_CLUSTER, lineage } });
   return createReplica({ ...options, dataDir });
 };
 

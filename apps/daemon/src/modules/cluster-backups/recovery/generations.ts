@@ -111,7 +111,7 @@ export const createGenerationMonitor = async (context: GenerationMonitorContext)
     hadQuorumAt: (atMs) => isHistoryValid() && quorumHistory.hadQuorumAt(atMs),
     outlived: () => (isHistoryValid() ? quorumHistory.outlived() : []),
   });
-  const saved = await createLocalStateFile(context.paths.dataDir, clusterId).read();
+  const saved = await createLocalStateFile(context.paths.dataDir, clusterId, context.logger).read();
   const getSuspension = () => context.suspension.record() ?? saved?.row ?? null;
   const state: MonitorState = { quorumHistory, evidence, getSuspension, announced: new Map() };
   let checkLoop: Loop | null = null;

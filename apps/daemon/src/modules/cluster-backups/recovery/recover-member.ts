@@ -11,7 +11,7 @@ import { dirname, join } from 'node:path';
 import { maxRevision } from '@quorate/core/cluster-backups/restore/revision-bump';
 import { AppError } from '@quorate/core/errors/app-error';
 import { reapOrphan } from '@quorate/etcd/orphan';
-import { syncDirectory } from '@quorate/kit/atomic-file';
+import { pathExists, syncDirectory } from '@quorate/kit/atomic-file';
 import type { Clock } from '@quorate/kit/clock';
 import { setAside, setAsideFolderName } from '@quorate/kit/set-aside';
 import { type RebuildDeps, rebuildMember, rebuiltMemberDir } from './rebuild-member';
@@ -154,7 +154,7 @@ const setOldDataAside = async (deps: RecoverDeps, state: RecoveryState): Promise
 const install = async (deps: RecoverDeps, state: RecoveryState): Promise<RecoveryState> => {
   const member = memberDirPath(deps);
   const rebuilt = rebuiltMemberDir(workDirPath(deps.paths.dataDir));
-  if (await exists(rebuilt)) await moveDirectory(rebuilt, member);
+  if (await pathExists(rebuilt)) await moveDirectory(rebuilt, member);
   deps.failpoint('recover:installed');
   await deps.writeIdentity(state.toGeneration);
   const done = await writeRecoveryState(deps.paths.dataDir, { ...state, phase: 'done' });
@@ -173,9 +173,3 @@ const moveDirectory = async (from: string, to: string): Promise<void> => {
   });
   await syncDirectory(dirname(to));
 };
-
-const exists = (path: string): Promise<boolean> =>
-  stat(path).then(
-    () => true,
-    () => false,
-  );

@@ -9,6 +9,7 @@ import { PeerRecoverySchema } from '@quorate/core/cluster-backups/recovery/wire'
 import type { KnownMember } from '@quorate/core/join/known-member';
 import type { ReplicaClient } from '@quorate/host/replica-client';
 import { systemClock } from '@quorate/kit/clock';
+import { warnAndContinue } from '@quorate/kit/failure-log';
 import type { ServiceContext } from '../../../platform/context';
 import type { WithClusterStores } from '../../cluster/stores';
 import { type AuditRecoveryDeps, auditDismissals, auditRecovery } from './audit-recovery';
@@ -97,7 +98,12 @@ export const startRecoveryService = (context: RecoveryContext, options: Recovery
         timeoutMs: ORDER_TIMEOUT_MS,
       }),
     createRecoverDeps: () =>
-      options.createRecoverDeps((line) => void recoveryJournal.note(line).catch(() => undefined)),
+      options.createRecoverDeps(
+        (line) =>
+          void recoveryJournal
+            .note(line)
+            .catch(warnAndContinue(context.logger, 'failed to write to the recovery journal')),
+      ),
     stopEtcd: options.stopEtcd,
     restartSoon: () => context.restart('recovered', RESTART_DELAY_MS),
   });

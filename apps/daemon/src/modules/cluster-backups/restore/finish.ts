@@ -1,14 +1,9 @@
-/**
- * Completes a restore when a replica first starts with the restored data. It preserves recent events and audit entries,
- * deletes records that must not be restored, records the outcome, and marks the restore as done in the journal.
- * `review-at-startup.ts` runs before that last step.
- */
-import { stat } from 'node:fs/promises';
 import { compareCounts, describeCounts, type RestoreCounts } from '@quorate/core/cluster-backups/restore/counts';
 import type { RestoreOperation, RestoreRecord } from '@quorate/core/cluster-backups/restore/operation';
 import { errorChain } from '@quorate/core/errors/app-error';
 import { pluralize } from '@quorate/core/text/format';
 import { readNewestFirst } from '@quorate/etcd/database-file';
+import { pathExists } from '@quorate/kit/atomic-file';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import { OTHER_FAMILY } from '../../../platform/store/key-families';
@@ -65,12 +60,10 @@ export const finalizeRestoredData = async (deps: FinishDeps, signal: AbortSignal
 };
 
 /** Returns the database file of the data that an operation has replaced, or null if this host has none. */
-export const findSetAsideDatabase = (etcdDir: string, id: string): Promise<string | null> => {
+export const findSetAsideDatabase = async (etcdDir: string, id: string): Promise<string | null> => {
   const database = memberDatabasePath(setAsideDirPath(etcdDir, id));
-  return stat(database).then(
-    () => database,
-    () => null,
-  );
+  // Unreadable data must not count as absent. The caller reports the error when it opens the file.
+  return (await pathExists(database).catch(() => true)) ? database : null;
 };
 
 /**

@@ -3,13 +3,13 @@
  * only renames, even if that directory is a separate mount. Every step can be repeated after a crash: each set of data
  * is in exactly one location, and the locations show how far the swap got.
  */
-import { readdir, rename, rm, stat } from 'node:fs/promises';
+import { readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { RestoreOperation } from '@quorate/core/cluster-backups/restore/operation';
 import { AppError } from '@quorate/core/errors/app-error';
 import { startCheckDirPath } from '@quorate/etcd/private-etcd';
 import { tempPlainSnapshotPath } from '@quorate/etcd/stored-snapshot';
-import { syncDirectory } from '@quorate/kit/atomic-file';
+import { pathExists, syncDirectory } from '@quorate/kit/atomic-file';
 import type { Failpoint } from '@quorate/kit/failpoint';
 
 type Operation = Pick<RestoreOperation, 'id' | 'kind' | 'undoes'>;
@@ -43,14 +43,14 @@ export const swapForward = async (etcdDir: string, operation: Operation, failpoi
   const member = memberDirPath(etcdDir);
   const source = sourceDirPath(etcdDir, operation);
   const aside = setAsideDirPath(etcdDir, operation.id);
-  if (await exists(source)) {
-    if (await exists(member)) await rename(member, aside);
+  if (await pathExists(source)) {
+    if (await pathExists(member)) await rename(member, aside);
     await syncDirectory(etcdDir);
     failpoint('restore:aside');
     await rename(source, member);
     await syncDirectory(etcdDir);
   }
-  if (!(await exists(member))) throw missingDataError(etcdDir, operation.id);
+  if (!(await pathExists(member))) throw missingDataError(etcdDir, operation.id);
   failpoint('restore:moved');
 };
 
@@ -63,12 +63,12 @@ export const swapBack = async (etcdDir: string, operation: Operation): Promise<v
   const member = memberDirPath(etcdDir);
   const source = sourceDirPath(etcdDir, operation);
   const aside = setAsideDirPath(etcdDir, operation.id);
-  if (await exists(aside)) {
-    if (await exists(member)) await rename(member, source);
+  if (await pathExists(aside)) {
+    if (await pathExists(member)) await rename(member, source);
     await rename(aside, member);
     await syncDirectory(etcdDir);
   }
-  if (!(await exists(member))) throw missingDataError(etcdDir, operation.id);
+  if (!(await pathExists(member))) throw missingDataError(etcdDir, operation.id);
 };
 
 /** Deletes the files that the preparation created. Set-aside data is not deleted. */
@@ -93,13 +93,8 @@ export const discardEarlier = async (etcdDir: string, id: string): Promise<void>
 };
 
 /** Returns whether the data that the operation replaced still exists. */
-export const hasPreviousData = (etcdDir: string, id: string): Promise<boolean> => exists(setAsideDirPath(etcdDir, id));
-
-const exists = (path: string): Promise<boolean> =>
-  stat(path).then(
-    () => true,
-    () => false,
-  );
+export const hasPreviousData = (etcdDir: string, id: string): Promise<boolean> =>
+  pathExists(setAsideDirPath(etcdDir, id));
 
 const missingDataError = (etcdDir: string, id: string): AppError =>
   new AppError('DATA_DIR_CORRUPT', {

@@ -20,9 +20,9 @@ import {
 import { isVerified, VerificationSchema } from '@quorate/core/cluster-backups/snapshots/verification';
 import { tryParseJson } from '@quorate/core/text/json';
 import type { ObjectStore, StoredObject } from '@quorate/host/object-store';
+import { pathExists } from '@quorate/kit/atomic-file';
 import type { Clock } from '@quorate/kit/clock';
 import type { ExternalPass } from '@quorate/kit/external-gate';
-import { stat } from '@quorate/kit/isolated-fs';
 import type { Logger } from '@quorate/kit/logger';
 import { createRateLimit } from '@quorate/kit/rate-limit';
 import type { ClusterKey } from '@quorate/pki/secret-cipher';
@@ -74,7 +74,7 @@ export const uploadSnapshotCopy = async (
       : null;
   };
   const record = await findVerifiedLocalRecord();
-  const fileExists = (await stat(join(dir, name)).catch(() => null)) !== null;
+  const fileExists = await pathExists(join(dir, name));
   // If the file is missing, the catalog sync removes its record.
   if (record === null || !fileExists) return false;
   const startedAt = deps.clock.monotonic();

@@ -9,8 +9,8 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { IdentityLookup } from '@quorate/etcd/snapshot-codec';
 import type { ObjectStore } from '@quorate/host/object-store';
 import { decryptStream } from '@quorate/kit/age';
+import { pathExists } from '@quorate/kit/atomic-file';
 import type { Clock } from '@quorate/kit/clock';
-import { stat } from '@quorate/kit/isolated-fs';
 import type { BucketLocation } from './bucket';
 import { type PullDeps, pullSnapshot } from './pull-copies';
 
@@ -49,7 +49,7 @@ export const fetchCopy = async (
       data: { isFinal: true },
     });
   const { place, folder, sizeBytes, sha256, keyId } = found;
-  const existsLocally = async (): Promise<boolean> => (await stat(join(dir, name)).catch(() => null)) !== null;
+  const existsLocally = (): Promise<boolean> => pathExists(join(dir, name));
   if (await existsLocally()) return { name, bytes: sizeBytes, isNew: false };
   const objects = await deps.open();
   const downloadWithProgress = async function* (

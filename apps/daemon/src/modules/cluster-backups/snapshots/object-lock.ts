@@ -26,6 +26,7 @@ import { toAppError } from '@quorate/core/errors/app-error';
 import type { ObjectStore } from '@quorate/host/object-store';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import type { ExternalPass } from '@quorate/kit/external-gate';
+import { warnAndContinue } from '@quorate/kit/failure-log';
 import { runLoop } from '@quorate/kit/loop';
 import { z } from 'zod';
 import { readBackupStates } from './backups';
@@ -122,7 +123,7 @@ const findMissingReason = (settings: LockSettings, { place, bucket }: Observatio
  * in a local file, which neither the API nor a restore can change. Returns undefined if there is nothing to report.
  */
 const describeLock = async (
-  { backupPolicy, ca, clock, paths }: SnapshotContext,
+  { backupPolicy, ca, clock, logger, paths }: SnapshotContext,
   state: LocalBackupState,
   { place, bucket }: Observation,
 ): Promise<ObjectLockState | undefined> => {
@@ -141,7 +142,10 @@ const describeLock = async (
   if (reducedFrom === null && lock !== null && bucket !== null) {
     const next = { v: 1, clusterId, place, ...lock, untilMs: getLockDeadline(lock, nowMs) };
     // A full disk must not stop the extension. The next iteration tries again.
-    if (!isDeepStrictEqual(next, applied)) await writeFileAtomic(file, formatJson(next)).catch(() => undefined);
+    if (!isDeepStrictEqual(next, applied))
+      await writeFileAtomic(file, formatJson(next)).catch(
+        warnAndContinue(logger, 'failed to save the applied Object Lock settings'),
+      );
   }
   const missing = findMissingReason(settings, { place, bucket });
   if (lock === null && missing === null && reducedFrom === null) return undefined;

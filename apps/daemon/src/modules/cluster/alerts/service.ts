@@ -20,6 +20,7 @@ import {
   type UnmuteInput,
 } from '@quorate/core/api/alerts';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { warnAndContinue } from '@quorate/kit/failure-log';
 import { randomHex } from '@quorate/kit/ids';
 import type { ServiceContext } from '../../../platform/context';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
@@ -226,7 +227,12 @@ const createNotifier =
           (current) => (current?.ciphertext === channel.ciphertext ? { value: { ...current, failure } } : null),
           { signal },
         )
-        .catch(() => undefined);
+        .catch(
+          warnAndContinue(context.logger, 'failed to store the result of an alert delivery', {
+            channel: channel.name,
+            signal,
+          }),
+        );
     };
     try {
       await sendAlert(

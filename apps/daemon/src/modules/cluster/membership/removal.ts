@@ -10,6 +10,7 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { type BoundWork, describeBoundWork } from '@quorate/core/jobs/waits-for';
 import type { EtcdClient } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
+import { warnAndContinue } from '@quorate/kit/failure-log';
 import type { Logger } from '@quorate/kit/logger';
 import { type FinalizeDeps, finalizeRemoval } from './finalize-removals';
 import type { RemovalsStore } from './removals-store';
@@ -119,7 +120,10 @@ export const removeMember = async (
     if (member.isSelf && isAppError(error, 'ETCD_UNAVAILABLE') && (await deps.wasRemoved(signal)))
       return { removedId: input.id, before, after, revokedCertificates: null };
     // If the outcome is unknown, keep the record. The membership loop of any voter will finalize or discard it.
-    if (!isOutcomeUnknown(error)) await deps.removals.drop(stored, { signal }).catch(() => undefined);
+    if (!isOutcomeUnknown(error))
+      await deps.removals
+        .drop(stored, { signal })
+        .catch(warnAndContinue(deps.logger, 'failed to delete the record of a failed removal', { signal }));
     throw error;
   }
   // A replica that removed itself can no longer write to etcd, so the other voters finalize the removal.

@@ -1,8 +1,8 @@
 // Reads the state of the data directory at startup, so that `planBoot` can decide how the replica starts.
 
-import { readdir, stat } from 'node:fs/promises';
+import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ignoreMissing } from '@quorate/kit/atomic-file';
+import { ignoreMissing, pathExists } from '@quorate/kit/atomic-file';
 import type { BootFacts } from './boot-plan';
 import { readIdentity } from './identity';
 
@@ -16,9 +16,9 @@ export const observeBoot = async (inputs: BootInputs): Promise<BootFacts> => {
   const [identity, hasWal, hasCaCert, hasCaKey, hasClusterKey] = await Promise.all([
     readIdentity(inputs.dataDir),
     hasWriteAheadLog(inputs.etcdDir),
-    exists(inputs.caCertFile),
-    exists(inputs.caKeyFile),
-    exists(inputs.clusterKeyFile),
+    pathExists(inputs.caCertFile),
+    pathExists(inputs.caKeyFile),
+    pathExists(inputs.clusterKeyFile),
   ]);
   return { ...inputs, identity, hasWal, hasCaCert, hasCaKey, hasClusterKey };
 };
@@ -31,5 +31,3 @@ export const hasWriteAheadLog = async (etcdDir: string): Promise<boolean> => {
   const files = await readdir(join(etcdDir, 'member', 'wal')).catch(ignoreMissing);
   return files?.some((file) => file.endsWith('.wal')) ?? false;
 };
-
-const exists = async (path: string): Promise<boolean> => (await stat(path).catch(ignoreMissing)) !== null;

@@ -12,7 +12,14 @@ import { readRevision } from '@quorate/etcd/database-file';
 import { databaseFilePath } from '@quorate/etcd/etcd-data';
 import { startPrivateEtcd } from '@quorate/etcd/private-etcd';
 import { restoreStoredSnapshot, type SnapshotDecodeDeps } from '@quorate/etcd/stored-snapshot';
-import { ignoreMissing, readFileIfExists, removeFile, syncDirectory, writeFileAtomic } from '@quorate/kit/atomic-file';
+import {
+  ignoreMissing,
+  pathExists,
+  readFileIfExists,
+  removeFile,
+  syncDirectory,
+  writeFileAtomic,
+} from '@quorate/kit/atomic-file';
 import type { Clock } from '@quorate/kit/clock';
 import type { Failpoint } from '@quorate/kit/failpoint';
 import type { Logger } from '@quorate/kit/logger';
@@ -200,7 +207,7 @@ export const finishRestore = async ({
   }
   const member = join(paths.etcdDir, 'member');
   // If the staged member directory is gone, the new data is already in place and must not be set aside.
-  if (await exists(join(stagedEtcdDir(paths), 'member'))) {
+  if (await pathExists(join(stagedEtcdDir(paths), 'member'))) {
     const items = [...listOldReplicaFiles(paths), ...(state.includesKeys ? listKeyFiles(paths) : [])];
     const moved = await setAside({ dataDir: paths.dataDir, items }, state.folder);
     failpoint('restore:set-aside');
@@ -214,7 +221,7 @@ export const finishRestore = async ({
   await rm(stagingDir(paths), { recursive: true, force: true });
   await removeFile(stateFile(paths.dataDir));
   const folder = join(paths.dataDir, 'set-aside', state.folder);
-  return (await exists(folder)) ? folder : null;
+  return (await pathExists(folder)) ? folder : null;
 };
 
 /**
@@ -350,9 +357,3 @@ const dropUndecryptableData = async (
       : `two-factor authentication is disabled for these users until they set it up again: ${names.join(', ')}`,
   );
 };
-
-const exists = (path: string): Promise<boolean> =>
-  stat(path).then(
-    () => true,
-    () => false,
-  );

@@ -3,6 +3,8 @@ import { SuspensionRecordSchema } from '@quorate/core/suspension/lineage';
 import { tryParseJson } from '@quorate/core/text/json';
 import { HostFingerprintSchema } from '@quorate/host/host-fingerprint';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
+import { warnAndContinue } from '@quorate/kit/failure-log';
+import type { Logger } from '@quorate/kit/logger';
 import { z } from 'zod';
 
 // @stored data/suspension.json
@@ -15,27 +17,33 @@ export const LocalStateSchema = z.object({
   fingerprint: HostFingerprintSchema.nullable(),
 });
 type LocalState = z.output<typeof LocalStateSchema>;
+type Changes = Partial<Pick<LocalState, 'row' | 'fingerprint'>>;
 
 /**
  * Creates the accessors of `suspension.json` in the data directory, where the suspension service keeps its local state.
  * The file is outside of etcd, so it survives an in-place restore, which brings back an outdated suspension record.
  */
-export const createLocalStateFile = (dataDir: string, clusterId: string) => {
+export const createLocalStateFile = (dataDir: string, clusterId: string, logger: Pick<Logger, 'warn'>) => {
   const file = join(dataDir, 'suspension.json');
-  const readText = () => readFileIfExists(file).catch(() => null);
 
-  /** Returns null if the file is missing, is invalid or belongs to another cluster. */
-  const read = async (): Promise<LocalState | null> => {
-    const state = LocalStateSchema.safeParse(tryParseJson(await readText())).data;
+  const parse = (text: string | null | undefined): LocalState | null => {
+    const state = LocalStateSchema.safeParse(tryParseJson(text)).data;
     return state?.clusterId === clusterId ? state : null;
   };
 
-  /** Updates the specified fields. A failed write is ignored, because the next update tries again. */
-  const update = async (changes: Partial<Pick<LocalState, 'row' | 'fingerprint'>>): Promise<void> => {
-    const { row = null, fingerprint = null } = { ...(await read()), ...changes };
+  const write = async (changes: Changes): Promise<void> => {
+    const before = await readFileIfExists(file);
+    const { row = null, fingerprint = null } = { ...parse(before), ...changes };
     const text = `${JSON.stringify({ v: 1, clusterId, row, fingerprint } satisfies LocalState)}\n`;
-    if (text !== (await readText())) await writeFileAtomic(file, text).catch(() => undefined);
+    if (text !== before) await writeFileAtomic(file, text);
   };
 
-  return { read, update };
+  return {
+    /** Returns null if the file is missing, is unreadable or invalid, or belongs to another cluster. */
+    read: async (): Promise<LocalState | null> =>
+      parse(await readFileIfExists(file).catch(warnAndContinue(logger, 'failed to read the local suspension state'))),
+    /** Updates the specified fields. A failure is only logged, because the next update tries again. */
+    update: (changes: Changes): Promise<void> =>
+      write(changes).catch(warnAndContinue(logger, 'failed to save the local suspension state')),
+  };
 };

@@ -71,7 +71,7 @@ type CompetingCluster = { readonly place: string; readonly message: string; read
 export const createSuspensionService = (deps: SuspensionDeps) => {
   const { store, gate, clock, logger, self } = deps;
   const stateFeed = createFeed<SuspensionState | null>(null);
-  const localFile = createLocalStateFile(deps.dataDir, deps.clusterId);
+  const localFile = createLocalStateFile(deps.dataDir, deps.clusterId, logger);
   let isInitialized = false;
   let fingerprint: HostFingerprint | null = null;
   let duplicateUrl: string | null = null;

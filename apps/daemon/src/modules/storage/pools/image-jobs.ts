@@ -14,6 +14,7 @@ import { formatBytes } from '@quorate/core/text/format';
 import type { SourceFormat } from '@quorate/core/vms/image';
 import { IMAGE_HEADER_BYTES, validateImageHeader } from '@quorate/core/vms/image-header';
 import { withTimeout } from '@quorate/kit/abort';
+import { warnAndContinue } from '@quorate/kit/failure-log';
 import { openDownload } from '@quorate/kit/outgoing-request';
 import type { PlanWrite } from '../../../platform/resources/resource-store';
 import type { CommittingRun, JobRun } from '../../jobs/job-kind';
@@ -240,7 +241,7 @@ const download = async (
     await files
       .find(file.name, signal)
       .then((current) => (current?.isComplete === false ? files.drop(file, signal) : undefined))
-      .catch(() => undefined);
+      .catch(warnAndContinue(deps.logger, 'failed to delete the partial download of an image', { file: file.name }));
     throw error;
   } finally {
     source.close();

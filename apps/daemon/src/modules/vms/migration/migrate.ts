@@ -12,6 +12,7 @@ import { migrationCalls } from '@quorate/core/vms/migration-calls';
 import { ComputeNameSchema, hasProcess, isPausedByDisk, isProcessState } from '@quorate/core/vms/vm';
 import { getAllDisks } from '@quorate/core/vms/vm-disks';
 import { withTimeout } from '@quorate/kit/abort';
+import { warnAndContinue } from '@quorate/kit/failure-log';
 import { randomHex } from '@quorate/kit/ids';
 import { abandonDuringOutage } from '@quorate/kit/outage';
 import { z } from 'zod';
@@ -179,7 +180,9 @@ const rollBackAttempt = async (deps: VmsDeps, migration: MigrationAttempt, { rec
     const current = (await deps.store.get(name, signal))?.value;
     if (current !== undefined && !hasMoved(current, run)) run.allowFailure('undo');
   };
-  await abandon().catch(() => undefined);
+  await abandon().catch(
+    warnAndContinue(deps.logger, 'failed to record that a migration was abandoned', { vm: name, signal: deps.signal }),
+  );
   await settleBothNodes(deps, { ...migration, id });
 };
 
