@@ -1,9 +1,9 @@
 /** Tests the "Replicated storage" section of the Storage page, against a fake replica. */
 
 import { expect, type Page } from '@playwright/test';
-import type { Check } from '@quorate/core/api/check';
 import type { Job } from '@quorate/core/api/jobs';
 import { AppError } from '@quorate/core/errors/app-error';
+import type { Check } from '@quorate/core/plans/check';
 import { selectAction } from '../pages/action-menu';
 import { resetAndGoTo } from '../pages/all-pages';
 import { expectAccessibleAndResponsive } from '../pages/page-assertions';

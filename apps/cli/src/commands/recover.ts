@@ -1,9 +1,9 @@
 // Implements `quorate recover`, which restarts a cluster from one surviving replica after a permanent quorum loss.
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { listBlockingChecks } from '@quorate/core/api/check';
 import { RecoveryPlanSchema, RecoveryReportSchema, RecoveryStatusSchema } from '@quorate/core/api/recovery';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { listBlockingChecks } from '@quorate/core/plans/check';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';

@@ -1,6 +1,5 @@
 /** The commands of `quorate storage` that erase disks and give them to Ceph: `enable`, `add-disk` and `replace-disk`. */
 
-import { listBlockingChecks } from '@quorate/core/api/check';
 import { JobSchema } from '@quorate/core/api/jobs';
 import {
   AddStorageDisksInputSchema,
@@ -14,6 +13,7 @@ import {
 } from '@quorate/core/api/storage';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { isJobSettled } from '@quorate/core/jobs/phase';
+import { listBlockingChecks } from '@quorate/core/plans/check';
 import { COPIES } from '@quorate/core/storage/ceph';
 import type { CandidateDisk, StorageStatus } from '@quorate/core/storage/schemas';
 import { pluralize } from '@quorate/core/text/format';

@@ -1,5 +1,5 @@
-import type { Check } from '@quorate/core/api/check';
 import type { JoinCheck } from '@quorate/core/cluster/join-saga';
+import type { Check } from '@quorate/core/plans/check';
 import { capitalizeSentence } from '../lib/format';
 import { TONE_STYLES, type Tone } from '../ui/tone';
 import { JOIN_CHECK_TITLES, sortChecks } from './describe-checks';

@@ -1,7 +1,7 @@
 // Titles, ordering and summaries for the checks of a plan.
 
-import type { Check } from '@quorate/core/api/check';
 import type { CheckId } from '@quorate/core/cluster/join-saga';
+import type { Check } from '@quorate/core/plans/check';
 
 export const JOIN_CHECK_TITLES = {
   token: 'Join token',

@@ -6,7 +6,7 @@ import { z } from 'zod';
 import { MemberIdSchema, MemberRoleSchema } from '../cluster/member';
 import { RECOVERY_PHASES } from '../cluster-backups/recovery/phases';
 import { SurvivorReportSchema } from '../cluster-backups/recovery/survivor-report';
-import { CheckSchema } from './check';
+import { CheckSchema } from '../plans/check';
 
 /** What the responding replica knows about a member. */
 export const SurvivorSchema = z.object({

@@ -8,8 +8,8 @@ import {
   RestoreChangeSchema,
   RestoreReviewSchema,
 } from '../cluster-backups/restore/review';
+import { CheckSchema } from '../plans/check';
 import { SnapshotNameSchema } from './backups';
-import { CheckSchema } from './check';
 
 export const RestorePlanInputSchema = z.object({
   name: SnapshotNameSchema.describe('Name of the cluster backup. The backup can be stored on any replica.'),

@@ -3,9 +3,9 @@ import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { DiskSelectionSchema } from '../hosts/disks';
 import { JobIdSchema } from '../jobs/job-id-schema';
+import { CheckSchema } from '../plans/check';
 import { CandidateDiskSchema, CephReleaseSchema, StorageCapacitySchema } from '../storage/schemas';
 import { ComputeNameSchema } from '../vms/vm';
-import { CheckSchema } from './check';
 
 export const DEFAULT_STORAGE_POOL = 'replicated';
 const MAX_NEW_DISKS = 64;

@@ -1,10 +1,10 @@
 /** API schemas for renaming a VM and for moving a VM to another project. The VM keeps its ID in both cases. */
 import { z } from 'zod';
+import { CheckSchema } from '../plans/check';
 import { ProjectUsageSchema } from '../projects/project';
 import { ProjectNameSchema } from '../resources/names';
 import { ForwardSchema } from '../vms/forward';
 import { ComputeNameSchema, FullNameSchema, MAX_NICS } from '../vms/vm';
-import { CheckSchema } from './check';
 import { vmKind } from './vms';
 
 const { resourceVersion } = vmKind.deleteSchema.shape;

@@ -1,7 +1,7 @@
 // The state machine of a join, and the schemas for its preflight checks and progress.
 
 import { z } from 'zod';
-import { CheckSchema } from '../api/check';
+import { CheckSchema } from '../plans/check';
 
 /**
  * The phases of a join, in order. See apps/daemon/src/modules/cluster/join/DESIGN.md.

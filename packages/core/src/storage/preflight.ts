@@ -1,7 +1,7 @@
 /** Decides whether hosts and disks are suitable for replicated storage, before anything is erased. */
 
-import { type Check, type CheckResult, failed, passed, warning } from '../api/check';
 import { withoutPrefixLength } from '../hosts/network/config';
+import { type Check, type CheckResult, failed, passed, warning } from '../plans/check';
 import { formatBytes, formatElapsed, pluralize } from '../text/format';
 import { cidrContains } from '../text/ip-ranges';
 import { computeCapacity, type HostDisk, sumByHost } from './capacity';

@@ -1,5 +1,5 @@
-import type { Check } from '@quorate/core/api/check';
 import type { JoinCheck } from '@quorate/core/cluster/join-saga';
+import type { Check } from '@quorate/core/plans/check';
 import { sanitizeLine } from './sanitize-line';
 
 /** Formats one line for each check, with the suggested fix, if any, on the next line. Every line ends with a newline. */

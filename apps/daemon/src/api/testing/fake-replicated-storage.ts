@@ -1,8 +1,8 @@
 /** A fake service for the replicated storage of three hosts. Its jobs finish immediately, and its removals never do. */
 
-import { failed, listBlockingChecks, passed } from '@quorate/core/api/check';
 import type { StoragePlan } from '@quorate/core/api/storage';
 import { AppError } from '@quorate/core/errors/app-error';
+import { failed, listBlockingChecks, passed } from '@quorate/core/plans/check';
 import { computeCapacity } from '@quorate/core/storage/capacity';
 import { describeRelease } from '@quorate/core/storage/release';
 import type { CandidateDisk, StorageDisk, StorageStatus } from '@quorate/core/storage/schemas';

@@ -1,9 +1,9 @@
 /** Renames and moves the VMs of the fake VM service. Only a VM that is not stopped blocks a move. */
 
-import { failed } from '@quorate/core/api/check';
 import type { PlanVmMoveInput, VmMovePlan } from '@quorate/core/api/vm-move';
 import { type Vm, type VmChange, vmKind } from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
+import { failed } from '@quorate/core/plans/check';
 import { addUsage, NO_USAGE } from '@quorate/core/projects/project-limits';
 import { getLocalName, toFullName } from '@quorate/core/resources/names';
 import { toBytes } from '@quorate/core/resources/size';

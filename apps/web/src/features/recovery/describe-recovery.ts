@@ -3,8 +3,8 @@
  * each member, and whether the recovery can start.
  */
 
-import { listBlockingChecks } from '@quorate/core/api/check';
 import type { RecoveryPlanOutput, RecoveryStatus, Survivor } from '@quorate/core/api/recovery';
+import { listBlockingChecks } from '@quorate/core/plans/check';
 import type { Tone } from '../../ui/tone';
 
 /**

@@ -3,7 +3,6 @@
 // The wizard that enables replicated storage, adds disks or replaces a disk. The user selects disks, and then reviews
 // the plan and confirms the erase. The Storage page shows the progress of the resulting job.
 
-import type { Check } from '@quorate/core/api/check';
 import {
   DEFAULT_STORAGE_POOL,
   EnableStorageInputSchema,
@@ -11,6 +10,7 @@ import {
   PlanStorageInputSchema,
   type StoragePlan,
 } from '@quorate/core/api/storage';
+import type { Check } from '@quorate/core/plans/check';
 import type { CandidateDisk, StorageStatus } from '@quorate/core/storage/schemas';
 import { useQuery } from '@tanstack/react-query';
 import { Eraser } from 'lucide-react';

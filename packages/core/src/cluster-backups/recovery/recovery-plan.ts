@@ -6,8 +6,8 @@
  * nothing is lost, and those voters should be started instead.
  */
 
-import type { Check } from '../../api/check';
 import { votesNeeded } from '../../cluster/quorum';
+import type { Check } from '../../plans/check';
 import { formatTime, pluralize } from '../../text/format';
 import { compareLogs, type SurvivorReport } from './survivor-report';
 

@@ -2,11 +2,11 @@
  * Builds the report and the plan for a quorum recovery from what one surviving replica can see of the other members.
  */
 
-import { listBlockingChecks } from '@quorate/core/api/check';
 import type { RecoveryPlanOutput, RecoveryReport, Survivor } from '@quorate/core/api/recovery';
 import { planRecovery } from '@quorate/core/cluster-backups/recovery/recovery-plan';
 import type { SurvivorReport } from '@quorate/core/cluster-backups/recovery/survivor-report';
 import { AppError } from '@quorate/core/errors/app-error';
+import { listBlockingChecks } from '@quorate/core/plans/check';
 
 /** The state of another member. `rejection` says why it would not stop its etcd for the recovery. */
 export type PeerState = Omit<Survivor, 'isSelf'> & { readonly replicaUrl: string | null };

@@ -4,7 +4,6 @@
  */
 
 import { basename, dirname, join } from 'node:path';
-import { type Check, type CheckResult, failed, passed, warning } from '@quorate/core/api/check';
 import type { RestorePlan } from '@quorate/core/api/restore';
 import { planChanges } from '@quorate/core/browse/restore-changes';
 import type { Member } from '@quorate/core/cluster/member';
@@ -14,6 +13,7 @@ import { type Manifest, ManifestSchema } from '@quorate/core/cluster-backups/sna
 import { manifestFileName, parseSnapshotTime } from '@quorate/core/cluster-backups/snapshots/snapshot-name';
 import { isVerified, type Verification } from '@quorate/core/cluster-backups/snapshots/verification';
 import { toAppError } from '@quorate/core/errors/app-error';
+import { type Check, type CheckResult, failed, passed, warning } from '@quorate/core/plans/check';
 import { formatTime } from '@quorate/core/text/format';
 import { isStorageVersionTooNew } from '@quorate/etcd/snapshot-version';
 import type { StoredSnapshot } from '@quorate/etcd/stored-snapshot';

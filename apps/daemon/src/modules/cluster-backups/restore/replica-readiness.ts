@@ -1,5 +1,5 @@
-import { type Check, failed, passed } from '@quorate/core/api/check';
 import type { RestoreReadiness } from '@quorate/core/cluster-backups/restore/wire';
+import { type Check, failed, passed } from '@quorate/core/plans/check';
 import { formatBytes } from '@quorate/core/text/format';
 
 /**

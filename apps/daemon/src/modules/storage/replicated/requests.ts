@@ -1,6 +1,5 @@
 /** Validates the requests that erase disks, and enqueues their job together with the change of the record. */
 import { randomUUID } from 'node:crypto';
-import { listBlockingChecks } from '@quorate/core/api/check';
 import {
   type AddStorageDisksInput,
   DEFAULT_STORAGE_POOL,
@@ -8,6 +7,7 @@ import {
   type StoragePlan,
 } from '@quorate/core/api/storage';
 import { AppError } from '@quorate/core/errors/app-error';
+import { listBlockingChecks } from '@quorate/core/plans/check';
 import type { CephState, Osd } from '@quorate/core/storage/ceph';
 import { findRemovalRisk } from '@quorate/core/storage/removal';
 import { keys } from '../../../platform/store/keys';

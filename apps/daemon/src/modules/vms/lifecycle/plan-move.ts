@@ -3,13 +3,13 @@
  * administrator can solve is collected instead of thrown, so that the preview lists all of them.
  */
 
-import { failed } from '@quorate/core/api/check';
 import type { PlanVmMoveInput, VmMovePlan } from '@quorate/core/api/vm-move';
 import { vmKind } from '@quorate/core/api/vms';
 import { isPublicImage } from '@quorate/core/catalog/public-images';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { ipv4ToNumber, listPortableAddresses, type NetworkPlan } from '@quorate/core/networks/network';
 import { requireNetworkType } from '@quorate/core/networks/nic-options';
+import { failed } from '@quorate/core/plans/check';
 import { toQuotaLimits, UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/projects/project';
 import { addUsage, findProjectViolations, getVmDemand, getVmUsage } from '@quorate/core/projects/project-limits';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
