@@ -284,13 +284,13 @@ groups:
         annotations:
           summary: "A project uses more than its quota"
           description: 'Run "quorate project list" to see the usage. Delete or downsize VMs, or raise the quota.'
-      - alert: QuorateRestoreReviewPending
-        expr: max(quorate_health_check_status{code="RESTORE_REVIEW_PENDING"}) == 1
-        for: 5m
-        labels: { severity: warning }
+      - alert: QuorateClusterOnHold
+        expr: max(quorate_health_check_status{code="CLUSTER_ON_HOLD"}) == 1
+        for: 1m
+        labels: { severity: critical }
         annotations:
-          summary: "The changes of a cluster restore or recovery are waiting for acceptance"
-          description: 'Run "quorate restore changes" to review them, and then "quorate restore accept".'
+          summary: "The cluster is on hold after a restore or a recovery"
+          description: 'Nothing fails over during the hold. Run "quorate restore changes" to see what it is waiting for.'
       - alert: QuorateBackupLockAtRisk
         expr: max(quorate_health_check_status{code=~"BACKUP_LOCK_MISSING|BACKUP_LOCK_NOT_EXTENDED|BACKUP_LOCK_REDUCED"}) == 1
         for: 15m

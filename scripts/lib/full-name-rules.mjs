@@ -10,7 +10,6 @@ const BOUNDARY_FILES = [
   'apps/web/src/app/vms/vms-route.tsx',
   'packages/core/src/resources/references.ts',
   // These files have only the key of an unreadable or deleted record.
-  'apps/daemon/src/modules/resources/definitions/hold.ts',
   'apps/daemon/src/modules/resources/api/routes.ts',
   'apps/daemon/src/platform/resources/resource-store.ts',
 ];

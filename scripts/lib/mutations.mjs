@@ -119,7 +119,7 @@ export const mutations = {
   },
   'wipes-used-storage': {
     file: `${DISKS}/used-storage.ts`,
-    original: '!isExempt(device) && (await exists(join(directory, fileName)))',
+    original: '!isExempt(device) && (await pathExists(join(directory, fileName)))',
     replacement: 'false',
     test: `${DISKS}/disks.test.ts`,
   },
@@ -131,6 +131,18 @@ export const mutations = {
   },
   'ignores-local-only': { ...procedures, original: 'meta?.localOnly === true && !ctx.isLocal', replacement: 'false' },
   'ignores-token-scope': { ...procedures, original: 'scopeAllows(actor.scopes, scope)', replacement: 'true' },
+  'returns-old-records': {
+    file: 'apps/daemon/src/modules/cluster-backups/review/apply-review.ts',
+    original: 'await writeInBatches(context, plan.kept.writes, null);',
+    replacement: '',
+    scenario: 'a restore returns no access and sends nothing out, unless an administrator rolls a record back',
+  },
+  'ignores-silent-node': {
+    file: 'apps/daemon/src/modules/vms/state/compare-with-nodes.ts',
+    original: 'if (awaited.length > 0) return;',
+    replacement: '',
+    scenario: 'nothing fails over and no VM can be changed until a silent node is confirmed as off',
+  },
 
   // The following mutations revert past fixes. Each one names the scenario of the simulator that must catch it.
 

@@ -24,7 +24,7 @@ it('"quorate restore undo" requires the restore ID as confirmation and follows t
   const { status, out } = await undo({ answer: id });
   expect([status, undoRequests()]).toEqual([0, [{ id, confirm: id }]]);
   expect(out).toContain(RESTORE_ID);
-  expect(out).toContain('network lab: changed [OPENS ACCESS]\n    Removes the rule "deny 10.0.0.5".');
+  expect(out).toContain('compute/networks/lab: differs from the backup [DECIDE]\n    rules.deny is');
 });
 
 it('"quorate restore accept" shows the pending changes and requires the ID as confirmation', async () => {
@@ -35,9 +35,9 @@ it('"quorate restore accept" shows the pending changes and requires the ID as co
   };
   const run = (verb: string, options?: CommandOptions) => daemon.run(['restore', verb], options);
   const acceptances = () => daemon.fake.calls.filter(({ name }) => name === 'restoreAccept').map(({ args }) => args[0]);
-  expect((await run('status')).out).toMatch(/The state after the backup is lost.*quorate restore accept 0011/s);
+  expect((await run('status')).out).toMatch(/The state after the backup is lost.*quorate restore accept/s);
   expect([(await run('accept')).err, acceptances()]).toEqual([expect.stringContaining('CONFIRMATION_REQUIRED'), []]);
   const { status, out } = await run('accept', { answer: review.id });
   expect([status, acceptances()]).toEqual([0, [review.id]]);
-  expect(out).toContain('api-token ci (0123456789abcdef): stays revoked');
+  expect(out).toContain('access/api-tokens ci (0123456789abcdef): stays revoked');
 });

@@ -206,8 +206,10 @@ const backups: readonly Step[] = [
     after: `${HAS_NIGHTLY}; keep ID "$(quorate backup undo-records | grep -oE '[0-9a-f]{32}' | sed -n 1p)"`,
   }),
   run(0, 'quorate backup undo-records ID', { after: HAS_NO_SCHEDULES }),
-  run(0, ['quorate restore apply', 'quorate restore status'], { after: `${HAS_NIGHTLY}; ${SAVE_RESTORE_ID}` }),
-  run(0, ['quorate restore changes', 'quorate restore accept']),
+  run(0, ['quorate restore apply', 'quorate restore status'], { after: `${HAS_NO_SCHEDULES}; ${SAVE_RESTORE_ID}` }),
+  run(0, ['quorate restore changes', 'quorate restore accept --roll-back', 'quorate restore accept'], {
+    after: HAS_NIGHTLY,
+  }),
   run(0, 'quorate restore undo', { after: `${HAS_NO_SCHEDULES}; voters 3` }),
   run(0, 'quorate restore apply', { after: SAVE_RESTORE_ID }),
   ...checkRestoreAndStop,

@@ -70,7 +70,7 @@ export const restoreStatus = async (replica: Replica): Promise<RestoreStatus | n
     })
   ).restore;
 
-/** Accepts the pending changes of the latest restore, if any, so that nodes apply the restored filters. */
+/** Accepts the defaults of the latest review, if it is pending. */
 export const acceptRestore = async (replica: Replica): Promise<void> =>
   void expectSuccess('quorate restore accept', await replica.quorate(['restore', 'accept', '--yes']));
 

@@ -6,9 +6,8 @@ import { z } from 'zod';
 import type { Replica } from '../harness/replica';
 import { StopWaitingError, waitFor } from '../harness/wait-for';
 import { waitForLinks } from './interruptions';
-import { type Group, getEnforcedGroups, type Model } from './model';
-import { deleteMissingVms } from './records';
-import { type ApiRequest, complete, submit, type Testbed, toRequest, trustNodes, WAIT } from './testbed';
+import type { Group, Model } from './model';
+import { type ApiRequest, complete, submit, type Testbed, toRequest, WAIT } from './testbed';
 
 /** A restore or an undo. `groups` are the security groups in the data that it returns to. */
 type Switch = { readonly model: Model; readonly request: ApiRequest; readonly groups: readonly Group[] };
@@ -22,25 +21,28 @@ export const backUpCluster = async ({ api, cluster }: Testbed): Promise<string> 
 };
 
 /**
- * Runs a restore or an undo. It may change only the stored security groups. All VMs and VM backups must stay as they
- * are, and the nodes must keep their filters until the review is accepted.
+ * Runs a restore or an undo. Its review must ask if the security groups differ from those in the data that it returns to.
  *
- * @returns The operation's ID, the expected model, and a note for the log.
+ * @returns The review.
  */
 export const switchClusterData = async (testbed: Testbed, { model, request, groups }: Switch) => {
-  const { api, cluster } = testbed;
+  const { cluster } = testbed;
   await testbed.connectTo(cluster.replica(0));
   const { id } = RestoreStartedOutputSchema.parse(await submit(request));
   await Promise.all(cluster.replicas.map((replica) => waitForReview(replica, id)));
-  const { state } = await waitForReview(cluster.replica(0), id);
-  const enforced = getEnforcedGroups(model);
-  if (state !== 'pending' && !isDeepStrictEqual(groups, enforced))
-    throw new Error(`operation ${id} changes the security groups, but its review is ${state}`);
+  const review = await waitForReview(cluster.replica(0), id);
+  if (review.state !== 'pending' && !isDeepStrictEqual(groups, model.groups))
+    throw new Error(`operation ${id} would change the security groups, but its review is ${review.state}`);
   await waitForLinks(testbed);
-  await trustNodes(api);
-  const deleted = await deleteMissingVms(api, model);
-  const expected: Model = { ...model, groups, review: state === 'pending' ? { id, groups: enforced } : null };
-  return { id, expected, note: `${id}, review ${state}, missing VMs deleted: ${deleted.join(', ') || 'none'}` };
+  return review;
+};
+
+export const waitUntilHoldEnds = async ({ cluster }: Testbed, id: string): Promise<void> => {
+  for (const replica of cluster.replicas)
+    await waitFor(async () => !(await waitForReview(replica, id)).isOnHold, {
+      ...WAIT,
+      description: 'the hold to end',
+    });
 };
 
 const waitForReview = (replica: Replica, id: string): Promise<RestoreReview> => {

@@ -48,8 +48,6 @@ export type Model = {
   readonly backups: readonly { readonly id: string | null; readonly vm: ModelVm }[];
   /** Ordered by project. */
   readonly groups: readonly Group[];
-  /** The restore that awaits acceptance, with the groups that the nodes must enforce until then. */
-  readonly review: { readonly id: string; readonly groups: readonly Group[] } | null;
 };
 
 export const NODES = ['n1', 'n2'];
@@ -85,11 +83,8 @@ export const withNewProcesses = (model: Model, selects: (vm: ModelVm) => boolean
   vms: model.vms.map((vm) => (selects(vm) ? { ...vm, pid: null } : vm)),
 });
 
-/** Returns the groups that the nodes must enforce, which are not the stored groups while a review is pending. */
-export const getEnforcedGroups = ({ groups, review }: Model): readonly Group[] => review?.groups ?? groups;
-
 export const isPortDenied = (model: Model, vm: ModelVm, port: number): boolean =>
-  getEnforcedGroups(model).some(
+  model.groups.some(
     ({ project, tier, openPorts }) => project === vm.project && tier === vm.labels['tier'] && !openPorts.includes(port),
   );
 

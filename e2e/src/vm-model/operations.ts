@@ -71,12 +71,10 @@ export const planCreation = (api: Api, model: Model, fields: NewVm): Plan => {
   return { request: toRequest(api.vms.create, { metadata, spec }), after: withNewVm(model, vm) };
 };
 
-/** Returns the model with another security group in a project. The change takes effect even during a pending review. */
+/** Returns the model with another security group in a project. */
 const withGroup = (model: Model, project: string, group: Group | null): Model => {
-  const change = (groups: readonly Group[]): Group[] =>
-    PROJECTS.flatMap((name) => (name === project ? group : groups.find((other) => other.project === name)) ?? []);
-  const review = model.review && { ...model.review, groups: change(model.review.groups) };
-  return { ...model, groups: change(model.groups), review };
+  const find = (name: string) => (name === project ? group : model.groups.find((other) => other.project === name));
+  return { ...model, groups: PROJECTS.flatMap((name) => find(name) ?? []) };
 };
 
 /** Plans the creation or the update of a project's security group. */
@@ -242,29 +240,15 @@ const replace = onVm(
 const changeRules: Operation['plan'] = ({ api, model, pick }) => {
   const project = pick(PROJECTS);
   const current = model.groups.find((group) => group.project === project);
-  if (current !== undefined && model.review === null && pick([true, false, false, false, false]))
+  if (current !== undefined && pick([true, false, false, false, false]))
     return {
       request: toRequest(api.securityGroups.delete, { name: toFullName(GROUP_NAME, project) }),
       after: withGroup(model, project, null),
     };
   const portLists = [[], ...PORTS.map((port) => [port])];
   const groups = TIERS.flatMap((tier) => portLists.map((openPorts) => ({ project, tier, openPorts })));
-  const edits = groups.filter((group) => !isDeepStrictEqual(group, current) && !keepsRestoredAccess(model, group));
+  const edits = groups.filter((group) => !isDeepStrictEqual(group, current));
   return planGroup(api, model, pick(edits));
-};
-
-/** During a pending review, the cluster rejects an edit that keeps a restored port or selector that is not in force. */
-const keepsRestoredAccess = ({ groups, review }: Model, { project, tier, openPorts }: Group): boolean => {
-  if (review === null) return false;
-  const stored = groups.find((group) => group.project === project);
-  const held = review.groups.find((group) => group.project === project);
-  if (held !== undefined && held.tier !== stored?.tier && held.tier !== tier) return true;
-  return openPorts.some((port) => stored?.openPorts.includes(port) && !held?.openPorts.includes(port));
-};
-
-const acceptRestore: Operation['plan'] = ({ api, model }) => {
-  if (model.review === null) return null;
-  return { request: toRequest(api.restore.accept, { id: model.review.id }), after: { ...model, review: null } };
 };
 
 /** A run also tries the operations in this order, so each one follows those that make it possible. */
@@ -291,5 +275,4 @@ export const OPERATIONS: readonly Operation[] = [
   { kind: 'move', weight: 3, hasJob: false, plan: move },
   { kind: 'start', weight: 7, hasJob: false, plan: start },
   { kind: 'attach disk', weight: 4, hasJob: false, plan: attachDisk },
-  { kind: 'accept restore', weight: 20, hasJob: false, plan: acceptRestore },
 ];

@@ -6,7 +6,7 @@ import type { Vm } from '@quorate/core/api/vms';
 import { toFullName } from '@quorate/core/resources/names';
 import { StopWaitingError, waitFor } from '../harness/wait-for';
 import { GROUP_NAME, type Model, type ModelVm, NODES, POOLS } from './model';
-import { type Api, complete, getPoolDir, listQemus, type Qemu, type Testbed, toRequest, WAIT } from './testbed';
+import { type Api, getPoolDir, listQemus, type Qemu, type Testbed, WAIT } from './testbed';
 
 /** `before` is the model from before the operation. With `isFull`, jobs and unmanaged VMs are checked too. */
 type Expectation = { readonly before: Model; readonly expected: Model; readonly isFull: boolean };
@@ -76,33 +76,6 @@ export const waitUntilSettled = (testbed: Testbed, { before, expected, isFull }:
     return { model, listed };
   };
   return waitFor(inspect, { ...WAIT, description: 'the cluster to match the model' });
-};
-
-/**
- * Deletes the records of deleted VMs that a restore or an undo has returned, as the guide says. Each of them must first
- * become `missing`, and must not keep an address of a VM that exists.
- *
- * @returns The names of those VMs.
- */
-export const deleteMissingVms = async (api: Api, model: Model): Promise<string[]> => {
-  const listMissing = async (): Promise<Vm[]> => {
-    const listed = await listVms(api, model);
-    const returned = listed.filter(({ metadata }) => !model.vms.some(({ id }) => id === metadata.id));
-    throwIfAny([
-      ...model.vms.flatMap((vm) =>
-        compareFields(`VM ${vm.name}`, { id: findListed(listed, vm)?.metadata.id }, { id: vm.id }),
-      ),
-      ...returned.flatMap(({ metadata, status }) =>
-        compareFields(`the deleted VM ${metadata.fullName}`, status, { state: 'missing', task: null }),
-      ),
-      ...findDuplicateAddresses(listed),
-    ]);
-    return returned;
-  };
-  const missing = await waitFor(listMissing, { ...WAIT, description: 'all restored VM records to be located' });
-  for (const { fullName: name, id } of missing.map(({ metadata }) => metadata))
-    await complete(api, toRequest(api.vms.delete, { name, confirm: name, expectedId: id }));
-  return missing.map(({ metadata }) => metadata.fullName);
 };
 
 const throwIfAny = (problems: readonly string[]): void => {

@@ -100,7 +100,7 @@ export const runRandomOperations = async (
     lines.push(`${new Date().toISOString().slice(11, 23)} ${line}`);
     appendFileSync(logFile, `${lines.at(-1)}\n`);
   };
-  const model = { vms: [], backups: [], groups: [], review: null };
+  const model = { vms: [], backups: [], groups: [] };
   const state: State = { model, clusterBackups: [], undoable: null };
   const run: Run = { testbed, state, log, counts, target };
   const steps = fc.sample(createStepArbitrary(), { seed, numRuns: 500 + target * STEPS_PER_OPERATION, unbiased: true });
@@ -116,7 +116,7 @@ export const runRandomOperations = async (
       `The run with seed ${seed} failed: ${cause instanceof Error ? cause.message : cause}`,
       `Repeat it with DRILL_SEED=${seed} DRILL_OPERATIONS=${target} npm run test:release -- random-operations`,
       `The model before the failed step: ${JSON.stringify(state.model.vms)}`,
-      `The security groups: ${JSON.stringify(state.model.groups)}, held: ${JSON.stringify(state.model.review)}`,
+      `The security groups: ${JSON.stringify(state.model.groups)}`,
       `The end of ${logFile}, next to which the agents' logs are stored:`,
     ];
     throw new Error([...summary, ...lines.slice(-PRINTED_LOG_LINES)].join('\n'), { cause });
@@ -165,9 +165,9 @@ const setUp = async (context: StepContext): Promise<void> => {
 const countEvents = ({ counts }: Run, { counter, kind }: Event): number => counts[counter].get(kind) ?? 0;
 
 const isComplete = (run: Run): boolean => {
-  const { counts, state, target } = run;
+  const { counts, target } = run;
   const hasEnough = sumCounts(counts.operations) >= target && sumCounts(counts.faults) >= target / OPERATIONS_PER_FAULT;
-  return hasEnough && EVENTS.every((event) => countEvents(run, event) > 0) && state.model.review === null;
+  return hasEnough && EVENTS.every((event) => countEvents(run, event) > 0);
 };
 
 /** Every other step prefers an operation that has not succeeded yet, so that a short run has most kinds. */

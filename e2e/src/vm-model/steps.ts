@@ -1,6 +1,6 @@
 /** Runs one operation or cluster restore of the drill `random-operations`, and checks its result against the model. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { backUpCluster, switchClusterData } from './cluster-restores';
+import { backUpCluster, switchClusterData, waitUntilHoldEnds } from './cluster-restores';
 import { verifyDisks, writeToDisks } from './disks';
 import type { Effect, Injection } from './interruptions';
 import { type Group, type Model, type ModelVm, withChangedVm, withNewProcesses } from './model';
@@ -106,17 +106,26 @@ const expectModel = (before: Model, { after, subject }: Plan, { phase }: Outcome
   return withNewProcesses(before, (vm) => phase === 'failed' && vm === subject);
 };
 
+/** The switch itself must change nothing. Its review then either keeps the security groups, or returns to `groups`. */
 const switchAndCheck = async (context: StepContext, request: ApiRequest, groups: readonly Group[]): Promise<string> => {
-  const { testbed, state, log } = context;
+  const { testbed, state, pick, log } = context;
   const { model: before } = state;
   log(`  ${JSON.stringify(request.input)}`);
   const operate = async () => {
-    const { id, expected, note } = await switchClusterData(testbed, { model: before, request, groups });
-    log(`  finished as ${note}`);
-    return { id, settled: await waitUntilSettled(testbed, { before, expected, isFull: true }) };
+    const review = await switchClusterData(testbed, { model: before, request, groups });
+    log(`  finished as ${review.id}, review ${review.state}`);
+    return { review, settled: await waitUntilSettled(testbed, { before, expected: before, isFull: true }) };
   };
-  const { id, settled } = await watchDuring(testbed, { models: [before], ignoredIds: [] }, operate());
+  const { review, settled } = await watchDuring(testbed, { models: [before], ignoredIds: [] }, operate());
   await checkAndWrite(context, settled, { before, vms: settled.model.vms });
+  const { id } = review;
+  if (review.state === 'pending') {
+    const rollsBack = pick([true, false]);
+    log(`  accepts the review${rollsBack ? ', and rolls back everything' : ''}`);
+    const accept = toRequest(testbed.api.restore.accept, { id, rollBack: rollsBack ? 'all' : [] });
+    await runOperation(context, { request: accept, after: rollsBack ? { ...state.model, groups } : state.model });
+  }
+  await waitUntilHoldEnds(testbed, id);
   return id;
 };
 

@@ -1,38 +1,11 @@
 import assert from 'node:assert/strict';
-import { createServer } from 'node:http';
 import type { AlertMessage } from '@quorate/core/api/alerts';
-import { type Cluster, startCluster } from '../cluster/cluster';
+import { startCluster } from '../cluster/cluster';
+import { startReceiver } from '../cluster/receiver';
 import { createVm, runVmJob, startVmCluster } from '../cluster/vms';
 import { cutPower } from '../faults';
-import { Host } from '../kernel/host';
-import { runForever } from '../kernel/process';
 import { EPOCH_MS, sleep, world } from '../kernel/world';
 import { MINUTE, SECOND, scenario, until, untilEqual } from '../scenario';
-
-/** Starts a web server, and creates the channel `hook` for all alerts and the channel `phone` for critical ones. */
-const startReceiver = async ({ api }: Cluster) => {
-  const receiver = { isHookBroken: false, hooks: [] as AlertMessage[], pages: [] as string[] };
-  const web = new Host('web', '10.0.0.2');
-  web.powerOn();
-  web.run(['web-server'], () => {
-    createServer((request, response) => {
-      let body = '';
-      request.on('data', (chunk) => (body += chunk));
-      request.on('end', () => {
-        const { url = '' } = request;
-        const isRejected = url === '/hook' && receiver.isHookBroken;
-        if (url !== '/hook') receiver.pages.push(`${decodeURIComponent(url.replaceAll('+', ' '))} ${body}`);
-        else if (!isRejected) receiver.hooks.push(JSON.parse(body));
-        response.writeHead(isRejected ? 503 : 204).end();
-      });
-    }).listen(80);
-    return runForever();
-  });
-  const url = `http://${web.address}`;
-  await api.alerts.putChannel.mutate({ name: 'hook', kind: 'webhook', url: `${url}/hook` });
-  await api.alerts.putChannel.mutate({ name: 'phone', kind: 'ntfy', url: `${url}/topic`, severity: 'critical' });
-  return receiver;
-};
 
 const summarize = ({ state, code, subject }: AlertMessage): string => `${state} ${code} ${subject ?? ''}`.trim();
 

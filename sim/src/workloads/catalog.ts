@@ -21,7 +21,7 @@ export const ADMINISTRATION: readonly (readonly Workload[])[] = [
   [],
   [membership],
   [rotation],
-  [restore],
+  [restore, migrations],
   [recovery],
   [vmOperations],
   [migrations],

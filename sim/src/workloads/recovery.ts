@@ -1,8 +1,10 @@
 /** Loses all replicas but one, recovers the cluster from the survivor, and lets the others return and rejoin. */
+
 import type { Cluster } from '../cluster/cluster';
 import type { Server } from '../cluster/server';
 import { MINUTE, SECOND, until } from '../scenario';
 import { note } from '../timeline';
+import { endHold } from './restore';
 import { attempt, type Workload } from './workload';
 
 /** Starts a quorum recovery on a replica unless one is running there. Returns true once it has finished. */
@@ -44,7 +46,11 @@ export const recovery: Workload = {
     const lost = cluster.replicas.filter((replica) => replica !== survivor);
     let phase: 'healthy' | 'lost' | 'recovered' = 'healthy';
     const advance = async (): Promise<boolean> => {
-      if (phase === 'recovered') return rejoinInTurn(cluster, survivor);
+      if (phase === 'recovered') {
+        const hasRejoined = await rejoinInTurn(cluster, survivor);
+        const { review } = await survivor.admin.restore.status.query();
+        return (review === null || (await endHold(survivor.admin))) && hasRejoined;
+      }
       if (phase === 'lost' && (await recover(survivor))) phase = 'recovered';
       // The leader has every acknowledged write, so this recovery must lose none.
       if (phase === 'healthy' && cluster.leader === survivor) {

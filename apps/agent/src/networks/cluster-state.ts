@@ -5,47 +5,34 @@
  */
 import { join } from 'node:path';
 import { networkCalls, networkRequests, type StateResponse } from '@quorate/core/networks/network-calls';
-import { getEntryKey, type LocalPort, type Member, type Overlay } from '@quorate/core/networks/network-state';
+import { getEntryKey, type Member, type Overlay } from '@quorate/core/networks/network-state';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { shareNextRun } from '@quorate/kit/mutex';
 import { openStateCopies } from '@quorate/network/state/copies';
 import type { AgentContext } from '../context';
-import { openHold } from './hold';
 
-type StateContext = Pick<AgentContext, 'callReplica' | 'clock' | 'handle' | 'logger' | 'signal'>;
+type StateContext = Pick<AgentContext, 'callReplica' | 'handle' | 'logger' | 'signal'>;
 export type Enforcement = Omit<StateResponse, 'isBaseKnown'>;
 type StateOptions = {
   readonly dir: string;
-  readonly listPorts: () => readonly LocalPort[];
   /** Applies the current state of a network, and waits briefly for the result. It must not throw. */
   readonly enforce: (network: string) => Promise<Enforcement>;
 };
 
 const REFRESH_TIMEOUT_MS = 10_000;
-/** An update of a network with unconfirmed VMs waits this long for the list of managed VMs. */
-const MANAGED_VMS_TIMEOUT_MS = 2_000;
 
 /** Loads the stored states, and starts accepting updates. */
-export const openClusterState = async (context: StateContext, { dir, listPorts, enforce }: StateOptions) => {
-  const { clock, logger, signal } = context;
+export const openClusterState = async (context: StateContext, { dir, enforce }: StateOptions) => {
+  const { logger, signal } = context;
   const copies = await openStateCopies(join(dir, 'states'), logger);
-  const fetchManagedVms = (revision: string): Promise<string[]> =>
-    context.callReplica(networkRequests.managedVms, { revision }, withTimeout(signal, MANAGED_VMS_TIMEOUT_MS)).then(
-      ({ ids }) => ids,
-      (err: unknown) => {
-        logger.debug({ err }, 'failed to request the list of managed VMs');
-        return [];
-      },
-    );
-  const receive = await openHold(copies, dir, { clock, logger, listPorts, fetchManagedVms });
   const refreshes = new Map<string, () => Promise<boolean>>();
   const getEntries = (network: string) => copies.all.get(network)?.entries;
 
   context.handle(networkCalls.state, async (update) => {
-    const { isBaseKnown, problem } = await receive(update);
+    const isBaseKnown = copies.open(update.network).receive(update);
     if (!isBaseKnown || !update.isLast) return { isBaseKnown, isEnforced: false };
     const [enforcement] = await Promise.all([enforce(update.network), copies.open(update.network).save()]);
-    return { isBaseKnown, isEnforced: enforcement.isEnforced, problem: enforcement.problem ?? problem };
+    return { isBaseKnown, ...enforcement };
   });
 
   const requestStates = (networks: string[]): Promise<boolean> =>

@@ -99,18 +99,6 @@ describe('openFilter', () => {
     expect([blocks('198.51.100.201'), blocks('198.51.100.202')]).toEqual([true, false]);
   });
 
-  it('keeps protecting the endpoints from before a restore until it is accepted, across a restart', async () => {
-    const { open, blocks } = setUp();
-    await (await open()).update(createReport('a', { host: '198.51.100.201' }), signal);
-    const restored = createReport('a', { host: '198.51.100.202', generation: 2 });
-    await (await open()).update({ ...restored, hold: 'r1' }, signal);
-    const filter = await open();
-    await filter.update({ ...restored, hold: 'r1' }, signal);
-    expect([blocks('198.51.100.201'), blocks('198.51.100.202')]).toEqual([true, true]);
-    await filter.update(restored, signal);
-    expect(blocks('198.51.100.201')).toBe(false);
-  });
-
   it('resolves host names', async () => {
     const { open, blocks } = setUp();
     await (await open()).update(createReport('a', { host: 'localhost' }), signal);

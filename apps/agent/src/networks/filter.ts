@@ -25,8 +25,6 @@ export const ReportsSchema = z.object({
   replicas: z.array(ProtectionSchema.extend({ replica: z.string() })),
   /** The version of the latest list of members that any replica has sent. */
   version: FilterUpdateSchema.shape.version,
-  /** The endpoints from before a restore that awaits acceptance. The restored data can lack storage servers. */
-  held: z.object({ id: z.string(), endpoints: ProtectionSchema.shape.endpoints }).optional(),
 });
 type Reports = Omit<z.infer<typeof ReportsSchema>, 'v'>;
 
@@ -73,7 +71,9 @@ export const openFilter = async ({ clock, logger }: Pick<AgentContext, 'clock' |
       hosts: await localIpv4Networks(),
       ports: [...new Set(replicas.flatMap(({ ports }) => ports))],
     };
-    const resolved = await Promise.all(listEndpoints(reports).map((endpoints) => resolve(endpoints, signal)));
+    const resolved = await Promise.all(
+      replicas.flatMap(({ endpoints }) => endpoints).map((endpoints) => resolve(endpoints, signal)),
+    );
     // Replicas do not pass on every NFS server of an untrusted node.
     return [thisHost, ...toNfsEndpoints(listNfsServers()), ...resolved];
   };
@@ -99,22 +99,12 @@ export const listNfsServers = (): string[] =>
     ? findNfsServers(readFileSync('/proc/self/mountinfo', 'utf8')).slice(0, MAX_NFS_SERVERS)
     : [];
 
-const listEndpoints = ({ replicas, held }: Reports): Endpoints[] => [
-  ...replicas.flatMap(({ endpoints }) => endpoints),
-  ...(held?.endpoints ?? []),
-];
-
-const keepEndpoints = (before: Reports | null, id: string | undefined): Reports['held'] => {
-  if (id === undefined) return undefined;
-  return before?.held?.id === id ? before.held : { id, endpoints: before === null ? [] : listEndpoints(before) };
-};
-
 /** Adds a replica's report. A replica that lags behind updates only its own report, and cannot remove another one. */
 const mergeReport = (before: Reports | null, update: FilterUpdate): Reports => {
-  const { replica, members, protection, version, hold } = update;
+  const { replica, members, protection, version } = update;
   const senderReport = { ...protection, replica };
   const others = before?.replicas.filter((report) => report.replica !== replica) ?? [];
   if (before !== null && isOlder(version, before.version)) return { ...before, replicas: [senderReport, ...others] };
   const replicas = [senderReport, ...others.filter((report) => members.includes(report.replica))];
-  return { replicas, version, held: keepEndpoints(before, hold) };
+  return { replicas, version };
 };

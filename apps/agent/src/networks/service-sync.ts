@@ -52,8 +52,7 @@ export const startServiceSync = async (context: SyncContext, options: SyncOption
   const { clock, logger, signal } = context;
   const service = monitorService(context, options.socketPath);
   const filter = await openFilter(context, options.dir);
-  const { dir, listPorts } = options;
-  const state = await openClusterState(context, { dir, listPorts, enforce: (network) => enforce(network) });
+  const state = await openClusterState(context, { dir: options.dir, enforce: (network) => enforce(network) });
   const sender = createSender(context, { ...options, service, copies: state.copies, readFilter: filter.read });
   let skipRefreshUntilMs = 0;
 

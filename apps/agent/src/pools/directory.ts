@@ -41,6 +41,7 @@ import { withExportHint } from './guest-test';
 import { measureSnapshotBytes } from './snapshot-space';
 
 const MARKER_FILE = '.quorate-pool';
+/** 0.5.0 stored such a file next to the volumes of a VM that moved to another project. */
 const MOVE_MARK_PREFIX = '.quorate-moved-';
 const INCOMPLETE_PREFIX = '.quorate-part-';
 /**
@@ -83,7 +84,7 @@ export const createDirectoryDriver = (
   const limitWrites: NonNullable<PoolDriver['limitWrites']> = (signal, work) =>
     withPool(() => limitWritesForEtcd({ ...directories, pool: pool.name, signal }, work));
   const sweep = async (): Promise<void> => {
-    await removeOrphanedMarks(root);
+    await removeMoveMarks(root);
     for (const name of (await readdir(root)).filter((entry) => /^\.quorate-(part|trial|import)-/.test(entry))) {
       const maxAgeMs = name.startsWith(WORKSPACE_PREFIX) ? ABANDONED_WORKSPACE_MS : ABANDONED_MS;
       // No other host writes to the agent's own directory, so every file from before this agent's start is abandoned.
@@ -147,7 +148,6 @@ export const createDirectoryDriver = (
       }),
     scratch: (use, needsBytes) => withPool(() => scratch(use, needsBytes)),
     withWorkspace: (use) => withPool(() => withWorkspace(use)),
-    ...createMoveMarkAccess(root, withPool),
     // When a pool is rejected, its marker may be removed before its probe file, so probe files skip the marker check.
     remove: (name) => (name.startsWith('.quorate-trial-') ? withPoolErrors : withPool)(() => removeVolume(root, name)),
     sweep: () => withPool(sweep),
@@ -159,30 +159,15 @@ const listFiles = async (root: string): Promise<string[]> =>
     .flatMap((entry) => (entry.isDirectory() || isBackupFile(entry.name) ? [] : [entry.name]))
     .sort();
 
-const createMoveMarkAccess = (
-  root: string,
-  withPool: <T>(work: () => Promise<T>) => Promise<T>,
-): Pick<PoolDriver, 'readMoveMark' | 'writeMoveMark'> => ({
-  readMoveMark: (name) => withPool(() => readFileIfExists(join(root, MOVE_MARK_PREFIX + name))),
-  writeMoveMark: (name, text) =>
-    withPool(() => writeFileAtomic(join(root, MOVE_MARK_PREFIX + name), text, { mode: 0o644 })),
-});
-
-/** Deletes the marks that interrupted deletions have left behind. */
-const removeOrphanedMarks = async (root: string): Promise<void> => {
-  const names = new Set(await readdir(root));
-  for (const name of [...names].filter((entry) => entry.startsWith(MOVE_MARK_PREFIX))) {
-    const volume = name.slice(MOVE_MARK_PREFIX.length);
-    // A listing can omit a file that is being replaced.
-    if (!names.has(volume) && (await unlessMissing(lstat(join(root, volume)))) === null)
-      await rm(join(root, name), { force: true });
-  }
+/** Deletes the marks of 0.5.0, which nothing reads. */
+const removeMoveMarks = async (root: string): Promise<void> => {
+  for (const name of await readdir(root))
+    if (name.startsWith(MOVE_MARK_PREFIX)) await rm(join(root, name), { force: true });
 };
 
 /** The mark is removed last, so that a crash cannot leave the volume without it. */
 const removeVolume = async (root: string, name: string): Promise<void> => {
   await removeFile(join(root, requireNoBackupFile(name)));
-  await rm(join(root, MOVE_MARK_PREFIX + name), { force: true });
 };
 
 /** The free space excludes what etcd needs, so that placement and health checks see the space that guests can use. */

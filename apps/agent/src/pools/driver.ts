@@ -113,11 +113,6 @@ export type PoolDriver = VmPoolDriver & {
   readonly scratch: <T>(use: (path: string) => Promise<T>, needsBytes?: number | null) => Promise<T>;
   /** Provides a private temporary directory while `use` runs. */
   readonly withWorkspace: <T>(use: (workspace: Workspace) => Promise<T>) => Promise<T>;
-  /** Durably stores a short text with an existing volume, where every node of the pool can read it. */
-  readonly writeMoveMark: (name: string, text: string) => Promise<void>;
-  /** Returns null if the volume has no mark. */
-  readonly readMoveMark: (name: string) => Promise<string | null>;
-  /** Deletes a volume and its move mark. */
   readonly remove: (name: string) => Promise<void>;
   /** Removes the incomplete volumes that a dead agent left behind. */
   readonly sweep: () => Promise<void>;

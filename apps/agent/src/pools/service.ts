@@ -7,13 +7,7 @@
  */
 
 import { AppError } from '@quorate/core/errors/app-error';
-import {
-  poolCalls,
-  poolStreams,
-  StoredMoveMarkSchema,
-  VOLUMES_PER_PAGE,
-  volumeCalls,
-} from '@quorate/core/storage/pool-calls';
+import { poolCalls, poolStreams, VOLUMES_PER_PAGE, volumeCalls } from '@quorate/core/storage/pool-calls';
 import type { PoolLocation, Volume } from '@quorate/core/vms/vm';
 import { raceAbort, untilAborted } from '@quorate/kit/abort';
 import { open } from '@quorate/kit/isolated-fs';
@@ -79,7 +73,6 @@ export const createPoolService = (
   const requireIdle = (volume: Volume, signal: AbortSignal) =>
     requireIdleVolume(getDriver(volume.pool), volume, signal);
   registerPoolCalls(context, deps, { watch, peekDiskIo });
-  registerMoveMarkCalls(context, deps);
   registerVolumeStreams(context, { ...deps, requireIdle });
   registerImageBackups(context, deps);
   const withImportLimit = createImportLimiter();
@@ -142,21 +135,6 @@ const checkUse = async ({ getDriver }: PoolDeps, { pool, name }: Volume, signal:
   const driver = getDriver(pool);
   if ((await driver.fileSize(name)) === null) return 'missing' as const;
   return (await driver.isOpen(name, signal)) ? ('open' as const) : ('closed' as const);
-};
-
-const registerMoveMarkCalls = ({ handle }: PoolContext, { getDriver }: PoolDeps): void => {
-  handle(volumeCalls.writeMoveMark, async ({ volume: { pool, name }, mark }) => {
-    const driver = getDriver(pool);
-    if ((await driver.fileSize(name)) !== null) await driver.writeMoveMark(name, JSON.stringify({ v: 1, mark }));
-    return {};
-  });
-  handle(volumeCalls.readMoveMark, async ({ volume: { pool, name } }) => {
-    const driver = getDriver(pool);
-    const text = await driver.readMoveMark(name);
-    // An interrupted deletion can leave a mark, which must not lock the restored record of the deleted VM.
-    if (text === null || (await driver.fileSize(name)) === null) return { mark: null };
-    return { mark: StoredMoveMarkSchema.parse(JSON.parse(text)).mark };
-  });
 };
 
 /** Wraps `fill` so that the file is flushed to disk afterward. */

@@ -91,24 +91,7 @@ export const openPoolNode = async (pool: PoolLocation, getConnection?: () => Cep
 };
 type OpenNode = () => ReturnType<typeof openPoolNode>;
 
-const testMoveMarks = (open: OpenNode): void => {
-  it('keeps the latest move mark of a volume until the volume is deleted', async () => {
-    const { call, createDisk } = await open();
-    const { volume } = await createDisk();
-    const read = async () => (await call(volumeCalls.readMoveMark, { volume })).mark;
-    const toMark = (order: string) => ({ order, node: 'n1', project: 'shop' });
-    const write = (order: string) => call(volumeCalls.writeMoveMark, { volume, mark: toMark(order) });
-    expect(await read()).toBeNull();
-    for (const order of ['7', '8']) await write(order);
-    expect(await read()).toEqual(toMark('8'));
-    await call(volumeCalls.remove, { volume });
-    await write('9');
-    expect(await read()).toBeNull();
-  });
-};
-
 export const testVolumes = (open: OpenNode): void => {
-  testMoveMarks(open);
   it('creates a disk atomically and never overwrites one', async () => {
     const { driver, newVolume } = await open();
     const disk = { ...newVolume(), sizeBytes: MIB };

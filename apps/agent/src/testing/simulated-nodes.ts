@@ -131,7 +131,6 @@ const handleHostCalls = (
   handle(seedCalls.create, succeed);
   handle(seedCalls.update, succeed);
   handle(volumeCalls.create, succeed);
-  handle(volumeCalls.readMoveMark, async () => ({ mark: null }));
   handle(poolCalls.mark, async () => ({ wasMarked: false }));
   handle(poolCalls.testGuestAccess, succeed);
   handle(poolCalls.space, async () => ({ freeBytes: FREE_DISK_BYTES, totalBytes: FREE_DISK_BYTES, volumes: 0 }));

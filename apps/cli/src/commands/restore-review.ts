@@ -6,7 +6,7 @@ import {
   type RestoreChangesQuery,
   RestoreStatusOutputSchema,
 } from '@quorate/core/api/restore';
-import { CHANGE_KINDS, type ChangeKind, type RestoreChange } from '@quorate/core/cluster-backups/restore/review';
+import type { RestoreChange } from '@quorate/core/cluster-backups/restore/review';
 import { describeReviewState } from '@quorate/core/cluster-backups/restore/review-text';
 import { AppError } from '@quorate/core/errors/app-error';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
@@ -18,8 +18,7 @@ import { type CommandFactory, confirm, defineCommand, printResult } from './comm
 type ChangesOptions = {
   readonly backup?: string;
   readonly undo?: string;
-  readonly kind?: ChangeKind;
-  readonly opensAccess?: boolean;
+  readonly kind?: string;
 };
 
 const PAGE_SIZE = 1_000;
@@ -30,23 +29,22 @@ const fetchPage = (client: QuorateClient, query: Partial<RestoreChangesQuery>) =
 export const restoreChangesCommand: CommandFactory = (run) =>
   defineCommand(
     'changes',
-    'List the VMs, rules and credentials that the latest restore changed, or that a restore or an undo would change.',
+    'List how the latest restore, or a planned restore or undo, differs from the newer data and the nodes.',
     [
       'quorate restore changes',
-      'quorate restore changes --backup quorate-20260606T031500Z.db --opens-access',
-      'quorate restore changes --kind vm --json',
+      'quorate restore changes --backup quorate-20260606T031500Z.db',
+      'quorate restore changes --kind compute/vms --json',
     ],
   )
     .option('--backup <name>', 'list the changes that restoring this backup would cause')
     .addOption(new Option('--undo <id>', 'list the changes that undoing this restore would cause').conflicts('backup'))
-    .addOption(new Option('--kind <kind>', 'list only the changes of this kind').choices(CHANGE_KINDS))
-    .option('--opens-access', 'list only the changes that can open access')
+    .option('--kind <kind>', 'list only the changes of this kind of record, such as compute/vms')
     .action(
-      run(async (session, { backup: name, undo, kind, opensAccess }: ChangesOptions) => {
+      run(async (session, { backup: name, undo, kind }: ChangesOptions) => {
         const client = await session.connect();
         const changes: RestoreChange[] = [];
         for (let cursor: string | null | undefined; cursor !== null; ) {
-          const page = await fetchPage(client, { name, undo, kind, opensAccess, limit: PAGE_SIZE, cursor });
+          const page = await fetchPage(client, { name, undo, kind, limit: PAGE_SIZE, cursor });
           changes.push(...page.changes);
           cursor = page.nextCursor;
         }
@@ -57,13 +55,24 @@ export const restoreChangesCommand: CommandFactory = (run) =>
 export const restoreAcceptCommand: CommandFactory = (run) =>
   defineCommand(
     'accept',
-    'Accept the changes of the latest restore or undo. Nodes then replace their last network filters with the restored ones.',
-    ['quorate restore accept', 'quorate restore accept 5f0c1d2e3a4b5c6d --yes'],
+    'Accept the review of the latest restore or recovery, which ends the hold. What needs a decision keeps its newer state, unless you roll it back.',
+    [
+      'quorate restore accept',
+      'quorate restore accept --roll-back schedules/nightly',
+      'quorate restore accept 5f0c1d2e3a4b5c6d --roll-back all --yes',
+    ],
   )
     .argument('[id]', 'ID of the restore that you have reviewed (default: the latest restore)')
+    .option(
+      '--roll-back <id>',
+      'give this record its state from the backup, or "all" (repeatable)',
+      (id: string, ids: string[] = []) => [...ids, id],
+    )
     .option('--yes', 'skip the confirmation prompt')
     .action(
-      run(async (session, options: { yes?: boolean }, [requestedId]) => {
+      run(async (session, options: { rollBack?: string[]; yes?: boolean }, [requestedId]) => {
+        const { rollBack: ids = [] } = options;
+        const rollBack = ids.includes('all') ? 'all' : ids;
         const client = await session.connect();
         const { review } = await client.request(RestoreStatusOutputSchema, (api, callOptions) =>
           api.restore.status.query(undefined, callOptions),
@@ -74,7 +83,7 @@ export const restoreAcceptCommand: CommandFactory = (run) =>
             message: 'no restore is waiting for acceptance',
             hint: 'Run "quorate restore status" to show the latest restore.',
           });
-        if (review?.id === id && review.state !== 'pending')
+        if (review?.id === id && review.state !== 'pending' && ids.length === 0)
           return printResult(session, { review }, () => formatReview(review));
         if (review?.id === id && !options.yes) {
           const text = formatPreview({ ...review, ...(await fetchPage(client, {})) }, 'quorate restore changes');
@@ -82,12 +91,12 @@ export const restoreAcceptCommand: CommandFactory = (run) =>
           await confirm(session, {
             expected: id,
             operation: `accepting restore ${id}`,
-            action: 'apply the restored network filters on all nodes',
+            action: `end the hold, and roll back ${rollBack === 'all' ? 'everything that needs a decision' : ids.join(', ') || 'nothing'}`,
             pastParticiple: 'accepted',
           });
         }
         const accepted = await client.request(AcceptRestoreOutputSchema, (api, callOptions) =>
-          api.restore.accept.mutate({ id }, callOptions),
+          api.restore.accept.mutate({ id, rollBack }, callOptions),
         );
         printResult(session, accepted, () => `${sanitizeLine(describeReviewState(accepted.review))}\n`);
       }),

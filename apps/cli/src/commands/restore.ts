@@ -18,7 +18,7 @@ import { type CommandFactory, confirm, defineCommand, isRetryableQueryError, pri
 import { restoreAcceptCommand, restoreChangesCommand } from './restore-review';
 
 const POLL_MS = 200;
-const ACCEPT_HELP = 'accept the changes in advance, so that nodes apply the restored network filters immediately';
+const ACCEPT_HELP = 'accept the defaults of the review in advance: keep the newer rules, and confirm no node as off';
 
 type StartOptions = { readonly yes?: boolean; readonly accept?: boolean };
 type Progress = { readonly restore: RestoreStatus; readonly review: RestoreStatusOutput['review'] };
@@ -159,7 +159,7 @@ const restorePlanCommand: CommandFactory = (run) =>
 const restoreStatusCommand: CommandFactory = (run) =>
   defineCommand(
     'status',
-    'Show the progress of the latest restore on each replica, and whether its changes are accepted.',
+    'Show the progress of the latest restore on each replica, and what the hold after it is waiting for.',
     ['quorate restore status', 'quorate restore status --json'],
   ).action(
     run(async (session) => {

@@ -67,7 +67,6 @@ export const formatReview = (review: RestoreReview): string =>
     ...listReviewWarnings(review),
     describeReviewState(review),
     ...(review.counts.total === 0 ? [] : ['To list the changes, run: quorate restore changes']),
-    ...(review.state === 'pending' ? [`To accept the changes, run: quorate restore accept ${review.id}`] : []),
   ]);
 
 /** Formats everything that `quorate restore status` reports. A restore on a single host has only a review. */

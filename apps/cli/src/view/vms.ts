@@ -9,7 +9,7 @@ import { describeImportResult } from '@quorate/core/vms/import-confirmation';
 import { describeMigration } from '@quorate/core/vms/migration-report';
 import { listPlacementRules, mergePlacementRules, NO_PLACEMENT_RULES } from '@quorate/core/vms/placement-rules';
 import type { TaskKindName } from '@quorate/core/vms/task-kinds';
-import { findLockReason, findRestartProblem, findUnmetSpec } from '@quorate/core/vms/unmet-spec';
+import { findRestartProblem, findUnmetSpec } from '@quorate/core/vms/unmet-spec';
 import { formatVmSetting, getVmSettings, VM_SETTING_ENTRIES } from '@quorate/core/vms/vm-settings';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { Terminal } from '../terminal';
@@ -212,7 +212,6 @@ export const formatVm = (vm: Vm, nowMs: number): string => {
     ...getLabelLines(vm),
     ['State', formatStateLine(status, nowMs)],
     ...getUnmetSpecLines(status),
-    ['Locked', findLockReason(status)],
     ['Not restarted', findRestartProblem(status)],
     [
       'Traffic',

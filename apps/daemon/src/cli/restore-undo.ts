@@ -58,7 +58,10 @@ const undoCommand = (): Command =>
     'Undo a full-cluster restore on this host. Use this command on every host if the restored cluster cannot reach quorum.',
   )
     .option('--confirm <id>', 'ID of the restore to undo (default: prompt for it)')
-    .option('--accept', 'accept the changes in advance, so that nodes apply the previous network filters immediately')
+    .option(
+      '--accept',
+      'accept the defaults of the review in advance: keep the newer rules, and confirm no node as off',
+    )
     .addHelpText(
       'after',
       `

@@ -124,9 +124,9 @@ describe('quorated restore', () => {
     const { review } = RestoreStatusOutputSchema.parse(await host.call('query', 'restore.status'));
     expect(review).toMatchObject({ state: 'pending', newerState: 'lost' });
     const listChecks = async () => JSON.stringify(await host.call('query', 'cluster.status'));
-    await expect.poll(listChecks, { timeout: 15_000 }).toContain('RESTORE_REVIEW_PENDING');
+    await expect.poll(listChecks, { timeout: 15_000 }).toContain('CLUSTER_ON_HOLD');
     await host.call('mutation', 'restore.accept', { id: review?.id });
-    await expect.poll(listChecks, { timeout: 15_000 }).not.toContain('RESTORE_REVIEW_PENDING');
+    await expect.poll(listChecks, { timeout: 15_000 }).not.toContain('CLUSTER_ON_HOLD');
     expect(await users(host)).toEqual(['ada']);
     expect(await tokens(host)).toEqual([token]);
     expect(await host.call('query', 'jobs.show', { id: job })).toMatchObject({ id: job, phase: 'scheduled' });

@@ -80,7 +80,10 @@ export const restoreCommand = (): Command =>
         'restore as a suspended clone, to test a backup while the original cluster is still running',
       ).conflicts('takeOver'),
     )
-    .option('--accept', 'accept the changes in advance, so that nodes apply the restored network filters immediately')
+    .option(
+      '--accept',
+      'accept the defaults of the review in advance: keep the newer rules, and confirm no node as off',
+    )
     .option('--json', 'print the result as JSON')
     .addHelpText(
       'after',
@@ -88,8 +91,8 @@ export const restoreCommand = (): Command =>
 The cluster CA and cluster key (cluster-ca.crt, cluster-ca.key, cluster.key) must be at their configured paths.
 Alternatively, use --kit to restore them from a recovery kit.
 After the restore, all users must sign in again, and the replicas of the original cluster must rejoin.
-Revocations and rules that are newer than the backup are lost, unless this host still has newer data. Nodes keep their
-last network filters until you run "quorate restore accept".
+Revocations and rules that are newer than the backup are lost, unless this host still has newer data. The cluster is on
+hold until you run "quorate restore accept", and until every node has reported or is confirmed as off.
 If the disk is so full that the restore can pause running VMs, the command asks first. With --accept or --json, or
 without a terminal, it only prints a warning.
 
@@ -191,7 +194,7 @@ const describeReview = (review: RestoreReview): readonly string[] => [
     ? []
     : [`${describeChangeCounts(review)} To list them, run "quorate restore changes".`]),
   ...listReviewWarnings(review),
-  ...(review.state === 'pending' ? [`${describeReviewState(review)} Run "quorate restore accept ${review.id}".`] : []),
+  ...(review.isOnHold ? [describeReviewState(review)] : []),
 ];
 
 const describeReplay = ({

@@ -113,6 +113,7 @@ const DETAIL_LINKS: readonly { readonly page: string; readonly codes: readonly E
     codes: ['RECOVERY_KIT_REFUSED', 'RECOVERY_KIT_REQUIRED', 'RECOVERY_KIT_UNREADABLE'],
   },
   { page: 'guides/restore-a-cluster.md', codes: ['RESTORE_REFUSED'] },
+  { page: 'guides/restore-a-cluster.md#the-hold-and-the-review', codes: ['CLUSTER_ON_HOLD'] },
   { page: 'guides/disaster-recovery.md#take-over-from-the-original-cluster', codes: ['CLONE_SUSPENDED'] },
   { page: 'guides/disaster-recovery.md#verify-a-backup-file', codes: ['SNAPSHOT_CORRUPT', 'SNAPSHOT_KEY_UNKNOWN'] },
   { page: 'guides/cluster-backups.md#troubleshooting', codes: ['BACKUP_DIR_UNUSABLE'] },

@@ -24,6 +24,7 @@ import {
 } from '../modules/cluster-backups/restore/service';
 import { recordPushedJoinSuccess } from './pushed-join-options';
 import { reconcileLocalCa, resolveClusterKey, saveReceivedClusterKey } from './reconcile-keys';
+import { validateRecord } from './records';
 import type { ReplicaContext } from './replica-context';
 import type { ServeDeps } from './serve-deps';
 import { createStartupRetry } from './startup-retry';
@@ -60,6 +61,7 @@ export const completeStartup = async (deps: ServeDeps): Promise<void> => {
     hasServed: true,
     servedBy: status.version,
   });
+  await retryOrDefer('put the recovered cluster on hold', () => reviewLossyRecovery(context, signal));
   if (status.isLearner) await startStandbyRouting(context, signal);
   if (context.ca().keyPem === null) await retry('download the CA key', () => downloadKeys(deps));
   const isNewCluster = await retryOrDefer('register the cluster CA', () => reconcileLocalCa(context, signal));
@@ -88,9 +90,9 @@ export const completeStartup = async (deps: ServeDeps): Promise<void> => {
   if (context.access.isAwaitingRestore()) {
     // The leases of HA VMs are running out, so nodes are served during the review. They then reject the previous
     // generation, which is why an error must no longer roll the restore back.
-    context.startBackgroundWork();
+    context.admitNodes();
     await retryOrDeferAlways('apply the revocations to the restored data', async () => {
-      await reviewRestoreAtStartup(context, signal);
+      await reviewRestoreAtStartup({ ...context, validateRecord }, signal);
       context.access.start(context.signal);
       await context.access.catchUp(signal);
     });
@@ -98,6 +100,7 @@ export const completeStartup = async (deps: ServeDeps): Promise<void> => {
   await retryOrDefer('create the setup secret', () => context.access.ensureSetup(signal));
   await retryOrDefer('finish a pending restore', () => markRestoreDone(context));
   await retryOrDefer('finish a pending recovery', async () => {
+    // The first attempt may have been deferred, and the audit entry ends the recovery.
     await reviewLossyRecovery(context, signal);
     await auditRecoveryAtStartup(context, (entry) =>
       context.auditLog.append(entry, undefined, { signal: context.signal }),

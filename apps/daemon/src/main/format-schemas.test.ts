@@ -33,12 +33,11 @@ const MARKER_KINDS: readonly StoredKind[] = [
   'maintenance/defragment-requests',
   'maintenance/defragmenting',
 ];
-/** These records are copies of records of other kinds. */
-const COPIED_KINDS: readonly StoredKind[] = ['restore-review/filters'];
+/** Only 0.5.0 has written these records, and nothing reads them. */
+const RETIRED_KINDS: readonly StoredKind[] = ['compute/placement-key', 'restore-review/filters'];
 /** The versioned schemas that need no comment, because the schema of a resource or a record includes them. */
 const INCLUDED_SCHEMAS = [
   'credential-rules.ts SshKeysSchema',
-  'credential-rules.ts DeviceSchema',
   'resource-store.ts ClusterRecordSchema',
   'stored-secrets.ts poolCodec',
   'stored-secrets.ts repositoryCodec',
@@ -100,7 +99,7 @@ describe('the stored schemas', () => {
   it('include every kind of record that has content', () => {
     const missing = filterKinds(() => true).filter((kind) => schemas[`etcd/${kind}`] === undefined);
     expect(missing.toSorted(), 'Put "// @stored etcd/KIND" above the schema.').toEqual(
-      [...MARKER_KINDS, ...COPIED_KINDS].toSorted(),
+      [...MARKER_KINDS, ...RETIRED_KINDS].toSorted(),
     );
   });
 

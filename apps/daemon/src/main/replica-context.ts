@@ -44,6 +44,7 @@ import { createEventLog } from '../platform/events/event-log';
 import { createNewestEvent } from '../platform/events/newest-event';
 import { shareEvents } from '../platform/events/share-events';
 import { createResources } from '../platform/resources/resource-store';
+import { createRestoreHold } from '../platform/restore-hold';
 import { readSpareBytes } from '../platform/spare-space';
 import type { Host } from './host';
 import { createInstrumentedEtcd, withSnapshotGate } from './instrumented-etcd';
@@ -115,7 +116,7 @@ export const createReplicaContext = (options: RunOptions, deps: ReplicaContextDe
     report: deps.runLog.step,
     /** Marks the startup as complete. */
     setServing: baseContext.setServing,
-    startBackgroundWork: baseContext.startBackgroundWork,
+    admitNodes: baseContext.admitNodes,
     /** Aborts `signal`, which stops all loops that poll etcd. */
     stopEtcdRequests: baseContext.stopEtcdRequests,
     streamSnapshot: baseContext.streamSnapshot,
@@ -178,6 +179,7 @@ const createBaseContext = (options: RunOptions, deps: ReplicaContextDeps, source
   closer.push('replica client', () => keyring.client().close());
   const reported = createReportedState(deps.cachedMembers.find((member) => member.name === memberName)?.id ?? '0');
   const served = createLatch<true>();
+  const admittingNodes = createLatch<true>();
   const local = {
     ...options,
     ...keyring,
@@ -216,11 +218,14 @@ const createBaseContext = (options: RunOptions, deps: ReplicaContextDeps, source
     space,
     stores,
     resources: createResources({ etcd, clock, background: { signal, logger } }),
+    restoreHold: createRestoreHold(etcd),
+    untilAdmittingNodes: async (waitSignal: AbortSignal): Promise<void> => void (await admittingNodes.wait(waitSignal)),
     untilServing: async (waitSignal: AbortSignal): Promise<void> => void (await served.wait(waitSignal)),
   };
   const base = withClusterSettings(local, deps.savedSettings);
   const setServing = (): void => {
     runLog.setStage('serving');
+    admittingNodes.resolve(true);
     served.resolve(true);
   };
   return {
@@ -230,8 +235,7 @@ const createBaseContext = (options: RunOptions, deps: ReplicaContextDeps, source
     reported,
     streamSnapshot,
     setServing,
-    /** Resolves `untilServing` before the startup has finished. */
-    startBackgroundWork: (): void => served.resolve(true),
+    admitNodes: (): void => admittingNodes.resolve(true),
     stopEtcdRequests: () => stopped.abort(),
   };
 };

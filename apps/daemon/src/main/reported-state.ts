@@ -12,7 +12,7 @@ type ReportedState = {
   compute: ClusterFacts['compute'];
   nodes: ClusterFacts['nodes'];
   virtual: ClusterFacts['virtual'];
-  pendingReview: ClusterFacts['pendingReview'];
+  reviewOnHold: ClusterFacts['reviewOnHold'];
   versions: Pick<ClusterFacts, 'incompatibleEtcd' | 'etcdData'>;
 };
 
@@ -29,7 +29,7 @@ export const createReportedState = (memberId: string) => {
     compute: {},
     nodes: undefined,
     virtual: null,
-    pendingReview: null,
+    reviewOnHold: null,
     versions: { incompatibleEtcd: null, etcdData: null },
   };
   return {
@@ -44,7 +44,7 @@ export const createReportedState = (memberId: string) => {
       compute: state.compute,
       nodes: state.nodes,
       virtual: state.virtual,
-      pendingReview: state.pendingReview,
+      reviewOnHold: state.reviewOnHold,
       ...state.versions,
     }),
     accessors: {
@@ -80,8 +80,8 @@ export const createReportedState = (memberId: string) => {
       setVirtual: (virtual: ReportedState['virtual']) => {
         state.virtual = virtual;
       },
-      setPendingReview: (review: ReportedState['pendingReview']) => {
-        state.pendingReview = review;
+      setReviewOnHold: (review: ReportedState['reviewOnHold']) => {
+        state.reviewOnHold = review;
       },
       setEtcdVersions: (versions: ReportedState['versions']) => {
         state.versions = versions;

@@ -74,7 +74,7 @@ export type RestoreOptions = Pick<RunOptions, 'config' | 'paths' | 'searchPath' 
     /** Returns the last revision that the replay has applied, as the original cluster numbered it. */
     readonly getReplayedRevision: () => bigint;
   };
-  /** The user who accepts the changes in advance. Without one, an administrator must accept them afterward. */
+  /** The user who accepts the defaults of the review in advance. Without one, an administrator must accept it afterward. */
   readonly acceptedBy?: string | null;
   /** Receives the warning that running VMs can be paused, and throws to cancel. The default only reports it. */
   readonly confirmPause?: (warning: string) => Promise<void>;
@@ -192,7 +192,7 @@ const reviewStagedData = async (
     targetRevision,
     acceptedBy,
   };
-  return reviewDataSwitch({ etcd: staged.etcd, clock: systemClock, logger }, dataSwitch, signal);
+  return reviewDataSwitch({ etcd: staged.etcd, clock: systemClock, logger, validateRecord }, dataSwitch, signal);
 };
 
 /**
@@ -207,8 +207,9 @@ export const restoreAtBoot = async (
   await finishRestore({ paths: restorePaths, failpoint: options.failpoint, report: options.report });
   const file = options.config.etcd.restore_from;
   if (file === undefined || (await hasData(restorePaths))) return;
+  const acceptedBy = options.config.etcd.restore_accept ? 'etcd.restore_accept' : null;
   const { generation, revision, review } = await restoreOnHost(
-    { ...options, file, force: false, kit: null, takeoverConfirmedBy: null },
+    { ...options, file, force: false, kit: null, takeoverConfirmedBy: null, acceptedBy },
     signal,
   );
   options.report(

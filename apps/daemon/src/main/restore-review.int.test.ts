@@ -79,20 +79,20 @@ afterAll(() => replica?.remove());
 it('names rules and credentials in the plan, but no credentials for a viewer', async () => {
   const { preview } = RestorePlanSchema.parse(await replica.call('query', 'restore.plan', { name }));
   expect(summarize(preview?.changes)).toEqual([
-    'security-group db removed',
-    'user ada revoked',
-    'user eve removed',
-    'sign-in ada revoked',
-    'sign-in eve removed',
-    'api-token leaked revoked',
+    'compute/security-groups db removed',
+    'access/api-tokens leaked revoked',
+    'access/credentials ada revoked',
+    'access/credentials eve removed',
+    'access/users ada revoked',
+    'access/users eve removed',
   ]);
   expect(preview).toMatchObject({ hasAdministrator: false, newerState: 'known' });
-  const response = await request(validToken, `/v1/restore/changes?name=${name}&opensAccess=true`);
+  const response = await request(validToken, `/v1/restore/changes?name=${name}`);
   expect(summarize(RestoreChangesPageSchema.parse(await response.json()).changes)).toEqual([
-    'security-group db removed',
+    'compute/security-groups db removed',
   ]);
   const plan = RestorePlanSchema.parse(await (await request(validToken, `/v1/restore/plan?name=${name}`)).json());
-  expect(summarize(plan.preview?.changes)).toEqual(['security-group db removed']);
+  expect(summarize(plan.preview?.changes)).toEqual(['compute/security-groups db removed']);
 });
 
 it('finishes without acceptance, and never accepts the revoked token', { timeout: 180_000 }, async () => {
@@ -100,7 +100,7 @@ it('finishes without acceptance, and never accepts the revoked token', { timeout
   // No administrator is left, so invalid credentials are rejected with `SETUP_NEEDED`.
   expect(await restartWhileProbing(409)).not.toContain(200);
   expect((await request(validToken)).status).toBe(200);
-  expect(await getReview()).toMatchObject({ state: 'pending', counts: { total: 6, opensAccess: 1 } });
+  expect(await getReview()).toMatchObject({ state: 'pending', counts: { total: 6, decisions: 1 } });
 });
 
 it('cancels the job that created the backup, which the restored data contains as running', async () => {
@@ -118,10 +118,10 @@ it('lets root create an administrator when none is left', async () => {
 
 it('reports the pending review until it is accepted, and audits the acceptance', async () => {
   const getStatus = async () => JSON.stringify(await replica.call('query', 'cluster.status'));
-  await expect.poll(getStatus, POLL).toContain('RESTORE_REVIEW_PENDING');
+  await expect.poll(getStatus, POLL).toContain('CLUSTER_ON_HOLD');
   const id = (await getReview())?.id;
-  await mutate('restore.accept', { id });
-  await expect.poll(getStatus, POLL).not.toContain('RESTORE_REVIEW_PENDING');
+  await mutate('restore.accept', { id, rollBack: 'all' });
+  await expect.poll(getStatus, POLL).not.toContain('CLUSTER_ON_HOLD');
   await expect
     .poll(() => replica.call('query', 'audit.list', { action: 'restore.accept' }), POLL)
     .toMatchObject({ entries: [{ target: id, result: 'done' }] });
@@ -130,7 +130,9 @@ it('reports the pending review until it is accepted, and audits the acceptance',
 it('plans the undo, which returns what the restore had withheld', { timeout: 180_000 }, async () => {
   const id = (await getReview())?.id;
   const { preview } = UndoPlanSchema.parse(await replica.call('query', 'restore.planUndo', { id }));
-  expect(summarize(preview.changes)).toEqual(expect.arrayContaining(['user eve added', 'security-group db added']));
+  expect(summarize(preview.changes)).toEqual(
+    expect.arrayContaining(['access/users eve added', 'compute/security-groups db added']),
+  );
   await mutate('restore.undo', { id, confirm: id, accept: true });
   expect(await restartWhileProbing(401)).not.toContain(200);
   expect([await signIn('eve'), (await getReview())?.state]).toEqual([200, 'accepted']);

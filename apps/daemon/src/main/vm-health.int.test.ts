@@ -51,7 +51,7 @@ const putVm = (name: string, { ha = false, memoryBytes = 2 ** 24 } = {}) => {
     createdAt: LONG_AGO,
     createdBy: 'ada',
   };
-  const record: VmRecord = { v: 1, spec, node: 'h1', desired: ha ? 'running' : 'stopped', task: null, generation: 1 };
+  const record: VmRecord = { v: 1, spec, node: 'h1', desired: ha ? 'running' : 'stopped', task: null };
   return put(keysForResource('vms').getKey(name), record);
 };
 const putState = (name: string, state: string) => {

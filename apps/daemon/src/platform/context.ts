@@ -28,6 +28,7 @@ import type { ClusterCa } from '@quorate/pki/types';
 import type { ReplicaPaths } from '../config/paths';
 import type { DatabaseSpace } from './database-space';
 import type { Resources } from './resources/resource-store';
+import type { RestoreHold } from './restore-hold';
 import type { PlatformStores } from './stores';
 
 /**
@@ -95,6 +96,10 @@ export type ServiceContext = {
   readonly proxySettings: ProxySettings;
   /** Actions with effects outside the cluster must pass this gate, which blocks them in a suspended cluster. */
   readonly gate: ExternalGate;
+  /** The hold after a restore or a recovery. */
+  readonly restoreHold: RestoreHold;
+  /** Like `untilServing`, but after a restore it resolves before the review, because HA leases cannot wait. */
+  readonly untilAdmittingNodes: (signal: AbortSignal) => Promise<void>;
   /** This replica's in-memory view of the cluster. */
   readonly observer: {
     readonly feed: Pick<Feed<ClusterStatus>, 'get' | 'watch'>;

@@ -1,4 +1,5 @@
 /** Wires up the platform's API services (audit log, idempotent mutations and events) when the replica starts. */
+
 import { AppError } from '@quorate/core/errors/app-error';
 import type { AuditLog } from './audit/audit-log';
 import { createAuditService } from './audit/service';
@@ -10,6 +11,7 @@ import { startEventTrimming } from './events/trim';
 import { createKeyBudget } from './idempotency/budget';
 import { createKeyRelease } from './idempotency/release';
 import { createIdempotencyService } from './idempotency/service';
+import { requireAllowedOnHold } from './rpc/hold-rules';
 import { createHistoryId } from './store/history-id';
 
 type PlatformContext = ServiceContext &
@@ -54,6 +56,7 @@ export const startPlatform = (context: PlatformContext, { isFinalizingRestore, s
       mutations: {
         run,
         getRejection,
+        requireAllowedOnHold: requireAllowedOnHold.bind(null, context.restoreHold),
         keyBudget,
         releaseKeys: createKeyRelease(context),
         recordRejection: audit.recordRejection,

@@ -2,12 +2,7 @@
 import { z } from 'zod';
 import { RestoreCountsSchema } from '../cluster-backups/restore/counts';
 import { OperationIdSchema, RestorePhaseSchema } from '../cluster-backups/restore/operation';
-import {
-  ChangeKindSchema,
-  ChangeSummarySchema,
-  RestoreChangeSchema,
-  RestoreReviewSchema,
-} from '../cluster-backups/restore/review';
+import { ChangeSummarySchema, RestoreChangeSchema, RestoreReviewSchema } from '../cluster-backups/restore/review';
 import { CheckSchema } from '../plans/check';
 import { SnapshotNameSchema } from './backups';
 
@@ -21,8 +16,7 @@ export const PLAN_PAGE_SIZE = 200;
 export const RestoreChangesQuerySchema = z.object({
   name: SnapshotNameSchema.optional().describe('List the changes that restoring this cluster backup would cause.'),
   undo: OperationIdSchema.optional().describe('List the changes that undoing this restore would cause.'),
-  kind: ChangeKindSchema.optional().describe('List only the changes of this kind.'),
-  opensAccess: z.boolean().optional().describe('List only the changes that can open access, or only the others.'),
+  kind: z.string().max(64).optional().describe('List only the changes of this kind of record, such as `compute/vms`.'),
   limit: z.number().int().min(1).max(1_000).default(PLAN_PAGE_SIZE),
   cursor: z.string().max(255).optional().describe('The `nextCursor` value from the previous page.'),
 });
@@ -36,7 +30,7 @@ export const ForwardedPreviewSchema = RestoreChangesQuerySchema.extend({
 export type ForwardedPreview = z.output<typeof ForwardedPreviewSchema>;
 
 export const RestoreChangesPageSchema = z.object({
-  /** The changes that can open access come first. Credentials are listed only for administrators. */
+  /** The changes that need a decision come first. Credentials are listed only for administrators. */
   changes: z.array(RestoreChangeSchema),
   nextCursor: z.string().nullable(),
 });
@@ -86,7 +80,9 @@ export type UndoPlan = z.output<typeof UndoPlanSchema>;
 const accept = z
   .boolean()
   .optional()
-  .describe('Accept the changes in advance, so that nodes apply the restored network filters immediately.');
+  .describe(
+    'Accept the defaults of the review in advance. They roll back nothing that needs a decision, and confirm no node as off.',
+  );
 
 export const ApplyRestoreInputSchema = z.object({
   name: SnapshotNameSchema.describe('Name of the cluster backup.'),
@@ -100,7 +96,12 @@ export const UndoRestoreInputSchema = z.object({
 });
 export const AcceptRestoreInputSchema = z.object({
   id: OperationIdSchema.describe('ID of the restore or undo whose changes you have reviewed.'),
+  rollBack: z
+    .union([z.literal('all'), z.array(z.string().max(512)).max(10_000)])
+    .default([])
+    .describe('The `rollBackId` of each change that gets its state from the backup, or `all`. Default: none.'),
 });
+export type AcceptRestoreInput = z.output<typeof AcceptRestoreInputSchema>;
 export const AcceptRestoreOutputSchema = z.object({ review: RestoreReviewSchema });
 export const AbortRestoreInputSchema = z.object({ id: OperationIdSchema.describe('ID of the restore to abort.') });
 

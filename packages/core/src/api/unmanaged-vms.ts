@@ -11,7 +11,6 @@ const UnmanagedReasonSchema = z.enum([
   'other-node',
   'deleted',
   'project-replaced',
-  'moved',
   'duplicate',
 ]);
 export type UnmanagedReason = z.infer<typeof UnmanagedReasonSchema>;
@@ -23,7 +22,6 @@ export const UNMANAGED_REASON_TEXTS: Readonly<Record<UnmanagedReason, string>> =
   'other-node': 'The record was signed for another node.',
   deleted: 'The VM was deleted.',
   'project-replaced': "Another project now has the name of the VM's project.",
-  moved: 'The VM was moved to another project after this record was signed.',
   duplicate: 'The cluster has a record of this VM on another node.',
 };
 

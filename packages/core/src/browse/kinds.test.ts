@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { parseForeignKey, toForeignPath } from '../api/foreign-keys';
-import { getRecordFamily, getRecordKind, isInternalKind } from './kinds';
+import { filterKinds, getRecordFamily, getRecordKind, isInternalKind } from './kinds';
 
 describe('record kinds', () => {
   it.each([
@@ -18,6 +18,21 @@ describe('record kinds', () => {
   it('converts a foreign key to a path and back', () => {
     expect(parseForeignKey(toForeignPath('/registry/a'))).toBe('/registry/a');
     expect(parseForeignKey('events/other:1')).toBeNull();
+  });
+
+  it('all declare what a restore does with them', () => {
+    expect(filterKinds(({ restored }) => restored === undefined)).toEqual([]);
+  });
+
+  it('return unasked only if they are known to grant no access and to send no data out', () => {
+    expect(filterKinds(({ restored, category }) => restored === 'old' && category === undefined)).toEqual([
+      // A restore needs the keys of its data. Revoked certificates stay revoked.
+      ...['ca', 'cluster-key', 'recovery-kit', 'restored', 'duties'],
+      ...['kv/keys', 'files/names', 'compute/vm-backups', 'compute/backup-repositories'],
+      // The review asks about unfinished webhooks and commands as a whole.
+      ...['jobs/queues', 'jobs/pages', 'jobs/completions', 'jobs/standalone', 'jobs/waiting', 'jobs/finished'],
+      ...['jobs/quarantined', 'jobs/log'],
+    ]);
   });
 
   it('distinguishes internal records from user data', () => {

@@ -23,19 +23,37 @@ type KindTraits = {
    * the daemon's internal state, which comparisons omit by default. Changes to either do not call for a new backup.
    */
   readonly category?: 'status' | 'internal';
-  /** How a cluster restore treats the records. If this is absent, they are restored from the snapshot unchanged. */
-  readonly restored?: RestoreTreatment;
+  /** What a cluster restore does with the records. */
+  readonly restored: RestoreTreatment;
+  /** For `ask`: the top-level fields that Quorate updates without a user's request. They are not compared. */
+  readonly statusFields?: readonly string[];
+  /** For `ask`: true if VMs can depend on a record, so that only its own command may delete it. */
+  readonly isUsedByVms?: true;
   /** The dotted paths of the fields that contain encrypted secrets or hashes of secrets. */
   readonly secrets?: readonly string[];
 };
 /**
- * How a cluster restore treats a record kind:
+ * What a cluster restore does with a record kind. **A kind that grants access, shares data or sends data out must not be
+ * `old`.** If the newer data is lost, `newer`, `ask` and `merged` return the old value, and the review says so.
+ *
+ * - `old`: returns the value in the backup
+ * - `newer`: keeps the newer value
+ * - `ask`: keeps the newer value, unless an administrator rolls the record back in the review
+ * - `merged`: combines both values with a rule in the daemon's `cluster-backups/review`, so that revocations stay
+ * - `continues`: keeps the newer entries too, because history must not be rolled back
  * - `deleted`: deleted, because it describes the replicas at the time of the snapshot
  * - `always-deleted`: deleted, and also deleted when a restore is undone
  * - `expires`: deleted when its lease expires, or immediately if none of the original replicas serves the data
- * - `continues`: keeps its current contents, because history must not be rolled back
  */
-export type RestoreTreatment = 'deleted' | 'always-deleted' | 'expires' | 'continues';
+export type RestoreTreatment =
+  | 'old'
+  | 'newer'
+  | 'ask'
+  | 'merged'
+  | 'continues'
+  | 'deleted'
+  | 'always-deleted'
+  | 'expires';
 
 const CLUSTER_STATE_REASON = 'describes the current state of the cluster, so an older version cannot be restored';
 const CREDENTIAL_REASON = 'is a credential that may have been revoked on purpose; create a new credential instead';
@@ -44,83 +62,106 @@ const JOB_REASON = 'is a job that would run again if restored; enqueue a new job
 const HISTORY_REASON = 'is part of the history, which cannot be modified';
 const FILES_ON_DISK_REASON = 'describes the files that are currently on disk';
 
+const RESTORED_RESOURCES = {
+  nodes: { restored: 'newer' },
+  pools: { restored: 'ask', isUsedByVms: true },
+  projects: { restored: 'ask', isUsedByVms: true },
+  devices: { restored: 'ask', isUsedByVms: true },
+  networks: { restored: 'ask', isUsedByVms: true },
+  'security-groups': { restored: 'ask' },
+  // A restore rolls back neither the files of images nor the disks of VMs.
+  images: { restored: 'newer' },
+  vms: { restored: 'newer' },
+  'load-balancers': { restored: 'ask', statusFields: ['owner'] },
+  'vm-backup-policies': { restored: 'ask' },
+} as const satisfies Record<KnownKind['plural'], KindTraits>;
+
 const RESOURCE_RECORDS = Object.fromEntries(
   Object.values(RESOURCE_KINDS).map(({ plural, restoreRejection, storedSecrets }): [string, KindTraits] => [
     `compute/${plural}`,
     {
+      ...RESTORED_RESOURCES[plural],
       rejection:
         restoreRejection ?? 'is a resource that must be validated again; create it with "quorate apply" instead',
       ...(storedSecrets && { secrets: storedSecrets }),
     },
   ]),
-) as Readonly<Record<`compute/${KnownKind['plural']}`, { readonly rejection: string }>>;
+) as Readonly<Record<`compute/${KnownKind['plural']}`, Pick<KindTraits, 'restored'> & { readonly rejection: string }>>;
 
 const KINDS = {
-  ca: { rejection: CLUSTER_STATE_REASON },
+  ca: { rejection: CLUSTER_STATE_REASON, restored: 'old' },
   'ca-rotation': { restored: 'deleted' },
   'ca-rotation-reports': { category: 'internal', restored: 'deleted' },
-  'cluster-key': { rejection: CLUSTER_STATE_REASON },
+  'cluster-key': { rejection: CLUSTER_STATE_REASON, restored: 'old' },
   'cluster-key-rotation': { restored: 'deleted' },
   'cluster-key-rotation-reports': { category: 'internal', restored: 'deleted' },
-  'revoked-certificates': {},
-  'recovery-kit': {},
+  'revoked-certificates': { restored: 'merged' },
+  'recovery-kit': { restored: 'old' },
   'acme/settings': {
     rejection: 'would order certificates again if restored; use "quorate certificate acme set" instead',
     secrets: ['ciphertext'],
+    restored: 'ask',
   },
   'acme/state': {
     rejection: CLUSTER_STATE_REASON,
     category: 'status',
     secrets: ['account.ciphertext', 'certificate.ciphertext'],
+    restored: 'newer',
   },
   'acme/uploaded': {
     rejection: 'must be validated again; use "quorate certificate upload" instead',
     secrets: ['ciphertext'],
+    restored: 'ask',
   },
   'acme/lock': { category: 'internal', restored: 'deleted' },
-  restored: { rejection: CLUSTER_STATE_REASON },
-  'restore-review/state': { rejection: CLUSTER_STATE_REASON },
-  'restore-review/changes': { category: 'internal' },
-  'restore-review/filters': { category: 'internal' },
-  'restore-review/withheld': { category: 'internal' },
-  'restore-review/gap': { category: 'internal' },
+  restored: { rejection: CLUSTER_STATE_REASON, restored: 'old' },
+  'restore-review/state': { rejection: CLUSTER_STATE_REASON, restored: 'merged' },
+  'restore-review/changes': { category: 'internal', restored: 'merged' },
+  'restore-review/offers': { category: 'internal', restored: 'always-deleted', secrets: ['value'] },
+  // Only 0.5.0 has written this kind.
+  'restore-review/filters': { category: 'internal', restored: 'always-deleted' },
+  'restore-review/withheld': { category: 'internal', restored: 'merged' },
+  'restore-review/gap': { category: 'internal', restored: 'merged' },
   'settings/cluster': {
     rejection: 'can change who may sign in and must be validated again; use "quorate settings set" instead',
     secrets: ['secrets'],
+    restored: 'newer',
   },
   'settings/reports': { category: 'internal', restored: 'deleted' },
-  'suspension/state': { category: 'status' },
+  'suspension/state': { category: 'status', restored: 'old' },
   'suspension/moved': { category: 'internal', restored: 'always-deleted' },
   'suspension/destination-marker': { category: 'internal', restored: 'always-deleted' },
 
-  'access/users': { rejection: null },
+  'access/users': { rejection: null, restored: 'merged' },
   'access/credentials': {
     rejection: PART_OF_USER_REASON,
     secrets: ['password', 'twoFactor.ciphertext', 'twoFactor.recovery', 'pending.ciphertext', 'resetTag'],
+    restored: 'merged',
   },
-  'access/user-names': { rejection: PART_OF_USER_REASON },
-  'access/oidc-subjects': { rejection: PART_OF_USER_REASON },
-  'access/admins': { rejection: 'is derived from the roles of the users' },
-  'access/setup': { rejection: CREDENTIAL_REASON, secrets: ['sha256'] },
+  'access/user-names': { rejection: PART_OF_USER_REASON, restored: 'merged' },
+  'access/oidc-subjects': { rejection: PART_OF_USER_REASON, restored: 'merged' },
+  'access/admins': { rejection: 'is derived from the roles of the users', restored: 'merged' },
+  'access/setup': { rejection: CREDENTIAL_REASON, secrets: ['sha256'], restored: 'merged' },
   // A restore deletes all sessions, because some may have been revoked after the snapshot was created.
   'access/sessions': { rejection: CREDENTIAL_REASON, secrets: ['sha256', 'idToken'], restored: 'always-deleted' },
-  'access/api-tokens': { rejection: CREDENTIAL_REASON, secrets: ['sha256'] },
-  'access/groups': { rejection: 'grants access to projects; use "quorate project grant" instead' },
-  'access/account-lockouts': { category: 'internal' },
-  'access/address-counts': { category: 'internal' },
-  'access/used-nonces': { category: 'internal' },
+  'access/api-tokens': { rejection: CREDENTIAL_REASON, secrets: ['sha256'], restored: 'merged' },
+  'access/groups': { rejection: 'grants access to projects; use "quorate project grant" instead', restored: 'merged' },
+  'access/account-lockouts': { category: 'internal', restored: 'old' },
+  'access/address-counts': { category: 'internal', restored: 'old' },
+  'access/used-nonces': { category: 'internal', restored: 'merged' },
 
   replicas: { rejection: CLUSTER_STATE_REASON, category: 'status', restored: 'deleted' },
   removals: { rejection: CLUSTER_STATE_REASON, category: 'internal', restored: 'deleted' },
   active: { category: 'internal', restored: 'deleted' },
   duties: {
     rejection: 'stores the current leader preference and maintenance state; use "quorate cluster member set" instead',
+    restored: 'old',
   },
   rejoins: { restored: 'expires' },
-  'join-tokens': { rejection: CREDENTIAL_REASON, secrets: ['sha256'] },
+  'join-tokens': { rejection: CREDENTIAL_REASON, secrets: ['sha256'], restored: 'merged' },
   joins: { rejection: CLUSTER_STATE_REASON, restored: 'deleted' },
   'join-admission': { rejection: CLUSTER_STATE_REASON, category: 'internal', restored: 'deleted' },
-  'maintenance/corrupt': { category: 'status' },
+  'maintenance/corrupt': { category: 'status', restored: 'old' },
   'maintenance/defragmenting': { category: 'internal', restored: 'deleted' },
   'maintenance/defragment-requests': { category: 'internal', restored: 'deleted' },
 
@@ -128,8 +169,10 @@ const KINDS = {
     rejection:
       'is an alert channel that would receive alerts again if restored; use "quorate alert channel set" instead',
     secrets: ['ciphertext'],
+    restored: 'ask',
+    statusFields: ['failure'],
   },
-  'alerts/mutes': { category: 'internal' },
+  'alerts/mutes': { category: 'internal', restored: 'old' },
   'alerts/incidents': { category: 'internal', restored: 'deleted' },
   events: { rejection: HISTORY_REASON, category: 'status', restored: 'continues' },
   audit: { rejection: HISTORY_REASON, restored: 'continues' },
@@ -144,35 +187,38 @@ const KINDS = {
   'denied-audit-head': { rejection: HISTORY_REASON, category: 'internal', restored: 'continues' },
   'denied-audit-pending': { rejection: HISTORY_REASON, category: 'internal', restored: 'continues' },
   'denied-audit-anchor': { rejection: HISTORY_REASON, category: 'internal', restored: 'continues' },
-  responses: { category: 'internal', secrets: ['ciphertext'] },
-  'running-mutations': { category: 'internal' },
-  receipts: { category: 'internal' },
-  'budget-charges': { category: 'internal' },
+  responses: { category: 'internal', secrets: ['ciphertext'], restored: 'old' },
+  'running-mutations': { category: 'internal', restored: 'old' },
+  receipts: { category: 'internal', restored: 'old' },
+  'budget-charges': { category: 'internal', restored: 'old' },
 
   'backups/policy': {
     rejection: 'is the backup policy, and restoring it could delete backups; use "quorate backup policy set" instead',
+    restored: 'ask',
   },
-  'backups/snapshots': { rejection: FILES_ON_DISK_REASON, category: 'status' },
-  'backups/deletions': { rejection: FILES_ON_DISK_REASON, category: 'status' },
-  'backups/deleted': { rejection: FILES_ON_DISK_REASON, category: 'status' },
-  'backups/states': { rejection: FILES_ON_DISK_REASON, category: 'internal' },
+  'backups/snapshots': { rejection: FILES_ON_DISK_REASON, category: 'status', restored: 'old' },
+  'backups/deletions': { rejection: FILES_ON_DISK_REASON, category: 'status', restored: 'old' },
+  'backups/deleted': { rejection: FILES_ON_DISK_REASON, category: 'status', restored: 'old' },
+  'backups/states': { rejection: FILES_ON_DISK_REASON, category: 'internal', restored: 'old' },
   'backups/lock': { category: 'internal', restored: 'deleted' },
   'backups/continuous': { category: 'internal', restored: 'deleted' },
   'backups/continuous-lock': { category: 'internal', restored: 'deleted' },
-  'backups/record-restores': { category: 'internal' },
-  'backups/record-undos': { category: 'internal' },
+  'backups/record-restores': { category: 'internal', restored: 'old' },
+  'backups/record-undos': { category: 'internal', restored: 'old' },
 
   'kv/keys': {
     rejection:
       'would reuse a version number that clients have already seen; copy its value and use "quorate kv put" instead',
+    restored: 'old',
   },
-  'kv/commits': { category: 'internal' },
-  'kv/overwritten': { category: 'internal' },
-  'kv/turns': { category: 'internal' },
-  'kv/usage': { category: 'internal' },
+  'kv/commits': { category: 'internal', restored: 'old' },
+  'kv/overwritten': { category: 'internal', restored: 'old' },
+  'kv/turns': { category: 'internal', restored: 'old' },
+  'kv/usage': { category: 'internal', restored: 'old' },
 
   'files/names': {
     rejection: 'refers to file contents that backups do not include; upload the file again with "quorate file put"',
+    restored: 'old',
   },
   // A restore deletes these markers, because the same contents may have been uploaded again after the snapshot.
   'files/deleted': { category: 'internal', restored: 'always-deleted' },
@@ -180,76 +226,87 @@ const KINDS = {
   ...RESOURCE_RECORDS,
   // Nodes join and report their facts without a user's request.
   'compute/nodes': { ...RESOURCE_RECORDS['compute/nodes'], category: 'status' },
-  'compute/vnis': { category: 'internal' },
+  'compute/vnis': { category: 'internal', restored: 'newer' },
   'compute/vm-backups': {
     rejection: 'describes the current contents of a storage pool or bucket; use "quorate vm backup scan" instead',
     secrets: ['disks'],
+    restored: 'old',
   },
   'compute/backup-repositories': {
     rejection: 'describes the current contents of a storage pool or bucket; use "quorate vm backup scan" instead',
     secrets: ['password', 'nextPassword', 'keySalt', 'retainedBucket.ciphertext'],
+    restored: 'old',
   },
-  'compute/ssh-keys': { rejection: CREDENTIAL_REASON },
-  'compute/scans': { category: 'internal' },
-  'compute/project-deletions': { category: 'internal' },
+  'compute/ssh-keys': { rejection: CREDENTIAL_REASON, restored: 'merged' },
+  'compute/scans': { category: 'internal', restored: 'old' },
+  'compute/project-deletions': { category: 'internal', restored: 'old' },
   'compute/catalogs': {
     rejection: 'names a server that new VMs trust; check its URL, and use "quorate image catalog set" instead',
+    restored: 'ask',
   },
-  'compute/operations': { category: 'internal' },
-  'compute/deleted': { category: 'internal' },
-  'compute/deleted-up-to': { category: 'internal' },
-  'compute/placement-key': { category: 'internal', secrets: ['secret'] },
-  'compute/backup-scans': { category: 'internal' },
-  'compute/allocation-guard': { category: 'internal' },
+  'compute/operations': { category: 'internal', restored: 'old' },
+  'compute/deleted': { category: 'internal', restored: 'newer' },
+  'compute/deleted-up-to': { category: 'internal', restored: 'newer' },
+  // Only 0.5.0 has written this kind.
+  'compute/placement-key': { category: 'internal', secrets: ['secret'], restored: 'always-deleted' },
+  'compute/backup-scans': { category: 'internal', restored: 'old' },
+  'compute/allocation-guard': { category: 'internal', restored: 'old' },
   // Restored data must never power off a host.
   'compute/shutdown': { category: 'internal', restored: 'always-deleted' },
   'compute/status': { category: 'internal', restored: 'deleted' },
   'compute/claims': { category: 'internal', restored: 'deleted' },
   'compute/node-leases': { category: 'internal', restored: 'deleted' },
   'compute/claims-open': { category: 'internal', restored: 'deleted' },
-  // The review of a restore copies these two kinds from the replaced data.
-  'compute/ha-suspension': { category: 'internal' },
-  'compute/ha-permits': { category: 'internal' },
+  'compute/ha-suspension': { category: 'internal', restored: 'merged' },
+  'compute/ha-permits': { category: 'internal', restored: 'merged' },
   'compute/ha-reports': { category: 'internal', restored: 'deleted' },
   'compute/nodes-alive': { category: 'internal', restored: 'deleted' },
 
-  'hosts/reports': { rejection: 'is a copy of what a host reports, and is updated automatically', category: 'status' },
+  'hosts/reports': {
+    rejection: 'is a copy of what a host reports, and is updated automatically',
+    category: 'status',
+    restored: 'old',
+  },
   // A restored operation would reboot hosts again.
   'hosts/operation': { category: 'internal', restored: 'always-deleted' },
-  'hosts/replacements': { rejection: CLUSTER_STATE_REASON },
-  'hosts/storage': { rejection: 'refers to a running Ceph cluster; run "quorate storage attach" instead' },
+  'hosts/replacements': { rejection: CLUSTER_STATE_REASON, restored: 'newer' },
+  'hosts/storage': {
+    rejection: 'refers to a running Ceph cluster; run "quorate storage attach" instead',
+    restored: 'newer',
+  },
   'hosts/lock': { category: 'internal', restored: 'always-deleted' },
 
-  schedules: { rejection: null },
-  'jobs/queues': { rejection: null },
-  'jobs/pages': { rejection: JOB_REASON },
-  'jobs/completions': { rejection: JOB_REASON },
-  'jobs/standalone': { rejection: JOB_REASON },
-  'jobs/waiting': { rejection: JOB_REASON },
-  'jobs/finished': { rejection: JOB_REASON },
-  'jobs/quarantined': { rejection: JOB_REASON },
-  'jobs/log': {},
-  'jobs/cancels': { category: 'internal' },
-  'jobs/claimed': { category: 'internal' },
-  'jobs/class-epoch': { category: 'internal' },
-  'jobs/counts': { category: 'internal' },
-  'jobs/decisions': { category: 'internal' },
-  'jobs/dependents': { category: 'internal' },
-  'jobs/due': { category: 'internal' },
-  'jobs/evicted': { category: 'internal' },
-  'jobs/eviction-horizon': { category: 'internal' },
-  'jobs/failures': { category: 'internal' },
-  'jobs/fence-offset': { category: 'internal' },
-  'jobs/freed': { category: 'internal' },
-  'jobs/history': { category: 'internal' },
-  'jobs/lanes': { category: 'internal' },
-  'jobs/limits': { category: 'internal' },
-  'jobs/idempotency-keys': { category: 'internal' },
-  'jobs/open': { category: 'internal' },
-  'jobs/progress': { category: 'internal' },
-  'jobs/unique': { category: 'internal' },
-  'jobs/unreported': { category: 'internal' },
-  'jobs/vacated': { category: 'internal' },
+  schedules: { rejection: null, restored: 'ask', statusFields: ['doneMs', 'last', 'missedTicks', 'problem'] },
+  'jobs/queues': { rejection: null, restored: 'old' },
+  // The review asks before an unfinished webhook or command runs again.
+  'jobs/pages': { rejection: JOB_REASON, restored: 'old' },
+  'jobs/completions': { rejection: JOB_REASON, restored: 'old' },
+  'jobs/standalone': { rejection: JOB_REASON, restored: 'old' },
+  'jobs/waiting': { rejection: JOB_REASON, restored: 'old' },
+  'jobs/finished': { rejection: JOB_REASON, restored: 'old' },
+  'jobs/quarantined': { rejection: JOB_REASON, restored: 'old' },
+  'jobs/log': { restored: 'old' },
+  'jobs/cancels': { category: 'internal', restored: 'old' },
+  'jobs/claimed': { category: 'internal', restored: 'old' },
+  'jobs/class-epoch': { category: 'internal', restored: 'old' },
+  'jobs/counts': { category: 'internal', restored: 'old' },
+  'jobs/decisions': { category: 'internal', restored: 'old' },
+  'jobs/dependents': { category: 'internal', restored: 'old' },
+  'jobs/due': { category: 'internal', restored: 'old' },
+  'jobs/evicted': { category: 'internal', restored: 'old' },
+  'jobs/eviction-horizon': { category: 'internal', restored: 'old' },
+  'jobs/failures': { category: 'internal', restored: 'old' },
+  'jobs/fence-offset': { category: 'internal', restored: 'old' },
+  'jobs/freed': { category: 'internal', restored: 'old' },
+  'jobs/history': { category: 'internal', restored: 'old' },
+  'jobs/lanes': { category: 'internal', restored: 'old' },
+  'jobs/limits': { category: 'internal', restored: 'old' },
+  'jobs/idempotency-keys': { category: 'internal', restored: 'old' },
+  'jobs/open': { category: 'internal', restored: 'old' },
+  'jobs/progress': { category: 'internal', restored: 'old' },
+  'jobs/unique': { category: 'internal', restored: 'old' },
+  'jobs/unreported': { category: 'internal', restored: 'old' },
+  'jobs/vacated': { category: 'internal', restored: 'old' },
   // Once these records expire, other workers immediately take over the work.
   'jobs/workers': { category: 'internal', restored: 'expires' },
 } as const satisfies Readonly<Record<string, KindTraits>>;
@@ -267,15 +324,15 @@ export type ReadableKind = Exclude<StoredKind, KindsWith<{ readonly category: 'i
 
 const TRAITS_BY_KIND: ReadonlyMap<string, KindTraits> = new Map<string, KindTraits>([
   ...Object.entries(KINDS),
-  [FOREIGN_KIND, { rejection: 'was not created by Quorate' }],
+  [FOREIGN_KIND, { rejection: 'was not created by Quorate', restored: 'old' }],
 ]);
 /** The families that have several kinds, such as "access" and "jobs". */
 const MULTI_KIND_FAMILIES: ReadonlySet<string> = new Set(
   [...TRAITS_BY_KIND.keys()].flatMap((kind) => (kind.includes('/') ? [kind.split('/', 1)[0] ?? ''] : [])),
 );
 
-/** Returns the table entry of a kind. The entry is empty for an unknown kind, such as one from a newer version. */
-export const getKindTraits = (kind: string): KindTraits => TRAITS_BY_KIND.get(kind) ?? {};
+/** Returns the table entry of a kind. An unknown kind, such as one from a newer version, has no other traits than `old`. */
+export const getKindTraits = (kind: string): KindTraits => TRAITS_BY_KIND.get(kind) ?? { restored: 'old' };
 /** Returns true if the kind is in the table of Quorate's own kinds. */
 export const isStoredKind = (kind: string): kind is StoredKind => kind !== FOREIGN_KIND && TRAITS_BY_KIND.has(kind);
 /** Returns the kinds whose traits satisfy the predicate, in table order. */

@@ -50,6 +50,12 @@ export const EtcdConfigSchema = z.strictObject({
   election_timeout: DurationSchema.optional().describe(
     'Raft election timeout. Overrides timer_profile and must be more than 5 × heartbeat_interval.',
   ),
+  restore_accept: z
+    .boolean()
+    .default(false)
+    .describe(
+      'Accept the review of the restore that `etcd.restore_from` starts. No node is confirmed as off, and the cluster stays suspended until it takes over.',
+    ),
   restore_from: z
     .string()
     .min(1)

@@ -295,6 +295,13 @@ export const clusterErrors = {
     remedy:
       'The cluster was recovered or restored without this replica. Run "quorated join … --force" to move its old data to the set-aside directory and rejoin.',
   },
+  CLUSTER_ON_HOLD: {
+    http: 409,
+    trpc: 'CONFLICT',
+    exit: 75,
+    remedy:
+      'The cluster is on hold after a restore or a recovery. Run "quorate restore status" to see what it is waiting for.',
+  },
   CLONE_SUSPENDED: {
     http: 409,
     trpc: 'CONFLICT',

@@ -4,9 +4,12 @@ import type { HealthCheck } from './health-check';
 import type { HealthView } from './health-view';
 import { buildHealthCheck } from './message-catalog';
 
-/** Reports a running restore, and one whose changes are waiting for acceptance. */
-export const evaluateRestore = ({ restore, pendingReview, nowMs }: HealthView): HealthCheck[] => {
-  const review = pendingReview ? [buildHealthCheck('RESTORE_REVIEW_PENDING', pendingReview)] : [];
+/** Reports a running restore, and the hold that follows it. */
+export const evaluateRestore = ({ restore, reviewOnHold, nowMs }: HealthView): HealthCheck[] => {
+  const getAgeMs = (at: string): number => Math.abs(nowMs - Date.parse(at));
+  const review = reviewOnHold
+    ? [buildHealthCheck('CLUSTER_ON_HOLD', { ...reviewOnHold, agoMs: getAgeMs(reviewOnHold.createdAt) })]
+    : [];
   if (restore === null) return review;
   const { startedAtMs, ...facts } = restore;
   return [buildHealthCheck('RESTORE_RUNNING', { ...facts, agoMs: Math.max(0, nowMs - startedAtMs) }), ...review];

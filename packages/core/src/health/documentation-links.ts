@@ -116,7 +116,7 @@ export const healthCheckDocumentationLinks = {
   JOBS_WITHOUT_WORKER: 'guides/jobs#troubleshooting',
   RECORD_UNREADABLE: 'guides/upgrade',
   RESTORE_RUNNING: 'guides/restore-a-cluster',
-  RESTORE_REVIEW_PENDING: 'guides/restore-a-cluster#review-and-accept-the-changes',
+  CLUSTER_ON_HOLD: 'guides/restore-a-cluster#the-hold-and-the-review',
   CLONE_SUSPENDED: 'guides/disaster-recovery#take-over-from-the-original-cluster',
   BACKUP_LOCATION_CONFLICT: 'guides/disaster-recovery#take-over-from-the-original-cluster',
   BACKUP_FAILING: 'guides/cluster-backups#troubleshooting',

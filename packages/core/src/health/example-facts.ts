@@ -81,10 +81,17 @@ export const exampleFacts: { readonly [Code in HealthCheckCode]: HealthCheckFact
   DISK_NEARLY_FULL: { name: 'quorate-1', disk },
   DISK_READ_ONLY: { name: 'quorate-1', disk },
   BACKUP_FAILING: { name: 'quorate-1', message: 'm', failuresInRow: 1, agoMs: 1 },
-  RESTORE_REVIEW_PENDING: {
+  CLUSTER_ON_HOLD: {
     id: '00112233445566aa',
     newerState: 'known',
-    counts: { total: 5, opensAccess: 1, changesFilters: 2, revoked: 1 },
+    counts: { total: 5, decisions: 2, revoked: 1 },
+    state: 'pending',
+    createdAt: '2026-06-06T03:15:00.000Z',
+    acceptedBy: null,
+    acceptedAt: null,
+    isOnHold: true,
+    awaitedNodes: [],
+    agoMs: 1,
     hasAdministrator: true,
   },
   RESTORE_RUNNING: {

@@ -1,7 +1,7 @@
 // The values that the `*-checks.ts` files pass to `message-catalog.ts` to fill in the messages of a failing check.
 import type { Maintenance } from '../cluster/member';
 import type { RestorePhase } from '../cluster-backups/restore/operation';
-import type { ChangeSummary } from '../cluster-backups/restore/review';
+import type { RestoreReview } from '../cluster-backups/restore/review';
 import type { AddressFacts } from './address-messages';
 import type { BackupFacts } from './backup-messages';
 import type { ComputeFacts } from './compute-messages';
@@ -100,7 +100,7 @@ export type HealthCheckFacts = AddressFacts &
       readonly hasOther: boolean;
     };
     RECORD_UNREADABLE: { readonly keys: readonly string[] };
-    RESTORE_REVIEW_PENDING: ChangeSummary & { readonly id: string };
+    CLUSTER_ON_HOLD: RestoreReview & { readonly agoMs: number };
     /** `name` is the name of the backup, or null if an earlier restore is being undone. */
     RESTORE_RUNNING: {
       readonly id: string;

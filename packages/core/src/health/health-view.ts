@@ -117,8 +117,8 @@ export type HealthView = {
   readonly upgrade: HealthCheckFacts['UPGRADE_RUNNING'] | null;
   /** The cluster restore that has not finished on this replica, or null if there is none. */
   readonly restore: (Omit<HealthCheckFacts['RESTORE_RUNNING'], 'agoMs'> & { readonly startedAtMs: number }) | null;
-  /** The restore whose changes are waiting for acceptance. Absent or null if there is none. */
-  readonly pendingReview?: HealthCheckFacts['RESTORE_REVIEW_PENDING'] | null | undefined;
+  /** The hold after a restore. Absent or null if there is none. */
+  readonly reviewOnHold?: Omit<HealthCheckFacts['CLUSTER_ON_HOLD'], 'agoMs'> | null | undefined;
   /** The keys of the stored records that could not be decoded. */
   readonly unreadableKeys: readonly string[];
 };

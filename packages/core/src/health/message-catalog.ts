@@ -6,7 +6,12 @@
  */
 
 import { describeNewerGenerationRemedy } from '../cluster-backups/recovery/generation';
-import { describeChangeCounts, listReviewWarnings } from '../cluster-backups/restore/review-text';
+import {
+  describeChangeCounts,
+  describeReviewState,
+  HOLD_EFFECTS,
+  listReviewWarnings,
+} from '../cluster-backups/restore/review-text';
 import { formatBytes, formatTime } from '../text/format';
 import { addressMessages } from './address-messages';
 import { backupMessages } from './backup-messages';
@@ -27,6 +32,8 @@ import { describeHostDown, describeNodeNotReady } from './silent-host-messages';
 import { suspensionMessages } from './suspension-messages';
 import { timeMessages } from './time-messages';
 import { versionMessages } from './version-messages';
+
+const NODE_RECONNECT_MS = 30_000;
 
 type Entry<Code extends HealthCheckCode> = (facts: HealthCheckFacts[Code]) => Omit<HealthCheck, 'code'>;
 
@@ -306,15 +313,13 @@ const replicaMessages = {
 } satisfies Partial<{ [Code in HealthCheckCode]: Entry<Code> }>;
 
 const restoreMessages = {
-  RESTORE_REVIEW_PENDING: ({ id, ...summary }) => ({
-    severity: 'warning',
-    title: 'The changes of a cluster restore or recovery are waiting for acceptance.',
-    impact: [
-      'Nodes keep their last network filters until an administrator accepts the changes.',
-      ...listReviewWarnings(summary),
-    ].join(' '),
-    evidence: `Restore ${id}. ${describeChangeCounts(summary)}`,
-    remedy: `Review the list with "quorate restore changes" or on the Cluster backups page, and correct what must not change. Then run "quorate restore accept ${id}".`,
+  CLUSTER_ON_HOLD: (review) => ({
+    // Nodes need a moment to reconnect, and the hold then ends without a command.
+    severity: review.state === 'pending' || review.agoMs >= NODE_RECONNECT_MS ? 'critical' : 'warning',
+    title: 'The cluster is on hold after a restore or a recovery.',
+    impact: [HOLD_EFFECTS, ...listReviewWarnings(review)].join(' '),
+    evidence: `Review ${review.id}. ${describeChangeCounts(review)}`,
+    remedy: describeReviewState(review),
     subject: null,
   }),
   RESTORE_RUNNING: ({ id, name, phase, coordinator, agoMs }) => {

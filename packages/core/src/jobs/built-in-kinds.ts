@@ -49,11 +49,11 @@ export type KindRule = {
    */
   readonly isLong?: true;
   /** What a restore or a recovery does with an unfinished job of a system queue. See `decideRestoredJob`. */
-  readonly afterRestore?: 'continue' | 'undo' | 'verify';
+  readonly afterRestore?: 'continue' | 'undo' | 'fail';
 };
 
 /** Such a job must not end as canceled after a restore, because it may have destroyed data before the restore. */
-const DESTROYS_VM_DATA = { isDestructive: true, afterRestore: 'verify' } as const;
+const DESTROYS_VM_DATA = { isDestructive: true, afterRestore: 'fail' } as const;
 const GENERAL = { role: 'operator', scope: 'jobs' } as const;
 const MAINTENANCE = { role: 'operator', scope: 'cluster', queue: 'cluster-maintenance' } as const;
 const CLUSTER_BACKUP = { role: 'operator', scope: 'backups', queue: 'backup' } as const;
@@ -141,6 +141,9 @@ export const BUILT_IN_KINDS = {
   'vm.backup-delete': { ...IN_PROJECT, command: 'quorate vm backup delete', isDestructive: true },
 } as const satisfies Record<string, KindRule>;
 export type BuiltInKind = keyof typeof BUILT_IN_KINDS;
+
+/** The kinds that send requests and run programs. None of them runs while the cluster is on hold. */
+export const EXTERNAL_EFFECT_KINDS: readonly string[] = ['http.request', 'command.run'] satisfies BuiltInKind[];
 
 /** Returns the rule of a built-in kind, or null for any other name. */
 export const builtInRule = (kind: string): KindRule | null =>

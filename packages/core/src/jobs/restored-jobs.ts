@@ -39,15 +39,15 @@ export const INTERRUPTED_ERROR = {
 
 /**
  * Returns `cancel`, the default, if neither the handler nor the undo of a job may run, and `undo` if the job must be
- * undone unless it has committed. With `verify`, the job fails unless it has committed, and its handler must check
- * whether it is safe to continue. A job without a generation, such as the job of an application, always continues.
+ * undone unless it has committed. With `fail`, the job ends with `INTERRUPTED_ERROR`. A job without a generation, such as
+ * the job of an application, always continues.
  *
  * @param generation - The current generation of the cluster.
  */
 export const decideRestoredJob = (
   job: Pick<JobRecord, 'kind' | 'generation'>,
   generation: number | undefined,
-): 'cancel' | 'continue' | 'undo' | 'verify' => {
+): 'cancel' | 'continue' | 'undo' | 'fail' => {
   if (job.generation === undefined || job.generation === generation) return 'continue';
   return builtInRule(job.kind)?.afterRestore ?? 'cancel';
 };

@@ -6,7 +6,7 @@ import type { EnforcementProblem } from './network-report';
 export const ENFORCED = 'Enforced';
 /** The reason while a node is receiving or applying a change, and nothing has failed. */
 export const PENDING = { reason: 'Pending', message: 'has not applied the latest change yet' } as const;
-/** The reason while the filters from before a restore stay in force. */
+/** The reason while the cluster is on hold, and nodes keep their network state. */
 export const RESTORE_PENDING = 'RestorePending';
 const MAX_NAMED_NODES = 10;
 const MAX_REASONS = 4;

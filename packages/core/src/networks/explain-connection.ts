@@ -296,36 +296,3 @@ export const explainConnection = (input: ExplainConnectionInput, cluster: Explai
   const steps = explainSteps({ ...cluster, ...input, port: input.port ?? 0, warnings });
   return { isAllowed: steps.every(({ isAllowed }) => isAllowed), steps, warnings: [...warnings] };
 };
-
-/**
- * Explains a connection while a restore awaits acceptance. The steps follow the filters in force, and a warning says
- * what the restored records would do. Throws like `explainConnection`.
- *
- * @param hold - `isComplete` is false if nodes also keep filters that the cluster does not know.
- */
-export const explainDuringHold = (
-  input: ExplainConnectionInput,
-  { inForce, recorded }: Readonly<Record<'inForce' | 'recorded', ExplainCluster>>,
-  hold: { readonly id: string; readonly isComplete: boolean },
-): ConnectionExplanation => {
-  const unserved = recorded.balancers
-    .filter(({ name }) => !inForce.balancers.some((balancer) => balancer.name === name))
-    .map((balancer) => ({ ...balancer, published: null, backends: [] }));
-  const result = explainConnection(input, { ...inForce, balancers: [...inForce.balancers, ...unserved] });
-  const basis = hold.isComplete
-    ? 'This result follows the filters from before the restore, which are still in force.'
-    : 'Nodes keep their filters from before the restore, which the cluster does not know. The result can differ on a node that is named in another warning.';
-  const outcome = isAllowedByRecords(input, recorded) ? 'allowed' : 'denied';
-  const warning = `A restore awaits acceptance. ${basis} After "quorate restore accept ${hold.id}", the connection is ${outcome}.`;
-  return { ...result, warnings: [warning, ...result.warnings] };
-};
-
-/** The records can lack a load balancer that is still in force. */
-const isAllowedByRecords = (input: ExplainConnectionInput, recorded: ExplainCluster): boolean => {
-  try {
-    return explainConnection(input, recorded).isAllowed;
-  } catch (error) {
-    if (error instanceof AppError) return false;
-    throw error;
-  }
-};

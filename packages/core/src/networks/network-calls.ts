@@ -2,7 +2,6 @@
 import { z } from 'zod';
 import { agentRequest, nodeCall } from '../nodes/link';
 import { ForwardSchema } from '../vms/forward';
-import { VmIdSchema } from '../vms/vm';
 import { BalancerReportSchema } from './load-balancer';
 import { EnforcementProblemSchema, NetworkReportSchema } from './network-report';
 import { ProtectionSchema } from './network-rules';
@@ -17,8 +16,6 @@ export const FilterUpdateSchema = z.object({
   members: z.array(z.string()),
   protection: ProtectionSchema,
   version: StateVersionSchema.pick({ clusterId: true, generation: true, revision: true }),
-  /** The ID of a restore that awaits acceptance. The node then also protects the endpoints that it knew before. */
-  hold: StateVersionSchema.shape.hold,
 });
 export type FilterUpdate = z.infer<typeof FilterUpdateSchema>;
 
@@ -66,12 +63,6 @@ export const networkCalls = {
 };
 
 export const networkRequests = {
-  /** Resolves after the replica has sent states of these networks that include every acknowledged change. */
+  /** Resolves after the replica has sent states of these networks that include every acknowledged change, or at once during a hold. */
   refresh: agentRequest('network.refresh', z.object({ networks: z.array(NetworkIdSchema).max(16) }), z.object({})),
-  /** Lists the VMs whose records are confirmed on the calling node, and have not changed since `revision`. */
-  managedVms: agentRequest(
-    'network.managed-vms',
-    StateVersionSchema.pick({ revision: true }),
-    z.object({ ids: z.array(VmIdSchema) }),
-  ),
 };

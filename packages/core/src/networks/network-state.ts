@@ -84,8 +84,6 @@ const MemberSchema = z.object({
   otherDomains: z.array(SearchDomainSchema).max(MAX_NICS).optional(),
   /** The selectors of security groups and their rules that match the VM. */
   selectors: z.array(SelectorIdSchema),
-  /** Set only by the agent, for its own unmanaged VM. These groups apply instead of those that select the NIC. */
-  keptGroups: z.array(ResolvedGroupSchema).optional(),
 });
 export type Member = z.infer<typeof MemberSchema>;
 
@@ -152,17 +150,6 @@ const OverlaySchema = z.object({
 });
 export type Overlay = z.infer<typeof OverlaySchema>;
 
-/** Present while nodes keep their own filters after a restore. See `StateVersion.hold`. */
-const HoldSchema = z.object({
-  /** What users have changed since the restore, such as `group/NAME`, and each new VM as `vm/NAME`. */
-  released: z.array(z.string()),
-  /** The selectors with which the labels of the members were compared. */
-  selectors: z.array(SelectorIdSchema),
-});
-
-/** Distinguishes projects with the same name. Absent for the project `default`, and for one without a record. */
-const ProjectSchema = z.object({ id: z.string() });
-
 /** One item of a network's state. A bridge network has no overlay or load balancers, and `PEERS_ID` has only peers. */
 export const StateEntrySchema = z.discriminatedUnion('type', [
   OverlaySchema.extend({ type: z.literal('overlay') }),
@@ -171,8 +158,9 @@ export const StateEntrySchema = z.discriminatedUnion('type', [
   ResolvedBalancerSchema.omit({ backends: true }).extend({ type: z.literal('balancer') }),
   BackendSchema.extend({ type: z.literal('backend'), balancer: IdSchema }),
   PeerSchema.extend({ type: z.literal('peer') }),
-  HoldSchema.extend({ type: z.literal('hold') }),
-  ProjectSchema.extend({ type: z.literal('project') }),
+  // Only the stored states of 0.5.0 have these entries, which are ignored.
+  z.object({ type: z.literal('hold') }),
+  z.object({ type: z.literal('project') }),
 ]);
 export type StateEntry = z.infer<typeof StateEntrySchema>;
 
@@ -200,8 +188,6 @@ export const StateVersionSchema = z.object({
   digest: z.string().max(64),
   /** The index of the node that receives the state. */
   nodeIndex: NodeIndexSchema,
-  /** The ID of a restore that awaits acceptance, if only the nodes know the filters from before that restore. */
-  hold: IdSchema.optional(),
 });
 export type StateVersion = z.infer<typeof StateVersionSchema>;
 

@@ -14,8 +14,6 @@ export type DeviceMapping = Omit<DeviceSelector, 'type'> & { readonly node: stri
 export type DeviceDefinition = Pick<DeviceSelector, 'type'> & {
   readonly mappings: readonly DeviceMapping[];
   readonly projects: readonly string[];
-  /** The ID of a restore that may have returned revoked grants. No grant applies until that restore is accepted. */
-  readonly heldByRestore?: string;
 };
 export type DeviceDefinitions = ReadonlyMap<string, DeviceDefinition>;
 /** A request by name accepts any free mapping. A `VmDevice` accepts only the hardware that it already has. */
@@ -46,14 +44,6 @@ const findGrantProblem = ({ project, devices = [] }: RequestingVm, definitions: 
       message: `device ${denied.name} does not exist or is not granted to project ${project}`,
       hint: `Run "quorate device list". An administrator can run "quorate device grant DEVICE ${project}".`,
     };
-  for (const { name } of devices) {
-    const restore = definitions.get(name)?.heldByRestore;
-    if (restore !== undefined)
-      return {
-        message: `the grant of device ${name} does not apply until an administrator accepts restore ${restore}`,
-        hint: `Ask an administrator to check "quorate device list" and run "quorate restore accept ${restore}".`,
-      };
-  }
   return null;
 };
 

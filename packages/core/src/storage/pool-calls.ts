@@ -7,7 +7,6 @@ import { z } from 'zod';
 import { ChannelIdSchema } from '../nodes/channel-calls';
 import { nodeCall, nodeStream } from '../nodes/link';
 import { PoolDiskIoSchema, PoolFileSystemSchema } from '../nodes/pool-file-system';
-import { ProjectNameSchema } from '../resources/names';
 import { PoolLocationSchema, VolumeSchema } from '../vms/vm';
 
 /** The maximum number of volumes in one response to `pool.list`. */
@@ -41,16 +40,6 @@ const PoolSpaceSchema = z.object({
   fileSystem: PoolFileSystemSchema.optional(),
 });
 export type PoolSpace = z.infer<typeof PoolSpaceSchema>;
-
-/** Says that a volume's VM is moving to `project`. `order` and `node` are those of its last record before the move. */
-export const MoveMarkSchema = z.object({
-  order: z.string().regex(/^\d{1,20}$/),
-  node: z.string().max(253),
-  project: ProjectNameSchema,
-});
-export type MoveMark = z.infer<typeof MoveMarkSchema>;
-// @stored pool/move-mark
-export const StoredMoveMarkSchema = z.object({ v: z.literal(1), mark: MoveMarkSchema });
 
 export const poolCalls = {
   /**
@@ -151,9 +140,6 @@ export const volumeCalls = {
   ),
   /** Reports whether a process on any host has a VM's disk open. Throws if the storage cannot tell. */
   checkUse: nodeCall('volume.check-use', VolumeInputSchema, z.object({ use: z.enum(['missing', 'open', 'closed']) })),
-  /** Durably replaces the volume's mark, which is deleted with the volume. Does nothing if the volume is missing. */
-  writeMoveMark: nodeCall('volume.write-move-mark', VolumeInputSchema.extend({ mark: MoveMarkSchema }), EmptySchema),
-  readMoveMark: nodeCall('volume.read-move-mark', VolumeInputSchema, z.object({ mark: MoveMarkSchema.nullable() })),
   /** Deletes the volume. Throws `IN_USE` while a process has it open. */
   remove: nodeCall('volume.remove', VolumeInputSchema, EmptySchema),
   /** Lists the volumes in the same pool that use this volume as their backing file. */

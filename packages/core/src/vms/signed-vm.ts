@@ -18,8 +18,6 @@ export const SignedVmSchema = z.object({
   signature: Sha256Schema,
   /** The signatures of the former cluster keys, for a cluster that is rebuilt with an older recovery kit. */
   formerSignatures: z.array(Sha256Schema).max(MAX_FORMER_SIGNATURES).optional(),
-  /** The signature of a key that no restore loses. It shows only that the cluster has given the VM to the node. */
-  placementSignature: Sha256Schema.optional(),
 });
 export type SignedVm = z.infer<typeof SignedVmSchema>;
 

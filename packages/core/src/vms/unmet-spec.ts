@@ -34,10 +34,6 @@ export const findUnmetSpec = ({ conditions }: { readonly conditions: readonly Co
   };
 };
 
-/** Returns why the VM cannot be used until an administrator has chosen its project, or null if it is not locked. */
-export const findLockReason = ({ conditions }: { readonly conditions: readonly Condition[] }): string | null =>
-  conditions.find(({ type, status }) => type === 'Locked' && status === 'true')?.message ?? null;
-
 /** Returns why high availability has not restarted the VM, or null if no restart is blocked. */
 export const findRestartProblem = ({ conditions }: { readonly conditions: readonly Condition[] }): string | null =>
   conditions.find(({ type, status }) => type === 'Scheduled' && status === 'false')?.message ?? null;

@@ -114,20 +114,13 @@ export const createFilters = (options: FilterOptions) => {
 export const listLocalGroups = (model: NetworkModel, ports: readonly LocalPort[]): LocalGroup[] => {
   const local = ports.map((port) => {
     const members = model.findPortMembers(port);
-    const selectors = new Set(members.flatMap((member) => (member.keptGroups === undefined ? member.selectors : [])));
-    return {
-      port,
-      isKnown: members.length > 0,
-      selectors,
-      kept: members.flatMap(({ keptGroups }) => keptGroups ?? []),
-    };
+    return { port, isKnown: members.length > 0, selectors: new Set(members.flatMap(({ selectors }) => selectors)) };
   });
   const select = (test: (entry: (typeof local)[number]) => boolean) => local.filter(test).map(({ port }) => port);
   return [
     ...model
       .getGroups()
       .map((group) => ({ ...group, ports: select(({ selectors }) => selectors.has(group.selector)) })),
-    ...local.flatMap(({ port, kept }) => kept.map((group) => ({ ...group, ports: [port] }))),
     { inbound: [], outbound: [], ports: select(({ isKnown }) => !isKnown), isUnlisted: true },
   ].filter((group) => group.ports.length > 0);
 };

@@ -23,11 +23,9 @@ import {
   listNames,
   OBJECT_BYTES,
   readInfo,
-  readMoveMark,
   removeImage,
   requireSpace,
   sweepImages,
-  writeMoveMark,
 } from './images';
 
 type RbdContext = Pick<DriverContext, 'nowMs' | 'tool'> & {
@@ -129,8 +127,6 @@ export const createRbdDriver = (pool: PoolLocation, rbdContext: RbdContext): Poo
           use({ ...workspace, publish: (path, name) => importFile(context, path, name) }),
         ),
       ),
-    readMoveMark: (name) => withPool(() => readMoveMark(context, name)),
-    writeMoveMark: (name, text) => afterReleases(() => writeMoveMark(context, name, text)),
     remove: (name) => afterReleases(() => removeImage(context, name)),
     sweep: () => withPool(() => sweepImages(context)),
   };

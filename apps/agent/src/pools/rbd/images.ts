@@ -19,7 +19,6 @@ export const EXITED_CLIENT_SECONDS = 3_600;
 const INCOMPLETE_PREFIX = '.quorate-part-';
 /** The snapshot of a base image from which disks are cloned. */
 const BASE_SNAPSHOT = 'base';
-const MOVE_MARK_KEY = 'quorate.moved';
 const LONG_TIMEOUT_MS = 24 * 3_600_000;
 const ABANDONED_MS = 25 * 3_600_000;
 /** Ceph blocks writes to a full pool instead of failing them, so no volume is created when less is free. */
@@ -90,15 +89,6 @@ export const describeImages = async (context: ImageContext, names: readonly stri
     const info = images.get(name);
     return info === undefined ? [] : [toFoundVolume(name, info, usage)];
   });
-};
-
-/** Reads the mark from the image's metadata. Returns null if the image or the mark does not exist. */
-export const readMoveMark = async ({ ceph }: ImageContext, name: string): Promise<string | null> =>
-  (await ceph.rbd(['image-meta', 'get', ceph.toSpec(name), MOVE_MARK_KEY], { allowsMissing: true })).trim() || null;
-
-/** Stores the mark in the image's metadata, so that Ceph deletes it with the image. */
-export const writeMoveMark = async ({ ceph }: ImageContext, name: string, text: string): Promise<void> => {
-  await ceph.rbd(['image-meta', 'set', ceph.toSpec(name), MOVE_MARK_KEY, text]);
 };
 
 const deleteImage = async ({ ceph }: ImageContext, name: string): Promise<void> => {

@@ -11,24 +11,21 @@ export const RESTORE_SNAPSHOT = 'quorate-20260606T031500Z.db';
 /** The changes of the fake restore: one rule that opens access, and one revocation. */
 const RESTORE_PREVIEW: RestorePreview = {
   newerState: 'known',
-  counts: { total: 2, opensAccess: 1, changesFilters: 1, revoked: 1 },
+  counts: { total: 2, decisions: 1, revoked: 1 },
   hasAdministrator: true,
   changes: [
     {
-      kind: 'network',
+      kind: 'compute/networks',
       name: 'lab',
       action: 'changed',
-      details: ['Removes the rule "deny 10.0.0.5".'],
-      opensAccess: true,
-      changesFilters: true,
+      details: ['rules.deny is ["10.0.0.5"] now, and [] in the backup.'],
+      rollBackId: 'compute/networks/lab',
     },
     {
-      kind: 'api-token',
+      kind: 'access/api-tokens',
       name: 'ci (0123456789abcdef)',
       action: 'revoked',
       details: ['Stays revoked: the token.'],
-      opensAccess: false,
-      changesFilters: false,
     },
   ],
   nextCursor: null,
@@ -91,8 +88,10 @@ export const fakeRestore = (record: <T>(name: string, args: unknown[], result: T
   abort: async (id, by) => record('restoreAbort', [id, by], undefined),
   planUndo: async (id) => ({ id, preview: RESTORE_PREVIEW, consequences: ['All users are signed out.'] }),
   changes: async (query) => record('restoreChanges', [query], { changes: RESTORE_PREVIEW.changes, nextCursor: null }),
-  accept: async (id, { actor }) =>
-    record('restoreAccept', [id], { review: restoreReview({ id, state: 'accepted', acceptedBy: actor.name }) }),
+  accept: async ({ id, rollBack }, { actor }) =>
+    record('restoreAccept', [id, rollBack], {
+      review: restoreReview({ id, state: 'accepted', isOnHold: false, acceptedBy: actor.name }),
+    }),
   status: async () => ({ restore: restoreStatus(), refused: null, review: null }),
 });
 

@@ -13,6 +13,11 @@ import { findBreaks, type JsonSchemas } from './format-breaks';
 export const REPOSITORY = fileURLToPath(new URL('../../../../../', import.meta.url));
 const FIXTURES = join(REPOSITORY, 'fixtures');
 
+const RETIRED_VM_FIELDS = [
+  ...['confirmedOn', 'formerNodes', 'generation', 'isForeign', 'laterMove', 'lost.order', 'placedAtMs', 'placedIn'],
+  ...['provisional', 'validUpToFence'],
+];
+
 /**
  * The reports of `findBreaks` that do not break anything, such as a wider pattern. Give each entry a comment that says
  * why the old data is still read correctly.
@@ -41,6 +46,24 @@ const ACCEPTED_CHANGES: readonly string[] = [
   'data/recovery/state.json.phase: no longer accepts "returning"',
   'data/recovery/state.json.unreviewedUndo: was removed',
   'data/recovery/state.json.undoneFolder: was removed',
+  // The hold after a restore replaces these marks. Nothing reads them.
+  ...[
+    ...['etcd/compute/vms', 'vm.replace.successor'].flatMap((schema) =>
+      RETIRED_VM_FIELDS.map((field) => `${schema}.${field}`),
+    ),
+    ...['opensAccess', 'changesFilters'].flatMap((field) => [
+      `etcd/restore-review/changes.${field}`,
+      `etcd/restore-review/state.counts.${field}`,
+    ]),
+    ...['keptGroups', 'released', 'selectors', 'id'].map((field) => `network/state.put[].${field}`),
+    'network/state.version.hold',
+    'etcd/compute/placement-key',
+    'node/networks/kept-filters.json',
+    'node/networks/reports.json.held',
+    'node/networks/unconfirmed-vms.json',
+    'node/vms/record.json.signed.placementSignature',
+    'pool/move-mark',
+  ].map((path) => `${path}: was removed`),
 ];
 
 /** The secrets of the frozen clusters. They protect only the fixtures, and later versions need them to read those. */

@@ -66,7 +66,7 @@ export const startBackupModule = (
   { recovery, restore }: BackupModule,
   { validateRecord: formProblemOf, queue, listVmsRestoringFrom, readKitProblem }: StartDeps,
 ) => {
-  restore.review.start();
+  restore.review.start(queue.jobs);
   const snapshots = startSnapshotService(
     { ...context, validateRecord: formProblemOf, isRestoring: restore.isInProgress },
     queue,

@@ -2,15 +2,18 @@
  * Starts the job queue of a replica and connects its parts. The built-in worker runs while the replica is serving, and
  * releases its jobs before etcd stops.
  */
+
 import type { EnqueueJob, Job } from '@quorate/core/api/jobs';
 import { AppError } from '@quorate/core/errors/app-error';
+import { EXTERNAL_EFFECT_KINDS } from '@quorate/core/jobs/built-in-kinds';
 import { splitList } from '@quorate/core/text/address';
 import { createLatch } from '@quorate/kit/abort';
 import { warnAndContinue } from '@quorate/kit/failure-log';
 import type { ServiceContext } from '../../platform/context';
+import { awaitsNodes, type Hold } from '../../platform/restore-hold';
 import { createExternalWorkers } from './external-workers/external-workers';
 import type { Fencing } from './fencing/service';
-import type { DeclaredJobKind } from './job-kind';
+import type { AnyJobKind, DeclaredJobKind } from './job-kind';
 import { createJobsApi, createRequireCommand, createRequireReplica, type WaitReasonSources } from './jobs-api';
 import type { JobMetricsSink } from './lifecycle/job-metrics';
 import { createJobsEngine, type JobsEngine, withDefaultBudgets } from './queue/engine';
@@ -38,6 +41,7 @@ type JobQueueContext = Pick<
   | 'observer'
   | 'paths'
   | 'proxySettings'
+  | 'restoreHold'
   | 'self'
   | 'signal'
   | 'space'
@@ -114,11 +118,13 @@ export const startJobQueue = (context: JobQueueContext) => {
     replica,
     admitJobs,
   });
-  const canClaim = () => context.gate.isOpen() && context.fencing.current() !== null;
+  const canClaim = () =>
+    context.gate.isOpen() && context.fencing.current() !== null && context.restoreHold.feed.get() === null;
   const checks = { canClaim, admitOutput };
   const external = createExternalWorkers({ etcd, clock, random: Math.random, engine, replica, signal, ...checks });
-  // Wake the external workers that called before the fencing offset was known.
-  context.fencing.ready(signal).then(engine.queueCache.changed, () => undefined);
+  // Wake the workers that found nothing to claim before the fencing offset was known, or during a hold.
+  for (const until of [context.fencing.ready, context.restoreHold.untilNodesReported, context.restoreHold.untilEnded])
+    until(signal).then(engine.queueCache.changed, () => undefined);
   const requireReplica = createRequireReplica(context);
   const requireCommand = createRequireCommand(external, context);
   const admitJob = (job: EnqueueJob) => admitJobs([job], signal);
@@ -159,6 +165,12 @@ export const startJobQueue = (context: JobQueueContext) => {
 };
 export type JobQueue = ReturnType<typeof startJobQueue>;
 
+/** A site restore runs before the nodes have reported, because it confirms that the lost nodes are off. */
+const isPausedByHold = (hold: Hold | null | undefined, { kind, isInternal }: AnyJobKind): boolean => {
+  if (hold === null || isInternal || kind === 'backup.site-restore') return false;
+  return hold === undefined || awaitsNodes(hold) || EXTERNAL_EFFECT_KINDS.includes(kind);
+};
+
 const createEngine = (context: JobQueueContext, deps: Pick<JobsEngine, 'findProject' | 'vault'>): JobsEngine => {
   const { clock, config, etcd, events, observer, signal } = context;
   return createJobsEngine(
@@ -173,6 +185,7 @@ const createEngine = (context: JobQueueContext, deps: Pick<JobsEngine, 'findProj
       signal,
       metrics: context.jobMetrics,
       fenceOffset: context.fencing.current,
+      isPaused: (kind) => isPausedByHold(context.restoreHold.feed.get(), kind),
       idleMarker: observer.idleMarker,
       space: context.space,
       admitOutput: createSpaceCheck(context.space).admitOutput,

@@ -29,10 +29,11 @@ const NOTIFY_EVERY_MS = 500;
 const UNREACHABLE = { reason: 'NodeUnreachable', message: 'is not connected, and may still enforce older rules' };
 const SEND_FAILED = { reason: 'SendFailed', message: 'has not received the latest change, because sending it failed' };
 
-const findHoldLags = ({ hold, heldSubjects }: NetworkStates, subject: Subject): SubjectLag[] => {
-  if (hold === null || !heldSubjects.has(subject)) return [];
-  const message = `Nodes keep the filters from before the restore until an administrator runs "quorate restore accept ${hold.id}".`;
-  return [{ node: null, reason: RESTORE_PENDING, message, generation: 0 }];
+const ON_HOLD: SubjectLag = {
+  node: null,
+  reason: RESTORE_PENDING,
+  message: 'The cluster is on hold after a restore, so nodes keep the rules that they have.',
+  generation: 0,
 };
 
 /** Creates the comparison of one desired state with the deliveries. */
@@ -61,10 +62,8 @@ const compareStates = ({ links, sender }: EnforcementDeps, states: NetworkStates
         return lag === null ? [] : { ...lag, generation: confirmed?.generation ?? 0 };
       });
     });
-  const findSubjectLags = (subject: Subject, project: string | undefined): SubjectLag[] => [
-    ...findHoldLags(states, subject),
-    ...findNodeLags(subject, project),
-  ];
+  const findSubjectLags = (subject: Subject, project: string | undefined): SubjectLag[] =>
+    states.isOnHold ? [ON_HOLD] : findNodeLags(subject, project);
   /** Any change of a network can affect a connection, including the deletion of a group. */
   const findNetworkLag = (network: string, node: string): Lag | null => {
     const delivery = sender.deliveries.get(network)?.get(node);

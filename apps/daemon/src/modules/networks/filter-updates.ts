@@ -13,7 +13,6 @@ import { localIpv4Networks } from '@quorate/host/local-addresses';
 import { withTimeout } from '@quorate/kit/abort';
 import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../platform/context';
-import { createHoldStore } from '../resources/definitions/hold';
 import { createNodesStore } from '../resources/definitions/node';
 import { poolResource } from '../resources/definitions/pool';
 import {
@@ -35,6 +34,7 @@ export type FilterUpdatesContext = Pick<
   | 'logger'
   | 'observer'
   | 'resources'
+  | 'restoreHold'
   | 'self'
   | 'signal'
   | 'untilServing'
@@ -92,11 +92,12 @@ export const startFilterUpdates = (context: FilterUpdatesContext, sources: Filte
       return;
     }
     await context.untilServing(runSignal);
+    await context.restoreHold.untilEnded(runSignal);
     const update = await buildUpdate(runSignal);
     update.protection.endpoints = mergeReported(update.protection.endpoints);
     latestUpdate = update;
     const period = Math.floor(clock.monotonic() / RESEND_EVERY_MS);
-    latest = JSON.stringify([update.members, update.protection, update.hold, period]);
+    latest = JSON.stringify([update.members, update.protection, period]);
     // The loop does not wait, so that a slow node does not delay the others.
     for (const node of links.connectedNodes())
       if (!sending.has(node) && sent.get(node) !== latest) void send(node, update, latest);
@@ -131,7 +132,6 @@ const createUpdateBuilder = (context: FilterUpdatesContext, { nodes, getLinkAddr
   const { config, observer } = context;
   const resolveAddresses = createAddressHistory(context.clock);
   const records = createNodesStore(context.etcd, context.resources).cache;
-  const holds = createHoldStore(context.resources);
   /** Nodes resolve the names too, but a name may be known only to the replicas. */
   const withAddresses = async (endpoints: Endpoints, runSignal: AbortSignal): Promise<Endpoints> => {
     const resolved = await Promise.all(
@@ -146,8 +146,7 @@ const createUpdateBuilder = (context: FilterUpdatesContext, { nodes, getLinkAddr
       nodes(runSignal),
       localIpv4Networks(),
     ]);
-    const [poolCache] = await Promise.all([context.resources.of(poolResource).read(runSignal), holds.read(runSignal)]);
-    const hold = holds.get();
+    const poolCache = await context.resources.of(poolResource).read(runSignal);
     const revision = String(poolCache.revision());
     const members = observer.members();
     const selfName = context.self().name;
@@ -164,7 +163,6 @@ const createUpdateBuilder = (context: FilterUpdatesContext, { nodes, getLinkAddr
       members: members.map(({ name }) => name),
       protection: { ports, endpoints: await Promise.all(endpoints.map((entry) => withAddresses(entry, runSignal))) },
       version: { clusterId: context.clusterId, generation: context.generation, revision },
-      ...(hold && { hold: hold.id }),
     };
   };
 };

@@ -54,9 +54,6 @@ type StateInput = {
   readonly balancers: readonly BalancerResource[];
   readonly virtualIps: readonly string[];
   readonly getGeneration: (subject: Subject) => number;
-  readonly getProjectId: (project: string) => string | undefined;
-  /** Set while nodes keep their own filters after a restore. Returns the exceptions in a project. */
-  readonly listReleased?: ((project: string) => string[]) | undefined;
 };
 /** An overlay network, or one project's part of a bridge network. */
 type Network = { readonly config: NetworkConfig; readonly project: string; readonly vms: NetworkedVm[] };
@@ -161,9 +158,7 @@ const planNetwork = (id: string, network: Network, input: StateInput & { readonl
   const { allow, deny } = input.rules.get(id) ?? NO_RULES;
   const views = vms.map(getNetworkView);
   const own = [config, vni, allow, deny, getGeneration(`network/${name}`), nodeIndexes, groups, resources, views];
-  const released = input.listReleased?.(project);
-  const projectId = project === DEFAULT_PROJECT ? undefined : input.getProjectId(project);
-  return reuse(`network ${id}`, [...own, released, projectId], () => {
+  return reuse(`network ${id}`, own, () => {
     const getNodeIndex = (node: string) => nodeIndexes.get(node);
     const balancers = resources
       .filter((balancer) => findAddressHolder(balancer, vms) === undefined)
@@ -192,8 +187,6 @@ const planNetwork = (id: string, network: Network, input: StateInput & { readonl
       ...balancers.flatMap(toBalancerEntries),
       ...members,
     ];
-    if (projectId !== undefined) entries.push({ type: 'project', id: projectId });
-    if (released !== undefined) entries.push({ type: 'hold', released, selectors: [...selectors.keys()] });
     if (ipv6Cidr !== null && cidr !== null)
       entries.unshift({
         ...{ type: 'overlay', vni: vni ?? 0, name, project, cidr, ipv6Cidr, mtu: getOverlayMtu(config) },

@@ -37,7 +37,7 @@ const open = async (name: string) => {
     disks: [{ volume: { pool: SHARED_POOL, name: 'disk.qcow2', format: 'qcow2' }, sizeBytes: 2 ** 20, image: null }],
     ...{ nics: [nic], ha: false, startOrder: 100, snapshots: [], createdAt: '', createdBy: 'ada' },
   };
-  const vm = createVmsStore(resources).put({ v: 1, spec, node: 'n1', desired: 'stopped', task: null, generation: 1 });
+  const vm = createVmsStore(resources).put({ v: 1, spec, node: 'n1', desired: 'stopped', task: null });
   await server.client.txn({ compares: [], then: [vm, putText(keysForResource('networks').getKey(name))] });
   const events = { toPut: async () => putText('/event') };
   const context = { resources, events, clock: { now: () => 0 } } as unknown as Parameter[0];

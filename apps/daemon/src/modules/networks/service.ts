@@ -20,7 +20,6 @@ import type { Txn } from '../../platform/store/txn';
 import { createNodeQueryCache } from '../nodes/query-cache';
 import { createBasicResourceService, type ResourceService } from '../resources/api/service';
 import { builtInError, getBuiltInFields, notFoundError, type ResourceWriter } from '../resources/api/writer';
-import { createHoldStore } from '../resources/definitions/hold';
 import { createLoadBalancersStore } from '../resources/definitions/load-balancer';
 import {
   createNetworksStore,
@@ -34,12 +33,7 @@ import { createVmsStore, type VmInventory } from '../resources/definitions/vm';
 import { type BridgeReports, requireMtuFits, withBridgeMtu } from './bridge-mtu';
 import { describeNetwork, listAttachedVms, toNetworkPlan } from './describe';
 import { type FilterSources, type FilterUpdatesContext, startFilterUpdates } from './filter-updates';
-import {
-  requireNoBalancerConflict,
-  requireNoBalancers,
-  withBalancerAddresses,
-  withHeldBalancers,
-} from './load-balancers/conflicts';
+import { requireNoBalancerConflict, requireNoBalancers, withBalancerAddresses } from './load-balancers/conflicts';
 import { type OverlayDeps, startOverlayControl } from './overlay-control';
 import { listHostRoutes, planNetwork, planNetworkSettings } from './plan-network';
 import type { StateUpdatesContext } from './state-updates';
@@ -113,12 +107,10 @@ export const startNetworksService = (context: NetworksContext, sources: FilterSo
      * allocation guard. Throws `NOT_FOUND`, `INVALID_INPUT`, `IN_USE` or `QUOTA_EXCEEDED`.
      */
     planNics: async ({ requests, ...vm }: NicsRequest, signal: AbortSignal) => {
-      const [all, recorded, hold] = await Promise.all([
+      const [all, balancers] = await Promise.all([
         store.all(signal),
         createLoadBalancersStore(context.resources).read(signal),
-        createHoldStore(context.resources).read(signal),
       ]);
-      const balancers = withHeldBalancers(recorded, hold);
       const { project } = vm;
       const networks = [...all, getDefaultNetwork(project)];
       const findType = (name: string) => store.cache.get(name)?.value.type;

@@ -106,7 +106,6 @@ export const createStateSender = (context: SenderContext, deps: SenderDeps) => {
     setStates: (states: NetworkStates): void => {
       const before = replaceStates(states);
       const connected = new Set(links.connectedNodes());
-      if (states.hold !== before?.hold) deps.onChange(PEERS_ID);
       for (const [network, node] of unverified.values()) request(network, node, true);
       unverified.clear();
       for (const node of connected) if (isOutdated(open(PEERS_ID, node), states, node)) request(PEERS_ID, node);
@@ -275,11 +274,6 @@ const createDeliveries = (context: SenderContext, { links, hasReported, onChange
     const nodeIndex = states?.nodeIndexes.get(node);
     if (states === null || nodeIndex === undefined || !hasReported(node)) return;
     const snapshot = getDesired(network, node);
-    // Until a restore has been compared, it is unknown whether the node still needs the network.
-    if (snapshot === empty && states.hold?.isProvisional) {
-      delivery.isDue = true;
-      return;
-    }
     const { digest } = snapshot;
     const { writeNumber } = states;
     const subjects = (snapshot !== empty && states.networks.get(network)?.subjects) || NO_SUBJECTS;
@@ -288,8 +282,7 @@ const createDeliveries = (context: SenderContext, { links, hasReported, onChange
       // If a call fails, it is unknown which state the node has.
       Object.assign(delivery, { isDue: false, sent: undefined });
       if (delivery.confirmed?.digest !== digest) delivery.confirmed = withoutChanged(delivery, subjects, node);
-      const hold = states.hold?.isComplete === false && { hold: states.hold.id };
-      const version = { clusterId, generation, revision: states.revision, digest, nodeIndex, ...hold };
+      const version = { clusterId, generation, revision: states.revision, digest, nodeIndex };
       const header = { network, sender: context.self().name, version };
       // After a restart of this replica, the node usually has the current state already.
       const response = await sendSnapshot(header, { from: base?.snapshot ?? snapshot, to: snapshot }, sendTo(node));

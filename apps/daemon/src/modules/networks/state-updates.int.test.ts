@@ -7,10 +7,9 @@ import { type Enforcement, openClusterState } from '@quorate/agent/networks/clus
 import { linkInMemory } from '@quorate/agent/testing/link-in-memory';
 import { ConfigSchema } from '@quorate/core/config/schema';
 import { DEFAULT_NETWORK, getDefaultNetwork, numberToIpv4, parseCidr } from '@quorate/core/networks/network';
-import { networkCalls, networkRequests } from '@quorate/core/networks/network-calls';
+import { networkCalls } from '@quorate/core/networks/network-calls';
 import { PEERS_ID, type StateEntry } from '@quorate/core/networks/network-state';
 import { parseSecurityRule } from '@quorate/core/networks/security-rules';
-import { UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/projects/project';
 import { toFullName } from '@quorate/core/resources/names';
 import type { NetworkConfig } from '@quorate/core/vms/vm';
 import type { EtcdClient, Op } from '@quorate/etcd/api';
@@ -20,18 +19,11 @@ import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { createResources } from '../../platform/resources/resource-store';
-import { keys } from '../../platform/store/keys';
-import { keyToPath } from '../../platform/store/walk-records';
-import { reviewCodec } from '../cluster-backups/review/store';
-import { restoreReview } from '../cluster-backups/review/testing/reviews';
+import { createNoHold } from '../../platform/testing/no-hold';
 import { serialForKey } from '../nodes/admission';
 import { admitNetworkState, admitVmNetworks } from '../resources/admission/network-budgets';
-import { createResourceWriter, toJobMutation } from '../resources/api/writer';
-import { planProjectRelease, planRelease, planVmRelease } from '../resources/definitions/hold';
-import { DENY_ALL, type NetworkRecord, networkResource } from '../resources/definitions/network';
 import { buildNodeRecord, createNodesStore } from '../resources/definitions/node';
-import { createProjectsStore } from '../resources/definitions/project';
-import { createSecurityGroupsStore, securityGroupResource } from '../resources/definitions/security-group';
+import { createSecurityGroupsStore } from '../resources/definitions/security-group';
 import { createVmsStore, type VmRecord } from '../resources/definitions/vm';
 import { startNetworkReports } from './reports';
 import { startStateUpdates } from './state-updates';
@@ -79,6 +71,7 @@ const startReplica = (name: string) => {
     revokedCertificates: { serials: () => revoked },
     self: () => ({ name }),
     untilServing,
+    restoreHold: createNoHold(),
   };
   const reports = startNetworkReports(context, registry.links);
   return { ...registry, reports, enforcement: startStateUpdates(context, registry.links, reports) };
@@ -93,7 +86,7 @@ const startNode = async (name: string, to = replica, key = name) => {
   closers.push(link.close);
   const identity = { publicKey: Buffer.alloc(32, key).toString('base64'), endpoint: { host: '192.0.2.1', port: 1 } };
   const enforce = vi.fn(async (_network: string) => ENFORCED);
-  const state = await openClusterState(link.context, { dir: link.context.dir, listPorts: () => [], enforce });
+  const state = await openClusterState(link.context, { dir: link.context.dir, enforce });
   link.context.handle(networkCalls.report, async () => ({
     mode: 'kernel' as const,
     identity,
@@ -336,178 +329,6 @@ it('ignores the state of a replica that lags behind, and removes a network that 
   await expect.poll(() => a.list('member', 'deleted'), POLL).toEqual([]);
 });
 
-describe('while a restore awaits acceptance', () => {
-  const { id } = restoreReview();
-  const SSH = ['tcp:22 from app=web'];
-  const putReview = (fields: Parameters<typeof restoreReview>[0], isProvisional = false): Op => ({
-    kind: 'put',
-    key: keys.reviewState,
-    value: reviewCodec.encode({ v: 1, ...restoreReview(fields), mergedRevision: null, isProvisional }),
-  });
-  const toHeld = (op: Op): Op =>
-    op.kind === 'put' ? { ...op, key: `${keys.reviewFilters(id)}${keyToPath(op.key)}` } : op;
-  /** Returns the number of inbound rules of each group that a node applies to a VM. */
-  const readGroups = async (node: TestNode, vm: string) => {
-    await node.refresh('default');
-    const selectors = node.list('member').find((member) => member.vm === vm)?.selectors ?? [];
-    const groups = node.list('group').filter(({ selector }) => selectors.includes(selector));
-    return Object.fromEntries(groups.map((group) => [group.id, group.inbound?.length]));
-  };
-  const setRules = (name: string, rules: readonly string[]) =>
-    createResourceWriter({ clock: systemClock, resources: getResources() }, securityGroupResource).update(
-      { name },
-      toJobMutation('ada', signal),
-      ({ value }) => ({ record: { ...value, spec: buildGroup(name, 'default', rules).spec } }),
-    );
-
-  it('every node gets the held rules and labels, until a user changes them', async () => {
-    const vms = createVmsStore(getResources());
-    const restored = buildVm(20);
-    await write(
-      putReview({}),
-      putGroup(buildGroup('safe', 'default', SSH)),
-      vms.put(restored),
-      toHeld(putGroup(buildGroup('safe', 'default'))),
-      toHeld(vms.put({ ...restored, metadata: { labels: { app: 'safe' } } })),
-    );
-    expect(await readGroups(a, 'vm-20')).toEqual({ safe: 0 });
-    const failedOver = { ...restored, node: 'b', generation: 1 };
-    await write(vms.put(failedOver));
-    expect(await readGroups(b, 'vm-20')).toEqual({ safe: 0 });
-    const message = expect.stringContaining(`"quorate restore accept ${id}"`);
-    expect(await readStatus('safe', 'default')).toMatchObject({ reason: 'RestorePending', message });
-    await setRules('safe', SSH);
-    expect(await readGroups(b, 'vm-20')).toEqual({ safe: 0 });
-    await expect(setRules('safe', [...SSH, 'tcp:80 from app=web'])).rejects.toMatchObject({
-      code: 'IN_USE',
-      message: expect.stringContaining('the rule "tcp:22 from app=web"'),
-    });
-    expect(await readGroups(b, 'vm-20')).toEqual({ safe: 0 });
-    await setRules('safe', ['tcp:80 from app=web']);
-    expect(await readGroups(b, 'vm-20')).toEqual({ safe: 1 });
-    await setRules('safe', [...SSH, 'tcp:80 from app=web']);
-    expect(await readGroups(b, 'vm-20')).toEqual({ safe: 2 });
-    const after = { ...failedOver, metadata: { labels: { app: 'db' } } };
-    await write(vms.put(after), ...(await planVmRelease(getResources(), { before: failedOver, after }, signal)));
-    expect(await readGroups(b, 'vm-20')).toEqual({ db: 0 });
-    const filters = keys.reviewFilters(id);
-    const deleteFilters: Op = { kind: 'delete', key: filters, through: `${filters}~` };
-    await write(putReview({ state: 'accepted' }), deleteFilters, ...vms.remove('vm-20'));
-  });
-
-  it('a new project cannot take the name of a lost project whose group is held', async () => {
-    await write(putReview({}), toHeld(putGroup(buildGroup('db', 'lost'))));
-    await expect(planProjectRelease(getResources(), 'lost', signal)).rejects.toMatchObject({ code: 'IN_USE' });
-    expect(await planProjectRelease(getResources(), 'other', signal)).toEqual([]);
-    await write(putReview({ state: 'accepted' }));
-    expect(await planProjectRelease(getResources(), 'lost', signal)).toEqual([]);
-  });
-
-  it('a restored project gets no rules of a later project with its name, and allows nothing new', async () => {
-    const network = getDefaultNetwork('twice');
-    const projects = createProjectsStore(getResources());
-    const record = { v: 1, name: 'twice', spec: UNRESTRICTED_PROJECT_SPEC, createdAt: '', createdBy: '' } as const;
-    const restored = buildGroup('db', 'twice', SSH);
-    const later = buildGroup('db', 'twice', [...SSH, 'tcp:80 from any']);
-    const readRules = async () => {
-      await a.refresh(network.name);
-      return Object.fromEntries(a.list('group', network.name).map((group) => [group.id, group.inbound?.length]));
-    };
-    await write(
-      putReview({}),
-      projects.put({ ...record, id: 'restored' }),
-      putGroup(restored),
-      putVm(24, { metadata: { labels: { app: 'db' } }, generation: 1 }, network),
-      toHeld(projects.put({ ...record, id: 'later' })),
-      toHeld(putGroup(later)),
-      toHeld(putGroup({ ...later, name: 'other.twice' })),
-    );
-    expect(await readRules()).toEqual({ 'db.twice': 0 });
-    const edit = { definition: securityGroupResource, name: restored.name, before: restored, after: later };
-    await expect(planRelease(getResources(), edit, signal)).rejects.toThrow('the rule "tcp:22 from app=web"');
-    await write(projects.put({ ...record, id: 'later' }));
-    expect(await readRules()).toEqual({ 'db.twice': 2, 'other.twice': 2 });
-    await write(projects.put({ ...record, id: 'restored' }), putReview({ state: 'accepted' }));
-    expect(await readRules()).toEqual({ 'db.twice': 1 });
-    await write(...projects.remove('twice'), ...createVmsStore(getResources()).remove('vm-24.twice'));
-  });
-
-  it('a node keeps the lost filters, even if a user deletes a group or changes labels', async () => {
-    const groups = createSecurityGroupsStore(getResources());
-    const labeled = (number: number, app: string) => putVm(number, { metadata: { labels: { app } } });
-    await write(putGroup(buildGroup('late', 'default')), labeled(21, 'late'), labeled(22, 'safe'));
-    expect(await readGroups(a, 'vm-21')).toEqual({ late: 0 });
-    await write(putReview({ newerState: 'lost' }), ...groups.remove('late'), putVm(21));
-    expect(await readGroups(a, 'vm-21')).toEqual({ late: 0 });
-    expect(await readStatus('safe', 'default')).toMatchObject({ status: 'false', reason: 'RestorePending' });
-    await expect(setRules('safe', SSH)).rejects.toMatchObject({ code: 'IN_USE' });
-    await expect(setRules('safe', [])).rejects.toThrow('restrictions that the restore has lost');
-    const before = buildVm(22, { metadata: { labels: { app: 'safe' } } });
-    const after = { ...before, metadata: { labels: {} } };
-    await write(putVm(22, after), ...(await planVmRelease(getResources(), { before, after }, signal)));
-    expect(await readGroups(a, 'vm-22')).toEqual({ safe: 2 });
-    await write(labeled(22, 'safe'));
-    const safe = buildGroup('safe', 'default');
-    const deletion = { definition: securityGroupResource, name: 'safe', before: safe, after: null };
-    await write(...(await planRelease(getResources(), deletion, signal)), ...groups.remove('safe'));
-    expect(await readGroups(a, 'vm-22')).toEqual({ safe: 2 });
-    await write(putGroup(safe));
-    expect(await readGroups(a, 'vm-22')).toEqual({ safe: 2 });
-    // A complete review can store the held version after the user's change, which then applies.
-    await write(putReview({}), toHeld(putGroup(buildGroup('safe', 'default', SSH))));
-    expect(await readGroups(a, 'vm-22')).toEqual({ safe: 0 });
-    await write(putReview({ state: 'accepted' }));
-    await expect.poll(() => a.list('group').map((group) => group.id), POLL).not.toContain('late');
-    await expect.poll(() => readStatus('safe', 'default'), POLL).toMatchObject({ status: 'true' });
-  });
-
-  it('a change of a network cannot replace deny rules that only the nodes know', async () => {
-    const build = (name: string, rules?: NetworkRecord['rules']): NetworkRecord => ({
-      ...DEFAULT_NETWORK,
-      v: 1,
-      ...{ id: name, name, project: 'default', createdAt: '', createdBy: '', rules },
-    });
-    const plan = (name: string, before: NetworkRecord | null, after: NetworkRecord | null) =>
-      planRelease(getResources(), { definition: networkResource, name, before, after }, signal);
-    const rules = { allow: [], deny: ['192.0.2.5'] };
-    const edit = (name: string) => plan(name, build(name), build(name, rules));
-    const rejection = { code: 'IN_USE', message: expect.stringContaining('restrictions that the restore has lost') };
-    const vm = buildVm(23);
-    const nics = vm.spec.nics.map((nic) => ({ ...nic, network: { ...nic.network, name: 'lost' } }));
-    const vms = createVmsStore(getResources());
-    await write(putReview({ newerState: 'lost' }, true));
-    await expect(edit('lab')).rejects.toMatchObject({ code: 'STARTING' });
-    await write(putReview({ newerState: 'partial' }), vms.put({ ...vm, spec: { ...vm.spec, nics } }));
-    await expect(edit('lab')).rejects.toMatchObject(rejection);
-    await expect(plan('default', null, build('default', rules))).rejects.toMatchObject(rejection);
-    await expect(plan('default', build('default', rules), null)).rejects.toMatchObject(rejection);
-    await expect(plan('lost', null, build('lost'))).rejects.toMatchObject(rejection);
-
-    await write(...(await plan('new', null, build('new'))));
-    await write(...(await plan('lab', build('lab'), build('lab', DENY_ALL))));
-    await write(...(await planProjectRelease(getResources(), 'fresh', signal)));
-    for (const name of ['new', 'lab', 'default.fresh']) expect(await edit(name)).not.toEqual([]);
-    await write(putReview({ state: 'accepted' }), ...vms.remove('vm-23'));
-    expect(await edit('default')).toEqual([]);
-  });
-});
-
-it("sends a project's ID, so that nodes can distinguish projects with the same name", async () => {
-  const network = getDefaultNetwork('reused');
-  const projects = createProjectsStore(getResources());
-  const record = { v: 1, name: 'reused', spec: UNRESTRICTED_PROJECT_SPEC, createdAt: '', createdBy: '' } as const;
-  const vm = buildVm(40, {}, network);
-  const bridge: NetworkConfig = { ...DEFAULT_NETWORK, name: 'lan', type: 'bridge', bridge: 'br0', cidr: null };
-  const nics = [...vm.spec.nics, { network: bridge, mac: '52:54:00:00:01:28', address: null, forwards: [] }];
-  await write(createVmsStore(getResources()).put({ ...vm, spec: { ...vm.spec, nics } }));
-  for (const id of ['first', 'second']) {
-    await write(projects.put({ ...record, id }));
-    for (const networkId of [network.name, 'lan+reused'])
-      await expect.poll(() => a.list('project', networkId), POLL).toMatchObject([{ id }]);
-  }
-  await write(...projects.remove('reused'), ...createVmsStore(getResources()).remove('vm-40.reused'));
-});
-
 it("sends the start of a VM's ID, so that nodes can distinguish VMs with the same MAC address", async () => {
   const vms = createVmsStore(getResources());
   for (const vm of [buildVm(41), buildVm(41)]) {
@@ -516,21 +337,6 @@ it("sends the start of a VM's ID, so that nodes can distinguish VMs with the sam
     expect(a.list('member').find((member) => member.vm === 'vm-41')?.shortId).toBe(vm.spec.id.slice(0, 8));
   }
   await write(...vms.remove('vm-41'));
-});
-
-it("lists the VMs that were confirmed on a node at the revision of the node's state", async () => {
-  const vms = createVmsStore(getResources());
-  const confirmed = buildVm(51, { generation: 1 });
-  const others = [buildVm(52, { generation: 1, node: 'c' }), buildVm(53, { generation: 0 })];
-  const { revision } = await write(...[confirmed, ...others].map((vm) => vms.put(vm)));
-  const own = [confirmed, ...others].map(({ spec }) => spec.id);
-  const list = async (at: bigint) => {
-    const { ids } = await a.context.callReplica(networkRequests.managedVms, { revision: String(at) }, signal);
-    return ids.filter((id) => own.includes(id));
-  };
-  expect(await list(revision)).toEqual([confirmed.spec.id]);
-  expect(await list(revision - 1n)).toEqual([]);
-  await write(...['vm-51', 'vm-52', 'vm-53'].flatMap((name) => vms.remove(name)));
 });
 
 it('names the old VM in the entries of its successor until the replacement is done', async () => {
@@ -626,7 +432,6 @@ it('loads the stored state after a restart of the agent, and then receives diffe
   await a.refresh('default');
   const restarted = await openClusterState(a.context, {
     dir: a.context.dir,
-    listPorts: () => [],
     enforce: async () => ENFORCED,
   });
   expect(restarted.copies.open('default').entries).toEqual(a.copies.open('default').entries);

@@ -9,7 +9,6 @@ import { runLoop } from '@quorate/kit/loop';
 import { createMutex } from '@quorate/kit/mutex';
 import type { ServiceContext } from '../../platform/context';
 import { commit } from '../../platform/store/txn';
-import { createVmsStore } from '../resources/definitions/vm';
 import { planRegistrations, planVnis } from './assignments';
 import { createEnforcement } from './enforcement';
 import type { NetworkReports } from './reports';
@@ -26,18 +25,6 @@ const RETRY_MS = 2_000;
 const IDLE_MS = 3_600_000;
 /** etcd limits the number of comparisons in a transaction. */
 const NODES_PER_TRANSACTION = 60;
-
-/** A record that is newer than the node's state does not count, because that state can still lack the VM. */
-const serveManagedVms = ({ generation, resources }: StateUpdatesContext, links: Links): void => {
-  const vms = createVmsStore(resources);
-  links.handle(networkRequests.managedVms, async ({ revision }, { node, signal }) => {
-    const managed = (await vms.read(signal))
-      .find('node', node)
-      .filter(({ value }) => value.node === node && value.generation === generation)
-      .filter(({ modRevision }) => modRevision <= BigInt(revision));
-    return { ids: managed.map(({ value }) => value.spec.id) };
-  });
-};
 
 /** Starts the updates. They read nothing until a node has reported. Returns the VNIs and the enforcement. */
 export const startStateUpdates = (context: StateUpdatesContext, links: Links, reports: NetworkReports) => {
@@ -90,6 +77,7 @@ export const startStateUpdates = (context: StateUpdatesContext, links: Links, re
   const run = async (runSignal: AbortSignal): Promise<void> => {
     if (!links.connectedNodes().some(reports.get)) return;
     await context.untilServing(runSignal);
+    await context.restoreHold.untilEnded(runSignal);
     await update(runSignal);
   };
   const loop = runLoop({
@@ -111,13 +99,12 @@ export const startStateUpdates = (context: StateUpdatesContext, links: Links, re
     if (sender.compareReport(node, report) || !isRegistered) wake();
   });
   links.handle(networkRequests.refresh, async ({ networks }, caller) => {
-    // The review of a recovery is written during the startup.
     await context.untilServing(caller.signal);
+    if ((await context.restoreHold.read(caller.signal)) !== null) return {};
     if (!reports.get(caller.node)?.identity) await reports.fetch(caller.node);
     await update(caller.signal);
     await sender.sendNow(caller.node, networks);
     return {};
   });
-  serveManagedVms(context, links);
   return { ...enforcement, getVnis: cache.vnis.get };
 };

@@ -18,7 +18,7 @@ import { type NodeHealthContext, startNodeHealth } from './health';
 
 export type PresenceContext = Pick<
   ServiceContext,
-  'clock' | 'config' | 'etcd' | 'events' | 'logger' | 'signal' | 'untilServing'
+  'clock' | 'config' | 'etcd' | 'events' | 'logger' | 'signal' | 'untilAdmittingNodes'
 > &
   NodeHealthContext;
 
@@ -92,7 +92,7 @@ export const startPresence = (context: PresenceContext, { store, links, onChange
     run: markNotReady,
   });
   const follow = async (runSignal: AbortSignal): Promise<void> => {
-    await context.untilServing(runSignal);
+    await context.untilAdmittingNodes(runSignal);
     for await (const snapshot of store.follow(runSignal)) {
       if (knownNodes === null) watchingSinceMs = clock.monotonic();
       knownNodes = snapshot;

@@ -11,7 +11,6 @@ import { BUDGET_USAGE_READERS, type BudgetUsageReader } from '../resources/admis
 import { readUsage } from '../resources/admission/usage';
 import { createResourceService } from '../resources/api/service';
 import { getBuiltInFields } from '../resources/api/writer';
-import { planProjectRelease } from '../resources/definitions/hold';
 import { createNetworksStore } from '../resources/definitions/network';
 import { projectResource, requireProject } from '../resources/definitions/project';
 import { requireEmpty } from './contents';
@@ -57,10 +56,7 @@ export const createProjectsService = (context: ProjectsContext, usageReaders: re
       },
       planSave: async ({ fields, current }, mutation) => ({
         record: fields,
-        then: [
-          ...(current === null ? await planProjectRelease(resources, fields.name, mutation.signal) : []),
-          await putEvent(fields.name, current === null ? 'created' : 'changed', mutation),
-        ],
+        then: [await putEvent(fields.name, current === null ? 'created' : 'changed', mutation)],
       }),
       planDelete: async ({ name }, mutation) => ({
         compares: await requireEmpty(resources, name, mutation.signal),

@@ -19,6 +19,7 @@ export type SiteContext = Pick<
   | 'gate'
   | 'generation'
   | 'generationSinceMs'
+  | 'restoreHold'
   | 'logger'
   | 'observer'
   | 'resources'

@@ -62,6 +62,10 @@ export const runSiteRestore = async (
     });
   await waitForHeartbeatsToExpire(deps, restore);
   requireLostNodes(await readVmInventory(deps, signal), options.lostNodes);
+  await run.commit();
+  // The hold lasts while a lost host could still run VMs. The administrator has declared that these hosts are gone.
+  await deps.confirmSiteOff(options.lostNodes, { actor: { name: options.by }, signal });
+  await deps.restoreHold.untilEnded(signal);
   if (options.scan && (await deps.nodes(signal)).length > 0) {
     run.progress({ percent: null, message: 'scanning the object store for VM backups' });
     const scan = await enqueue(buildVmJob('vm.backup-scan', {}));
@@ -79,9 +83,6 @@ export const runSiteRestore = async (
   const vms = inventory.vms.filter(
     ({ state }) => state === 'missing' || (state === 'deleted' && options.includeDeleted),
   );
-  await run.commit();
-  // No HA VM starts while a lost host could still run it. The administrator has declared that these hosts are gone.
-  await deps.confirmSiteOff(options.lostNodes, { actor: { name: options.by }, signal });
   // Otherwise failover would try to start the HA VMs as soon as their empty pools are connected.
   for (const { record } of vms) if (record !== null) await deps.vms.markLost(record, signal);
 

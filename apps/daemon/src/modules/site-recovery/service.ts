@@ -5,6 +5,7 @@ import { poolKind } from '@quorate/core/api/pools';
 import { type RestoreSiteInput, SITE_RESTORE_CONFIRMATION, SiteRestoreOptionsSchema } from '@quorate/core/api/site';
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
+import { onHoldError } from '../../platform/restore-hold';
 import type { MutationContext } from '../../platform/store/txn';
 import { findRetriedJob, toEnqueueOptions } from '../jobs/queue/job-factory';
 import { notFoundError } from '../resources/api/writer';
@@ -37,7 +38,7 @@ export const startSiteService = (
       /**
        * Enqueues a site restore, or returns the restore that is in progress.
        *
-       * @throws AppError `CONFLICT`, `CLONE_SUSPENDED`, `CONFIRMATION_REQUIRED` or `NOT_FOUND`.
+       * @throws AppError `CONFLICT`, `CLONE_SUSPENDED`, `CLUSTER_ON_HOLD`, `CONFIRMATION_REQUIRED` or `NOT_FOUND`.
        */
       restore: async (input: RestoreSiteInput, mutation: MutationContext) => {
         const earlier = await findRetriedJob(deps.queue.jobFactory, 'backup.site-restore', mutation);
@@ -78,6 +79,8 @@ const validateRestore = async (deps: SiteDeps, input: RestoreSiteInput, signal: 
       message: 'a site restore requires a cluster that was restored from a cluster backup',
       hint: 'If all replicas are lost, run "quorated restore --from-bucket" on a new host first. To restore one VM, run "quorate vm backup restore".',
     });
+  if ((await deps.restoreHold.read(signal))?.state === 'pending')
+    throw onHoldError('the site cannot be restored until an administrator runs "quorate restore accept"');
   if (input.confirm !== SITE_RESTORE_CONFIRMATION)
     throw new AppError('CONFIRMATION_REQUIRED', {
       message: 'a site restore replaces the VMs of the lost nodes with their backups, and requires confirmation',

@@ -73,7 +73,7 @@ const findVm = async ({ vms }: BackupsDeps, id: string, signal: AbortSignal): Pr
 const getVm = async (deps: BackupsDeps, subject: BackupSubject, signal: AbortSignal): Promise<VmRecord> => {
   const vm = await findVm(deps, subject.vmId, signal);
   if (vm === undefined || vm.spec.project !== subject.project) throw vmGoneError(subject);
-  requireCurrentRecord(vm, deps.generation);
+  requireCurrentRecord(vm);
   return vm;
 };
 

@@ -49,7 +49,7 @@ const putVm = async (name: string, project = 'default'): Promise<VmSpec> => {
   const hardware = { cpus: 1, memoryBytes: 2 ** 24, disks: [{ volume, sizeBytes: 2 ** 20, image: null }], nics: [] };
   const rest = { iso: null, seed: null, ha: false, startOrder: 100, snapshots: [], createdAt: '', createdBy: 'ada' };
   const spec: VmSpec = { id: randomUUID(), name, project, ...hardware, ...rest };
-  const put = store().put({ v: 1, spec, node: 'n1', desired: 'stopped', task: null, generation: 1 });
+  const put = store().put({ v: 1, spec, node: 'n1', desired: 'stopped', task: null });
   await server.client.txn({ compares: [], then: [put] }, { signal });
   return spec;
 };

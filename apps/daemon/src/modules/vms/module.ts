@@ -12,14 +12,9 @@ import { startHaSuspensionService } from './ha-suspension/service';
 import { createSafetyService } from './safety/service';
 import { startVmsService } from './service';
 import { createSshKeysService } from './ssh-keys/service';
-import { startStoringPlacementKey } from './state/placement-key';
 
 type VmsContext = ContextOf<
-  | typeof createConsolesService
-  | typeof createSshKeysService
-  | typeof startHaSuspensionService
-  | typeof startStoringPlacementKey
-  | typeof startVmsService
+  typeof createConsolesService | typeof createSshKeysService | typeof startHaSuspensionService | typeof startVmsService
 >;
 type VmsDeps = {
   readonly jobs: JobsModule;
@@ -38,7 +33,6 @@ export const startVmsModule = (
 ) => {
   const { links } = nodes;
   const sshKeys = createSshKeysService(context);
-  startStoringPlacementKey(context);
   const { vms, kinds, metricsText, predictFailovers, ...forHigherModules } = startVmsService(context, {
     parsing,
     sshKeys,

@@ -14,10 +14,10 @@ import { withTimeout } from '@quorate/kit/abort';
 import { warnAndContinue } from '@quorate/kit/failure-log';
 import { lazy } from '@quorate/kit/lazy';
 import { createRateLimit } from '@quorate/kit/rate-limit';
+import { awaitsNodes } from '../../platform/restore-hold';
 import type { AuditedMutationContext } from '../../platform/store/txn';
 import type { CommittingRun } from '../jobs/job-kind';
 import { createResourceWriter } from '../resources/api/writer';
-import { planVmRelease } from '../resources/definitions/hold';
 import { createNodesStore } from '../resources/definitions/node';
 import { createVmsStore, vmResource } from '../resources/definitions/vm';
 import { defineVmJobKind, type TaskPayload, TaskPayloadSchema } from '../resources/vm-job';
@@ -54,13 +54,11 @@ import { startRestoreCopies } from './restore/restore-copies';
 import { createRestoreInPlaceHandler, createRestoreInPlaceOperations } from './restore/restore-in-place';
 import { createUndoRestoreOperation } from './restore/undo-restore';
 import { createAllocations } from './state/allocations';
-import { hasLeftNode, mayRunUnassigned, startFormerClaimCheck } from './state/claim-evidence';
-import { confirmRecord, isConfirmed } from './state/confirm-restored-records';
+import { startComparingWithNodes } from './state/compare-with-nodes';
 import type { VmsContext, VmsDeps, VmsServiceDeps } from './state/deps';
 import { describeVm, toAuditSubject } from './state/describe';
 import { createVmLocator } from './state/locator';
 import { renderVmMetrics } from './state/metrics';
-import { startLockDetection } from './state/move-marks';
 import { createVmQueries } from './state/queries';
 import { createReconciler, handleStatusReport } from './state/reconcile';
 import {
@@ -94,8 +92,6 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
     ...context,
     ...services,
     store,
-    mayRunUnassigned: (id, requester): Promise<boolean> => mayRunUnassigned(deps, id, requester),
-    hasLeftNode: (id, requester): Promise<boolean> => hasLeftNode(deps, id, requester),
   });
   const base = { ...context, ...services, logger: context.logger.child({ component: 'vms' }), store, claims };
   const deps: VmsDeps = {
@@ -108,7 +104,7 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
     nodeRecords: createNodesStore(context.etcd, context.resources),
   };
   startRecordDelivery(deps);
-  startFormerClaimCheck(deps);
+  startComparingWithNodes(deps);
   const { scheduleReconcile, watch } = createReconciler(deps);
   const hooks = { sendNow: startConverging(deps), watch };
   const { reboot, ...power } = createPowerOperations(deps, hooks);
@@ -117,12 +113,10 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
   const startFailover = lazy(() => startFailoverLoop(deps));
   const startCleanup = lazy(() => [startOperationCleanup, startTombstoneTrimming].map((start) => start(deps)));
   const watchKey = lazy(() => reconcileAfterKeyRotation(deps, scheduleReconcile));
-  const detectLocks = lazy(() => startLockDetection(deps));
   const getCopyResumer = lazy(() => startRestoreCopies(deps));
   const onLinked = (node: string): void => {
     getCopyResumer()(node);
     watchKey();
-    detectLocks();
     startFailover();
     startCleanup();
     scheduleReconcile(node);
@@ -219,24 +213,12 @@ const createResourceOperations = (deps: VmsDeps) => {
   const queries = createVmQueries(deps);
   const writer = createResourceWriter(deps, vmResource, {
     getAuditedSpec: describeVm,
-    admitMetadata: async (change, signal) => ({
-      compares: [],
-      then: await planVmRelease(deps.resources, change, signal),
-    }),
   });
   return {
     ...queries,
     setMetadata: async (input: SetMetadataInput, mutation: AuditedMutationContext): Promise<Vm> => {
       const { signal } = mutation;
-      // The confirmation of a restored record would replace the new labels with those on the node.
-      let found = await deps.store.get(input.name, signal);
-      for (; found !== null && !isConfirmed(deps, found.value); found = await deps.store.get(input.name, signal))
-        await confirmRecord(deps, found, signal);
-      const { value } = await writer.setMetadata(input, mutation, ({ value: record }) => ({
-        ...record,
-        provisional: record.provisional && { ...record.provisional, hasNewerMetadata: true },
-        confirmedOn: record.confirmedOn && { ...record.confirmedOn, hasNewerMetadata: true },
-      }));
+      const { value } = await writer.setMetadata(input, mutation);
       mutation.audit.change(toAuditSubject(value.spec));
       // A restore right after the response must find the new labels. A slow or lost node gets them later.
       const delivery = { node: value.node, ids: [value.spec.id] };
@@ -263,6 +245,8 @@ const registerNodeHandlers = (deps: VmsDeps, reconcile: (node: string) => void):
     return handleStatusReport(deps, { status, ...requester });
   });
   links.handle(migrationRequests.verdict, async (request, requester) => {
+    // Both nodes must get their verdict from the same record, and the review of a restore can still replace it.
+    await deps.untilServing(requester.signal);
     const verdict = await getMigrationVerdict(deps, { ...request, ...requester });
     const reconcileLater = () => clock.sleep(RECONCILE_DELAY_MS, deps.signal).then(() => reconcile(requester.node));
     // The VM may have no record, so reconcile the node once it has acted on the verdict.
@@ -273,8 +257,8 @@ const registerNodeHandlers = (deps: VmsDeps, reconcile: (node: string) => void):
           signal: deps.signal,
         }),
       );
-    if (verdict.kind !== 'keep') return verdict;
     const { node, signal } = requester;
+    if (verdict.kind !== 'keep' || awaitsNodes(await deps.restoreHold.read(signal))) return verdict;
     return { ...verdict, signed: await signCurrentRecord(deps, { id: request.id, node }, signal) };
   });
   links.handle(vmRequests.startTurns, ({ ids }, requester) => getStartTurns(deps, ids, requester));

@@ -144,6 +144,8 @@ const authenticatedProcedure = t.procedure
           await auditAccessDenied(ctx, { path, rawInput: getRawInput, error });
         throw error;
       });
+      if (type === 'mutation')
+        await services.mutations.requireAllowedOnHold?.({ actor, path }, options.signal ?? ctx.closing);
       const project = findChargedProject(actor, meta, projects);
       if (admission !== null && project !== undefined) {
         admission.enterProject(project);

@@ -56,6 +56,11 @@ export type MutationService = Pick<IdempotencyService, 'run'> &
   Pick<AuditService, 'auditText' | 'recordRejection'> & {
     /** Returns an error while the replica temporarily rejects all mutations, and null otherwise. */
     readonly getRejection?: () => AppError | null;
+    /** Throws `CLUSTER_ON_HOLD` for a mutation that the hold after a restore refuses. */
+    readonly requireAllowedOnHold?: (
+      call: { readonly actor: Actor; readonly path: string },
+      signal: AbortSignal,
+    ) => Promise<void>;
     /** Limits the records of idempotency keys. Without it, as in tests of other features, there is no limit. */
     readonly keyBudget?: Pick<KeyBudget, 'findBudgetError' | 'findRejectedJobKeys'>;
     /** Deletes the records of a caller's generated idempotency keys in the background. */

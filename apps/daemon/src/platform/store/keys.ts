@@ -179,12 +179,10 @@ export const keys = {
   movedReplica: (memberId: string) => `${ROOT}/suspension/moved/${memberId}`,
   /** The latest restore of this data. The first replica that serves the restored data writes it once. */
   restored: `${ROOT}/restored`,
-  /** The review of the latest restore, with its changes and the filters that stay in force until it is accepted. */
+  /** The review of the latest restore, with its changes and the old values that an administrator can roll back to. */
   reviewState: `${ROOT}/restore-review/state`,
   reviewChanges: (id: string) => `${ROOT}/restore-review/changes/${id}/`,
-  reviewFilters: (id: string) => `${ROOT}/restore-review/filters/${id}/`,
-  /** The filters that users have changed during a review. They are deleted together with `reviewFilters`. */
-  reviewReleased: (id: string) => `${ROOT}/restore-review/filters/${id}/released/`,
+  reviewOffers: (id: string) => `${ROOT}/restore-review/offers/${id}/`,
   /** The revisions that were lost when this data was restored. */
   reviewGap: `${ROOT}/restore-review/gap`,
   /** The grants that a restore removed from the credential at `path`, and that were not revoked. */

@@ -5,10 +5,11 @@
 import { ADMINISTRATOR_HOLDER, type HaNode, type HaStatus, SuspendHaInputSchema } from '@quorate/core/api/ha';
 import { describeHaReachability, HA_NODE_STATE_TEXTS, HA_STATE_TEXTS } from '@quorate/core/text/ha-states';
 import { useQuery } from '@tanstack/react-query';
-import { PowerOff, ShieldCheck, ShieldOff } from 'lucide-react';
+import { ShieldCheck, ShieldOff } from 'lucide-react';
 import { useState } from 'react';
 import { RowButton } from '../../components/compute-components';
 import { ConfirmDialog } from '../../components/confirm-dialog';
+import { ConfirmOffDialog } from '../../components/confirm-off-dialog';
 import { ReadFailure } from '../../components/failure-notice';
 import { FormText } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';
@@ -19,7 +20,6 @@ import { useApi, useTRPC } from '../../lib/api-context';
 import { POLL_MS, useComputeMutation } from '../../lib/compute-queries';
 import { Button } from '../../ui/button';
 import { DataTable } from '../../ui/data-table';
-import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
 import { StatusLabel } from '../../ui/status-label';
 import type { Tone } from '../../ui/tone';
@@ -176,25 +176,5 @@ const ResumeDialog = ({ name: holder, onClose }: DialogProps) => (
       When no other hold remains, the nodes re-arm. From then on, a node that loses quorum powers off its HA VMs. Make
       sure that the work is finished and that the network is stable.
     </p>
-  </ConfirmDialog>
-);
-
-const ConfirmOffDialog = ({ name, onClose }: DialogProps) => (
-  <ConfirmDialog
-    title={`Confirm that ${name} is off?`}
-    name={name}
-    verb="Confirm that it is off"
-    icon={PowerOff}
-    rule="admin"
-    request={(api) => api.ha.confirmOff.mutate}
-    input={{ name, confirm: name }}
-    refresh="compute"
-    errorTitle="Failed to confirm that the node is off"
-    onClose={onClose}
-  >
-    <p>The HA VMs of this node will restart on other nodes.</p>
-    <Notice tone="warning" title="Check the power of the host first">
-      <p>If the host is only disconnected, its VMs are still running. They would run twice and corrupt their disks.</p>
-    </Notice>
   </ConfirmDialog>
 );

@@ -68,7 +68,7 @@ const FIX_LINKS: Partial<Record<HealthCheckCode, { readonly label: string; reado
   VM_BACKUP_REPOSITORY_CORRUPT: { label: 'View VM backups', href: '/vm-backups' },
   VM_BACKUP_FAILED: { label: 'View VM backups', href: '/vm-backups' },
   VM_BACKUP_OVERDUE: { label: 'View VM backups', href: '/vm-backups?tab=coverage' },
-  RESTORE_REVIEW_PENDING: { label: 'Review changes', href: '/backups' },
+  CLUSTER_ON_HOLD: { label: 'Review changes', href: '/backups' },
   BACKUP_FAILING: { label: 'View cluster backups', href: '/backups' },
   BACKUP_STALE: { label: 'View cluster backups', href: '/backups' },
   BACKUP_ON_REMOVED_REPLICAS: { label: 'View cluster backups', href: '/backups' },

@@ -3,6 +3,7 @@
 import type { RestoreChangesPage, RestoreChangesQuery } from '@quorate/core/api/restore';
 import type { ChangeSummary, RestoreChange } from '@quorate/core/cluster-backups/restore/review';
 import {
+  describeAction,
   describeChangeCounts,
   listReviewWarnings,
   needsAcceptance,
@@ -11,6 +12,7 @@ import { useInfiniteQuery } from '@tanstack/react-query';
 import { FailureNotice } from '../../components/failure-notice';
 import { useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
+import { capitalize } from '../../lib/format';
 import { PAGINATED } from '../../lib/query-options';
 import { Button } from '../../ui/button';
 import { Checkbox } from '../../ui/checkbox';
@@ -24,44 +26,17 @@ type ChangeListProps = {
   readonly source: Pick<RestoreChangesQuery, 'name' | 'undo'>;
   /** The first page, if a plan has already returned it. */
   readonly firstPage?: RestoreChangesPage;
+  /** Adds a checkbox to each change that needs a decision. */
+  readonly selection?: RollBackSelection | undefined;
+};
+/** The changes that an administrator wants to roll back. */
+export type RollBackSelection = {
+  readonly ids: 'all' | readonly string[];
+  readonly onChange: (ids: readonly string[]) => void;
 };
 
-const KIND_LABELS = {
-  'security-group': 'Security group',
-  network: 'Network',
-  device: 'Device',
-  'load-balancer': 'Load balancer',
-  user: 'User',
-  'sign-in': 'Sign-in methods of',
-  group: 'Group',
-  'api-token': 'API token',
-  'join-token': 'Join token',
-  'ssh-key': 'SSH keys of',
-  certificate: 'Certificate',
-  settings: 'Settings of the',
-  project: 'Project',
-  node: 'Node',
-  pool: 'Storage pool',
-  image: 'Image',
-  'vm-backup-policy': 'VM backup policy',
-  'backup-policy': 'Backup policy of the',
-  'alert-channel': 'Alert channel',
-  'acme-settings': 'ACME settings',
-  'uploaded-certificate': 'Uploaded certificate',
-  vm: 'VM',
-} as const satisfies Record<RestoreChange['kind'], string>;
-
-const ACTION_LABELS = {
-  added: 'Added',
-  changed: 'Changed',
-  removed: 'Removed',
-  adopted: 'Adopted again',
-  revoked: 'Stays revoked',
-  kept: 'Kept',
-} as const satisfies Record<RestoreChange['action'], string>;
-
-/** Lists the VMs, rules and credentials that a restore or an undo changes. Those that open access come first. */
-export const ChangeList = ({ summary, source, firstPage }: ChangeListProps) => {
+/** Lists how a restore or an undo differs from the newer data and the nodes. What needs a decision comes first. */
+export const ChangeList = ({ summary, source, firstPage, selection }: ChangeListProps) => {
   const query = useInfiniteQuery({
     ...useTRPC().restore.changes.infiniteQueryOptions(source, PAGINATED),
     enabled: summary.counts.total > 0,
@@ -92,7 +67,7 @@ export const ChangeList = ({ summary, source, firstPage }: ChangeListProps) => {
           <ul aria-label="VMs, rules and credentials" className="divide-y divide-line">
             {changes.map((change, index) => (
               // biome-ignore lint/suspicious/noArrayIndexKey: two VMs can have one name, and pages are only appended
-              <ChangeRow key={index} change={change} />
+              <ChangeRow key={index} change={change} selection={selection} />
             ))}
           </ul>
         </section>
@@ -120,23 +95,37 @@ type AcceptInAdvanceProps = {
 export const AcceptInAdvance = ({ preview, checked, onChange }: AcceptInAdvanceProps) =>
   (checked || (preview !== null && needsAcceptance(preview))) && (
     <Checkbox checked={checked} onChange={onChange}>
-      Accept these changes now. Otherwise, nodes keep their current network filters until an administrator accepts them.
+      Accept the review now, and keep the newer state of everything that needs a decision. Otherwise, the cluster stays
+      on hold until an administrator accepts the review.
     </Checkbox>
   );
 
-const ChangeRow = ({ change }: { readonly change: RestoreChange }) => (
+const ChangeRow = ({ change, selection }: Pick<ChangeListProps, 'selection'> & { readonly change: RestoreChange }) => (
   <li className="flex flex-col gap-0.5 px-3 py-2">
     <span className="flex flex-wrap items-center gap-x-3 gap-y-1">
-      <span className="min-w-0 grow font-medium wrap-anywhere">
-        {KIND_LABELS[change.kind]} {change.name}
+      <span className="min-w-0 grow wrap-anywhere">
+        <span className="font-medium">{change.name}</span> <span className="text-xs text-soft">{change.kind}</span>
       </span>
-      {change.opensAccess && (
+      {change.rollBackId !== undefined && selection === undefined && (
         <StatusLabel tone="warning" pill>
-          Opens access
+          Needs a decision
         </StatusLabel>
       )}
-      <span className="text-xs text-soft">{ACTION_LABELS[change.action]}</span>
+      <span className="text-xs text-soft">{capitalize(describeAction(change))}</span>
     </span>
     <span className="text-xs whitespace-pre-line text-soft wrap-anywhere">{change.details.join('\n')}</span>
+    {change.rollBackId !== undefined && selection && (
+      <RollBackCheckbox id={change.rollBackId} name={change.name} {...selection} />
+    )}
   </li>
+);
+
+const RollBackCheckbox = ({ id, name, ids, onChange }: RollBackSelection & Record<'id' | 'name', string>) => (
+  <Checkbox
+    checked={ids === 'all' || ids.includes(id)}
+    disabled={ids === 'all'}
+    onChange={(checked) => ids !== 'all' && onChange(checked ? [...ids, id] : ids.filter((other) => other !== id))}
+  >
+    Roll back<span className="sr-only"> {name}</span> to the backup
+  </Checkbox>
 );

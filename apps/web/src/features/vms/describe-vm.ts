@@ -6,7 +6,7 @@ import type { Pool } from '@quorate/core/api/pools';
 import type { Vm } from '@quorate/core/api/vms';
 import { POOL_TYPES } from '@quorate/core/storage/pool-types';
 import type { TaskKindName } from '@quorate/core/vms/task-kinds';
-import { findLockReason, findUnmetSpec } from '@quorate/core/vms/unmet-spec';
+import { findUnmetSpec } from '@quorate/core/vms/unmet-spec';
 import { isProcessState, type VmState } from '@quorate/core/vms/vm';
 import type { Tone } from '../../ui/tone';
 
@@ -166,8 +166,6 @@ export const getBlockedReason = (vm: Vm, operation: VmOperation): string | null 
   // A VM can be powered off even while another job is running.
   if (vm.status.task !== null && operation !== 'stop')
     return `The VM is busy (${describeRunningJob(vm.status.task.kind).toLowerCase()}). Wait for the job to finish, or cancel it.`;
-  if (findLockReason(vm.status) !== null)
-    return operation === 'move' ? null : 'The VM is locked until an administrator chooses its project.';
   if (vm.status.state === 'missing') return operation === 'delete' ? null : 'No node has this VM.';
   if (vm.status.state === 'creating') return operation === 'delete' ? null : 'The VM has not been created yet.';
   const changesSpec = SPEC_OPERATIONS.includes(operation);

@@ -2,7 +2,6 @@
 
 /** The actions on a VM, shared by the list of VMs and the page of one VM. */
 import type { Vm } from '@quorate/core/api/vms';
-import { findLockReason } from '@quorate/core/vms/unmet-spec';
 import {
   Archive,
   ArrowRightLeft,
@@ -156,9 +155,7 @@ export const useVmActions = (vms: readonly Vm[]) => {
     ...ACTION_DISPLAY[action],
     disabledReason:
       disabledReasonFor(action === 'move' ? 'admin' : 'developer', vm.metadata.project) ??
-      (action === 'move' && projectCount === 1 && findLockReason(vm.status) === null
-        ? 'Create a second project first.'
-        : null) ??
+      (action === 'move' && projectCount === 1 ? 'Create a second project first.' : null) ??
       getBlockedReason(vm, toOperation(action)),
     isDanger: action === 'delete',
     isBusy:

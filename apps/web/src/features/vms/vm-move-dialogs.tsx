@@ -11,7 +11,6 @@ import {
 } from '@quorate/core/api/vm-move';
 import type { Vm } from '@quorate/core/api/vms';
 import { describeVmMove } from '@quorate/core/descriptions/vm-move';
-import { findLockReason } from '@quorate/core/vms/unmet-spec';
 import { keepPreviousData, skipToken, useQuery } from '@tanstack/react-query';
 import { FolderInput, TextCursorInput } from 'lucide-react';
 import type { Control } from 'react-hook-form';
@@ -94,13 +93,8 @@ export const MoveDialog = ({ vm, onClose }: Props) => {
   });
   const projects = (useProjects().data?.items ?? []).map(({ metadata }) => metadata.name);
   // A locked VM may also keep its project.
-  const isLocked = findLockReason(vm.status) !== null;
-  const options = projects
-    .filter((name) => isLocked || name !== vm.metadata.project)
-    .map((name) => ({ value: name, label: name }));
-  const description = isLocked
-    ? "Choose the project whose members get access to the VM's disks. The preview names the project to which the VM was moved."
-    : `The members of project ${vm.metadata.project} lose access to the VM. The VM keeps its ID, disks and node.`;
+  const options = projects.filter((name) => name !== vm.metadata.project).map((name) => ({ value: name, label: name }));
+  const description = `The members of project ${vm.metadata.project} lose access to the VM. The VM keeps its ID, disks and node.`;
   const move = useComputeMutation({
     run: (input: MoveVmInput, idempotency) => api.vms.move.mutate(input, idempotency),
     onSuccess: (change, { name }) => {

@@ -1,7 +1,7 @@
 'use client';
 
 import type { Vm } from '@quorate/core/api/vms';
-import { findLockReason, findRestartProblem, findUnmetSpec } from '@quorate/core/vms/unmet-spec';
+import { findRestartProblem, findUnmetSpec } from '@quorate/core/vms/unmet-spec';
 import { hasProcess, isProcessState } from '@quorate/core/vms/vm';
 import { LoaderCircle, Lock, Monitor, Play } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
@@ -244,7 +244,6 @@ const Notices = ({ vm, actions }: ActionProps) => {
   const { task, failure, detail } = vm.status;
   const { label, tone, meaning } = VM_STATE_DISPLAY[vm.status.state];
   const restartProblem = findRestartProblem(vm.status);
-  const lockReason = findLockReason(vm.status);
   if (task) return <JobNotice key={task.jobId} jobId={task.jobId} title={describeRunningJob(task.kind)} hideFailure />;
   return (
     <>
@@ -253,12 +252,7 @@ const Notices = ({ vm, actions }: ActionProps) => {
           <p>This page shows the last known state of the VM. {describeSilence(vm)}</p>
         </Notice>
       )}
-      {lockReason && (
-        <Notice tone="critical" title="This VM is locked">
-          <p className="wrap-anywhere">{lockReason}.</p>
-        </Notice>
-      )}
-      {restartProblem && !lockReason && (
+      {restartProblem && (
         <Notice tone="critical" title="High availability has not restarted this VM">
           <p className="wrap-anywhere">{capitalizeSentence(restartProblem)}</p>
         </Notice>

@@ -2,21 +2,27 @@
 import { pluralize } from '../../text/format';
 import type { ChangeSummary, RestoreChange, RestoreReview } from './review';
 
-/** Returns true if nodes keep their filters after the restore until an administrator accepts its changes. */
+const MAX_NAMED_NODES = 10;
+
+/** What does not happen while the cluster is on hold. */
+export const HOLD_EFFECTS =
+  'VMs keep running with their current network rules, but no VM fails over. No schedule, webhook or command runs, and only administrators can change anything.';
+
+/** Returns true if the cluster stays on hold after the restore until an administrator accepts the review. */
 export const needsAcceptance = ({ newerState, counts }: ChangeSummary): boolean =>
-  newerState !== 'known' || counts.changesFilters > 0;
+  newerState !== 'known' || counts.decisions > 0;
 
 /** Returns one sentence with the number of changes of each sort. */
 export const describeChangeCounts = ({ counts, newerState }: ChangeSummary): string => {
   if (counts.total === 0)
-    return newerState === 'known' ? 'No VM, rule or credential changes.' : 'No changes can be listed.';
+    return newerState === 'known' ? 'No VM, rule or credential differs.' : 'No differences can be listed.';
+  const decisions = `${counts.decisions} ${counts.decisions === 1 ? 'needs' : 'need'} a decision`;
   const revoked = `${counts.revoked} ${counts.revoked === 1 ? 'stays' : 'stay'} revoked`;
-  // The second sentence counts the same entries again, by another property.
-  return `${pluralize(counts.total, 'entry', 'entries')}, of which ${counts.changesFilters} can change network filters and ${revoked}. Of all entries, ${counts.opensAccess} can open access.`;
+  return `${pluralize(counts.total, 'difference')}, of which ${decisions} and ${revoked}.`;
 };
 
 const CHECK_ADVICE =
-  'Check the users, project members, API tokens, join tokens, passkeys, SSH keys, device grants and nodes, and revoke again what must not have access. Then check the security groups, network rules, load balancers and VM labels.';
+  'Check the users, project members, tokens, passkeys, SSH keys and nodes, and revoke again what must not have access. Then check the project limits, network rules, schedules, alert channels and settings.';
 const NEWER_STATE_WARNINGS = {
   known: [],
   partial: [
@@ -39,17 +45,30 @@ export const listReviewWarnings = ({ newerState, hasAdministrator }: ChangeSumma
       ]),
 ];
 
-/** Returns one sentence that says whether the review still requires an action. */
-export const describeReviewState = ({ state, acceptedBy }: RestoreReview): string => {
-  if (state === 'pending') return 'Nodes keep their last network filters until an administrator accepts the changes.';
-  return state === 'accepted'
-    ? `The changes were accepted by ${acceptedBy}.`
-    : 'No acceptance is required, because no network filter changed.';
+/** Says what the hold is waiting for and what to do, or how it has ended. */
+export const describeReviewState = ({ state, acceptedBy, isOnHold, awaitedNodes }: RestoreReview): string => {
+  const acceptance = {
+    pending: 'The review is waiting for an administrator to run "quorate restore accept".',
+    accepted: `The review was accepted by ${acceptedBy}.`,
+    'not-required': 'Nothing needed a decision.',
+  }[state];
+  if (!isOnHold) return `${acceptance} The cluster is no longer on hold.`;
+  if (awaitedNodes.length === 0) return `The cluster is on hold. ${acceptance}`;
+  const omitted = awaitedNodes.length - MAX_NAMED_NODES;
+  const names = `${awaitedNodes.slice(0, MAX_NAMED_NODES).join(', ')}${omitted > 0 ? ` and ${omitted} more` : ''}`;
+  return `The cluster is on hold. ${acceptance} These nodes have not reported their VMs: ${names}. Reconnect each node, or power it off and run "quorate ha confirm-off NODE".`;
+};
+
+/** Says what becomes of a record. */
+export const describeAction = ({ action, rollBackId }: RestoreChange): string => {
+  if (rollBackId === undefined) return action === 'revoked' ? 'stays revoked' : action;
+  if (action === 'added') return 'only in the backup';
+  return action === 'removed' ? 'newer than the backup' : 'differs from the backup';
 };
 
 /** Formats changes for a terminal, without line breaks: a heading for each change, followed by its indented details. */
 export const formatChangeLines = (changes: readonly RestoreChange[]): readonly string[] =>
-  changes.flatMap(({ kind, name, action, details, opensAccess }) => [
-    `${kind} ${name}: ${action === 'revoked' ? 'stays revoked' : action}${opensAccess ? ' [OPENS ACCESS]' : ''}`,
-    ...details.map((detail) => `    ${detail}`),
+  changes.flatMap((change) => [
+    `${change.rollBackId ?? `${change.kind} ${change.name}`}: ${describeAction(change)}${change.rollBackId ? ' [DECIDE]' : ''}`,
+    ...change.details.map((detail) => `    ${detail}`),
   ]);

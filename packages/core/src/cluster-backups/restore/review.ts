@@ -1,57 +1,23 @@
 /**
- * The list of VMs, rules and credentials that a cluster restore or an undo changes. The same list is the plan before
- * the operation and the review after it.
+ * The review of a cluster restore or an undo: the differences between the restored data, the newer data and the nodes.
+ * The same list is the plan before the operation and the review after it.
  */
 import { z } from 'zod';
 import { OperationIdSchema } from './operation';
 
-/** The kinds that only administrators can list. */
-export const CREDENTIAL_CHANGE_KINDS = [
-  'user',
-  'sign-in',
-  'group',
-  'api-token',
-  'join-token',
-  'ssh-key',
-  'certificate',
-] as const;
-/** All kinds, in list order. */
-export const CHANGE_KINDS = [
-  'security-group',
-  'network',
-  'load-balancer',
-  ...CREDENTIAL_CHANGE_KINDS,
-  'settings',
-  'project',
-  'node',
-  'pool',
-  'device',
-  'image',
-  'vm-backup-policy',
-  'backup-policy',
-  'alert-channel',
-  'acme-settings',
-  'uploaded-certificate',
-  'vm',
-] as const;
-export const ChangeKindSchema = z.enum(CHANGE_KINDS);
-export type ChangeKind = z.output<typeof ChangeKindSchema>;
-
 export const RestoreChangeSchema = z.object({
-  kind: ChangeKindSchema,
+  /** The kind of the stored record, such as `compute/security-groups`. */
+  kind: z.string(),
   name: z.string(),
   /**
-   * `added` exists only in the restored data, and `removed` only in the data that is replaced. `adopted` is a VM that
-   * the restored data lacks, and that its node reports again. `revoked` is a revocation that stays in force.
-   * `kept` is a record that the restore does not roll back.
+   * `added` exists only in the restored data, and `removed` only in the newer data. `adopted` is a VM whose record
+   * follows its node. `revoked` is a revocation that stays in force. `kept` is a record that is not rolled back.
    */
   action: z.enum(['added', 'changed', 'removed', 'adopted', 'revoked', 'kept']),
-  /** What happens, one sentence each. The sentences never contain secrets. */
+  /** What happens, one sentence each. The sentences never contain secrets, and only administrators get them. */
   details: z.array(z.string()),
-  /** True if the change can allow traffic or access that was denied before the restore. */
-  opensAccess: z.boolean(),
-  /** True if the change alters what nodes filter or publish. Such a change requires acceptance. */
-  changesFilters: z.boolean(),
+  /** Present if the change needs a decision. The newer state stays, unless the acceptance rolls back this ID. */
+  rollBackId: z.string().optional(),
 });
 export type RestoreChange = z.output<typeof RestoreChangeSchema>;
 
@@ -61,21 +27,28 @@ export const ChangeSummarySchema = z.object({
    * missed the latest writes. With `lost`, newer revocations and rules are unknown, and are not in the list.
    */
   newerState: z.enum(['known', 'partial', 'lost']),
-  /** The number of changes, in total and with each property. */
-  counts: z.object({ total: z.number(), opensAccess: z.number(), changesFilters: z.number(), revoked: z.number() }),
+  /** The number of changes in total, of those that need a decision, and of the revocations that stay in force. */
+  counts: z.object({ total: z.number(), decisions: z.number().default(0), revoked: z.number() }),
   /** False if no enabled administrator remains. */
   hasAdministrator: z.boolean(),
 });
 export type ChangeSummary = z.output<typeof ChangeSummarySchema>;
 
-/** The review of the latest restore or undo. */
-export const RestoreReviewSchema = ChangeSummarySchema.extend({
-  /** The ID of the restore or undo. */
+/** The part of a review that is stored. */
+export const StoredReviewSchema = ChangeSummarySchema.extend({
+  /** The ID of the restore, undo or recovery. */
   id: OperationIdSchema,
-  /** While a review is `pending`, nodes keep the filters that they had before the restore. */
   state: z.enum(['pending', 'accepted', 'not-required']),
   createdAt: z.string(),
   acceptedBy: z.string().nullable(),
   acceptedAt: z.string().nullable(),
+});
+
+/** The review of the latest restore, undo or recovery. */
+export const RestoreReviewSchema = StoredReviewSchema.extend({
+  /** True until the review is no longer `pending`, and every node has reported its VMs or is confirmed as off. */
+  isOnHold: z.boolean(),
+  /** The nodes for which the responding replica is waiting. */
+  awaitedNodes: z.array(z.string()),
 });
 export type RestoreReview = z.output<typeof RestoreReviewSchema>;

@@ -5,7 +5,7 @@ import { type ReviewDeps, reviewDataSwitch } from '../review/apply-review';
 import type { RecoveryJournal } from './journal';
 
 /**
- * Stores a pending review after a recovery with possible losses, because the lost writes can include revocations and
+ * Puts the cluster on hold after a recovery with possible losses, because the lost writes can include revocations and
  * rules. Must run before the recovery is audited. The function is idempotent.
  */
 export const reviewLossyRecovery = async (

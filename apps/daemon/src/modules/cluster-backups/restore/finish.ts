@@ -20,7 +20,7 @@ export type FinishDeps = {
   readonly journal: Journal;
   readonly store: Pick<RestoreStore, 'count' | 'countUpTo' | 'preserveHistory'>;
   readonly register: Pick<OutcomeRegister, 'close'>;
-  /** Stores the provisional review, with which nodes keep their filters. */
+  /** Stores the provisional review, which puts the cluster on hold. */
   readonly beginReview: (operation: RestoreOperation, signal: AbortSignal) => Promise<void>;
   /**
    * Waits briefly for the etcd leader to finalize the restore. Returns true if the outcome has already been recorded.

@@ -3,7 +3,7 @@ import { firstRestoredRevision } from '@quorate/core/cluster-backups/restore/rev
 import { AppError } from '@quorate/core/errors/app-error';
 import { systemClock } from '@quorate/kit/clock';
 import { keys } from '../../../platform/store/keys';
-import { type DataSwitch, isCompleteReview, reviewDataSwitch } from '../review/apply-review';
+import { type DataSwitch, isCompleteReview, type ReviewDeps, reviewDataSwitch } from '../review/apply-review';
 import { findSetAsideDatabase } from './finish';
 import { createPeerCalls, type FinishContext } from './service';
 import { waitForLeader } from './wait-for-leader';
@@ -15,7 +15,10 @@ import { waitForVoterReviews } from './wait-for-reviews';
  *
  * @throws AppError `CONFLICT` if the data has not been finalized, and the errors of `reviewDataSwitch`.
  */
-export const reviewRestoreAtStartup = async (context: FinishContext, signal: AbortSignal): Promise<void> => {
+export const reviewRestoreAtStartup = async (
+  context: FinishContext & ReviewDeps,
+  signal: AbortSignal,
+): Promise<void> => {
   const { etcd, journal } = context;
   const record = journal.current();
   if (record === null) return;
@@ -25,7 +28,7 @@ export const reviewRestoreAtStartup = async (context: FinishContext, signal: Abo
   await waitForLeader(etcd, async () => isCompleteReview(await etcd.get(keys.reviewState, { signal }), id), signal);
   const review = await reviewDataSwitch(context, await toDataSwitch(operation, context.paths.etcdDataDir), signal);
   if (review.state === 'pending')
-    await journal.note(id, 'the changes are waiting for an administrator: run "quorate restore accept"');
+    await journal.note(id, 'the review is waiting for an administrator: run "quorate restore accept"');
   await journal.markRecorded(id, { awaitsReview: false });
   const deps = { ...createPeerCalls(context.client), selfName: context.self().name, clock: systemClock };
   await waitForVoterReviews(deps, operation, signal);

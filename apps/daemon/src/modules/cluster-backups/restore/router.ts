@@ -120,13 +120,13 @@ const accept = adminProcedure
       method: 'POST',
       path: '/v1/restore/{id}/accept',
       status: 200,
-      summary: 'Accept the changes of a cluster restore, so that nodes apply the restored network filters',
+      summary: 'Accept the review of a cluster restore or recovery, and roll back the chosen records',
       tag: 'backups',
     },
   })
   .input(AcceptRestoreInputSchema.strict())
   .output(AcceptRestoreOutputSchema)
-  .mutation(({ ctx, input, signal }) => ctx.services.restore.accept(input.id, toMutationContext(ctx, signal)));
+  .mutation(({ ctx, input, signal }) => ctx.services.restore.accept(input, toMutationContext(ctx, signal)));
 
 const start = adminProcedure
   .meta({

@@ -1,46 +1,52 @@
 /**
- * Keeps revocations in force in data that was just restored, and stores the review. Every way to switch the cluster's
- * data calls `reviewDataSwitch`. See DESIGN.md.
+ * Puts a cluster on hold after a restore, keeps revocations and newer records in force, and stores the review. Every way
+ * to switch the cluster's data calls `reviewDataSwitch`. See DESIGN.md.
  */
 
-import type { RestoreChange, RestoreReview } from '@quorate/core/cluster-backups/restore/review';
+import type { RestoreReview } from '@quorate/core/cluster-backups/restore/review';
 import { needsAcceptance } from '@quorate/core/cluster-backups/restore/review-text';
+import { maxRevision } from '@quorate/core/cluster-backups/restore/revision-bump';
 import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error';
-import type { Compare, EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
+import type { KeyValue, Op } from '@quorate/etcd/api';
 import { readRevision } from '@quorate/etcd/database-file';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
-import { keys, keysForKind } from '../../../platform/store/keys';
+import { type ReviewRecord, reviewCodec, reviewUnchanged } from '../../../platform/restore-hold';
+import { keys, keysForKind, keysForResource } from '../../../platform/store/keys';
+import type { RecordCheck } from '../../../platform/store/record-decoders';
 import { type RecordsEtcd, type Stored, tryDecode } from '../../../platform/store/records';
-import { commit, grantLease } from '../../../platform/store/txn';
-import { keyToPath } from '../../../platform/store/walk-records';
-import { countChanges } from './change-list';
+import { commit } from '../../../platform/store/txn';
+import { codec as fenceOffsetCodec } from '../../jobs/fencing/store';
+import { countChanges, toListedChange } from './change-list';
 import { type DataSet, readChangedKeys, readFileData, readLiveData } from './data-sets';
-import { ABSENT_RECORD } from './held-filters';
 import { assumeLostSuspension, keepHaSuspension } from './keep-ha-suspension';
-import type { RecordWrite } from './keep-revocations';
-import { planReview, type ReviewInput } from './plan-review';
+import { planReview, type ReviewInput, readReview } from './plan-review';
+import { type JobsEtcd, listExternalJobs, RESTORED_JOBS_CHANGE, RESTORED_JOBS_ID } from './restored-jobs';
 import {
-  changeCodec,
-  createReviewStore,
+  commitGuarded,
+  deleteOffers,
+  type GuardedContext,
   LAST_CHARACTER,
-  type ReviewRecord,
-  reviewCodec,
-  reviewUnchanged,
+  readAllChanges,
+  toChangeWrite,
+  toOfferWrite,
   toReview,
+  writeInBatches,
 } from './store';
 
 export type ReviewDeps = {
-  readonly etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant' | 'watch'>;
+  readonly etcd: RecordsEtcd & JobsEtcd;
   readonly clock: Pick<Clock, 'now'>;
   readonly logger: Pick<Logger, 'warn'>;
+  /** Without it, every record counts as readable. */
+  readonly validateRecord?: RecordCheck;
 };
 export type DataSwitch = Pick<ReviewInput, 'targetRevision' | 'isPartial' | 'lostRevisions'> & {
   /** The ID of the operation, which is the same on every replica. */
   readonly id: string;
   /** The etcd database file of the data that was replaced, or null if there is none. */
   readonly previousDatabase: string | null;
-  /** The user who accepted the changes in advance, or null. */
+  /** The user who accepted the defaults in advance, or null. */
   readonly acceptedBy: string | null;
   /** True if no data was replaced, as in a quorum recovery. */
   readonly keepsData?: boolean;
@@ -57,13 +63,11 @@ type Previous = {
 };
 
 const MAX_ATTEMPTS = 20;
-const MAX_BATCH_OPS = 500;
-const MAX_BATCH_BYTES = 700_000;
 const MAX_REVISION = 2n ** 63n;
 const UNCHANGED: Previous = { data: null, revision: null, only: null };
 
 /**
- * Stores a provisional review, with which nodes keep their filters and can connect before `reviewDataSwitch` has
+ * Stores a provisional review, which puts the cluster on hold, so that nodes can connect before `reviewDataSwitch` has
  * finished. It takes one transaction, regardless of the size of the data. Does nothing if the operation has a review.
  */
 export const beginReview = async (
@@ -71,20 +75,22 @@ export const beginReview = async (
   { id, acceptedBy }: Pick<DataSwitch, 'id' | 'acceptedBy'>,
   signal: AbortSignal,
 ): Promise<void> => {
-  const value = reviewCodec.encode({
-    v: 1,
-    id,
-    newerState: 'lost',
-    counts: countChanges([]),
-    hasAdministrator: true,
-    ...decideState(null, { acceptedBy, isRequired: true, nowMs: clock.now() }),
-    mergedRevision: null,
-    isProvisional: true,
-  });
-  const then: Op[] = [{ kind: 'put', key: keys.reviewState, value }];
   for (;;) {
     const kv = await etcd.get(keys.reviewState, { signal });
-    if (kv !== null && tryDecode(reviewCodec, kv)?.id === id) return;
+    const earlier = kv && tryDecode(reviewCodec, kv);
+    if (earlier?.id === id) return;
+    const value = reviewCodec.encode({
+      v: 1,
+      id,
+      // If the data is compared with itself, it stays as incomplete as it was.
+      newerState: earlier?.state === 'pending' ? earlier.newerState : 'known',
+      counts: countChanges([]),
+      hasAdministrator: true,
+      ...decideState({ acceptedBy, isRequired: true, nowMs: clock.now() }),
+      mergedRevision: null,
+      isProvisional: true,
+    });
+    const then: Op[] = [{ kind: 'put', key: keys.reviewState, value }];
     if ((await commit({ etcd }, { compares: [reviewUnchanged(kv?.modRevision ?? 0n)], then }, { signal })).ok) return;
   }
 };
@@ -96,7 +102,7 @@ export const isCompleteReview = (kv: KeyValue | null | undefined, id: string): b
 };
 
 /**
- * Removes revoked grants from the restored data in `etcd`, and stores the list of changes. The function is idempotent,
+ * Keeps revocations and newer records in the restored data in `etcd`, and stores the list of changes. The function is idempotent,
  * and replicas may call it concurrently. A replica whose previous data is newer than the data that was merged adds the
  * difference. Previous data that cannot be read counts as lost.
  *
@@ -112,11 +118,10 @@ export const reviewDataSwitch = async (
     const found = kv && tryDecode(reviewCodec, kv);
     const own = kv !== null && found?.id === options.id ? { ...kv, value: found } : null;
     const existing = own?.value.isProvisional ? null : own;
-    const describedAt = own?.value.isProvisional ? own.modRevision - 1n : undefined;
     const previous = await readPrevious(deps, options, existing?.value ?? null);
     if (existing !== null && (previous === null || previous.data === null)) return toReview(existing.value);
     const guard = reviewUnchanged(kv?.modRevision ?? 0n);
-    const review = await writeReview({ ...deps, guard, signal }, options, { existing, previous, describedAt }).catch(
+    const review = await writeReview({ ...deps, guard, signal }, options, { existing, previous }).catch(
       (error: unknown) => {
         // A lease of a restored record can expire between the read and the write.
         if (isAppError(error, 'NOT_FOUND') || isAppError(error, 'CONFLICT')) return null;
@@ -150,24 +155,22 @@ const readPrevious = async (
   }
 };
 
-type WriteContext = ReviewDeps & { readonly guard: Compare; readonly signal: AbortSignal };
+type WriteContext = ReviewDeps & GuardedContext;
 type ReviewState = {
   readonly existing: Stored<ReviewRecord> | null;
   readonly previous: Previous | null;
-  /** The last revision before the provisional review, if there is one. */
-  readonly describedAt: bigint | undefined;
 };
 
 /** Plans and writes the review once. Throws `CONFLICT` after a concurrent write. */
 const writeReview = async (
   context: WriteContext,
   options: DataSwitch,
-  { existing, previous, describedAt }: ReviewState,
+  { existing, previous }: ReviewState,
 ): Promise<ReviewRecord> => {
   const { etcd, signal } = context;
   const { id } = options;
   if (previous?.data) await writeInBatches(context, keepHaSuspension(previous.data, previous.only), null);
-  const target = await readLiveData(etcd, signal, describedAt);
+  const target = await readLiveData(etcd, signal);
   if (existing === null && (previous === null || options.isPartial))
     await writeInBatches(context, await assumeLostSuspension(etcd, previous?.data ?? target, signal), null);
   const sinceReview = existing === null ? [] : [{ from: existing.modRevision, to: MAX_REVISION }];
@@ -178,52 +181,77 @@ const writeReview = async (
     only: previous?.only ?? null,
     lostRevisions: previous === null || options.isPartial ? (options.lostRevisions ?? null) : null,
     newerRevisions: sinceReview,
+    isReadable: (kv) => (context.validateRecord?.(kv) ?? null) === null,
   });
-  // The list comes first. After the writes, the restored data no longer shows what stays revoked.
-  const entries = plan.changes.map(({ sortKey, change }) => ({
-    key: `${keys.reviewChanges(id)}${sortKey}`,
-    value: changeCodec.encode({ v: 1, ...change }),
-  }));
+  // A hold that has ended never begins again, so a late voter only keeps its newer records.
+  const mayAsk = existing === null || existing.value.state === 'pending';
+  const asksAboutJobs = existing === null && previous?.data && !(await listExternalJobs(etcd, signal).next()).done;
+  const listed = [...plan.changes, ...(asksAboutJobs ? [toListedChange(RESTORED_JOBS_CHANGE)] : [])];
+  const entries = [
+    ...listed.filter(({ change }) => mayAsk || !change.rollBackId).map((change) => toChangeWrite(id, change)),
+    ...(mayAsk ? plan.kept.offers : []).map((offer) => toOfferWrite(id, offer)),
+  ];
+  // The list comes first. After the writes, the restored data no longer shows the differences.
   await writeInBatches(context, entries, null);
   await writeInBatches(context, plan.writes, target);
-  const changes: RestoreChange[] = [];
-  for await (const { change } of createReviewStore(etcd).changes(id, '', signal)) changes.push(change);
+  // Nodes update their records as soon as they connect, and repeat an update that these writes replace.
+  await writeInBatches(context, plan.kept.writes, null);
+  const changes = await readAllChanges(etcd, id, signal);
   const summary = { ...plan.summary, counts: countChanges(changes) };
-  const review: ReviewRecord = {
-    v: 1,
-    id,
-    ...summary,
-    ...decideState(existing?.value ?? null, {
-      ...options,
-      isRequired: needsAcceptance(summary),
-      nowMs: context.clock.now(),
-    }),
-    mergedRevision: previous?.revision?.toString() ?? null,
-  };
-  const held = [...(review.state === 'pending' ? plan.held : [])].map(([key, kv]) => ({
-    key: `${keys.reviewFilters(id)}${keyToPath(key)}`,
-    value: kv?.value ?? ABSENT_RECORD,
-  }));
-  await writeInBatches(context, held, null);
-  await commitOrThrow(
-    context,
-    [],
-    [
+  const mergedRevision = previous?.revision?.toString() ?? null;
+  const review: ReviewRecord = existing
+    ? { ...existing.value, counts: summary.counts, hasAdministrator: summary.hasAdministrator, mergedRevision }
+    : {
+        v: 1,
+        id,
+        ...summary,
+        ...decideState({ ...options, isRequired: needsAcceptance(summary), nowMs: context.clock.now() }),
+        mergedRevision,
+        vmOrder: findVmOrder({ previous, target }, options)?.toString(),
+        hasRestoredJobs: changes.some(({ rollBackId }) => rollBackId === RESTORED_JOBS_ID),
+      };
+  await commitGuarded(context, {
+    compares: [],
+    then: [
       { kind: 'put', key: keys.reviewState, value: reviewCodec.encode(review) },
       ...deleteOthers(keysForKind('restore-review/changes').prefix, id),
-      ...deleteOthers(keysForKind('restore-review/filters').prefix, id),
+      ...deleteOthers(keysForKind('restore-review/offers').prefix, id),
+      ...(review.state === 'pending' ? [] : [deleteOffers(id)]),
     ],
-  );
+  });
   return review;
 };
 
-const decideState = (
-  existing: ReviewRecord | null,
-  { acceptedBy, isRequired, nowMs }: { acceptedBy: string | null; isRequired: boolean; nowMs: number },
-): Pick<ReviewRecord, 'state' | 'createdAt' | 'acceptedBy' | 'acceptedAt'> => {
-  const createdAt = existing?.createdAt ?? new Date(nowMs).toISOString();
-  if (existing?.state === 'accepted')
-    return { state: 'accepted', createdAt, acceptedBy: existing.acceptedBy, acceptedAt: existing.acceptedAt };
+/**
+ * Returns the order up to which the VM records include every signed copy, or undefined if the cluster has no nodes. A
+ * value that is too low only makes more records follow their nodes.
+ */
+const findVmOrder = (
+  { previous, target }: { readonly previous: Previous | null; readonly target: DataSet },
+  { targetRevision }: DataSwitch,
+): bigint | undefined => {
+  const latest = previous?.data ?? target;
+  const select = (data: DataSet, plural: string) =>
+    [...data.values()].filter(({ key }) => key.startsWith(keysForResource(plural).prefix));
+  if (select(latest, 'nodes').length + select(target, 'nodes').length === 0) return undefined;
+  const unfinished = readReview(latest)?.vmOrder;
+  if (unfinished !== undefined) return BigInt(unfinished);
+  const revision =
+    previous?.revision ?? targetRevision ?? maxRevision([0n, ...select(latest, 'vms').map((kv) => kv.modRevision)]);
+  const offset = latest.get(keys.jobs.fenceOffset);
+  return revision + BigInt((offset && tryDecode(fenceOffsetCodec, offset)?.offset) ?? 0);
+};
+
+const decideState = ({
+  acceptedBy,
+  isRequired,
+  nowMs,
+}: {
+  acceptedBy: string | null;
+  isRequired: boolean;
+  nowMs: number;
+}): Pick<ReviewRecord, 'state' | 'createdAt' | 'acceptedBy' | 'acceptedAt'> => {
+  const createdAt = new Date(nowMs).toISOString();
   if (isRequired && acceptedBy !== null) return { state: 'accepted', createdAt, acceptedBy, acceptedAt: createdAt };
   return { state: isRequired ? 'pending' : 'not-required', createdAt, acceptedBy: null, acceptedAt: null };
 };
@@ -233,30 +261,3 @@ const deleteOthers = (prefix: string, id: string): Op[] => [
   { kind: 'delete', key: prefix, through: `${prefix}${id}` },
   { kind: 'delete', key: `${prefix}${id}0`, through: `${prefix}${LAST_CHARACTER}` },
 ];
-
-/** Applies the writes in their order. A record in `read` keeps its lease, and must not have changed since. */
-const writeInBatches = async (context: WriteContext, writes: readonly RecordWrite[], read: DataSet | null) => {
-  const leases = new Map<number, bigint>();
-  let batch = { compares: [] as Compare[], then: [] as Op[], bytes: 0 };
-  for (const { key, value, ttlSeconds } of writes) {
-    if (batch.then.length === MAX_BATCH_OPS || batch.bytes > MAX_BATCH_BYTES) {
-      await commitOrThrow(context, batch.compares, batch.then);
-      batch = { compares: [], then: [], bytes: 0 };
-    }
-    const stored = read?.get(key);
-    if (ttlSeconds !== undefined && !leases.has(ttlSeconds))
-      leases.set(ttlSeconds, await grantLease(context, ttlSeconds, { signal: context.signal }));
-    const lease = ttlSeconds === undefined ? stored?.lease : leases.get(ttlSeconds);
-    if (stored !== undefined) batch.compares.push({ kind: 'mod-revision', key, equals: stored.modRevision });
-    batch.then.push(
-      value === null ? { kind: 'delete', key } : { kind: 'put', key, value, ...(lease ? { lease } : {}) },
-    );
-    batch.bytes += 2 * key.length + (value?.length ?? 0);
-  }
-  if (batch.then.length > 0) await commitOrThrow(context, batch.compares, batch.then);
-};
-
-const commitOrThrow = async (context: WriteContext, compares: readonly Compare[], then: readonly Op[]) => {
-  const { ok } = await commit(context, { compares: [context.guard, ...compares], then }, { signal: context.signal });
-  if (!ok) throw new AppError('CONFLICT', { message: 'another replica is reviewing the restored data' });
-};

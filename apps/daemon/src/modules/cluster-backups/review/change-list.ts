@@ -1,19 +1,15 @@
 /** Orders, counts and pages the changes of a restore. A plan and a stored review use the same keys as cursors. */
 import { hash } from 'node:crypto';
 import type { RestoreChangesPage, RestoreChangesQuery } from '@quorate/core/api/restore';
-import {
-  CHANGE_KINDS,
-  type ChangeSummary,
-  CREDENTIAL_CHANGE_KINDS,
-  type RestoreChange,
-} from '@quorate/core/cluster-backups/restore/review';
+import { getKindTraits } from '@quorate/core/browse/kinds';
+import type { ChangeSummary, RestoreChange } from '@quorate/core/cluster-backups/restore/review';
 
 /** A change, with the etcd key of the record that it describes. */
 export type RecordChange = RestoreChange & { readonly key: string };
 /** A change with its position in the list. */
 export type ListedChange = { readonly sortKey: string; readonly change: RestoreChange };
-export type PageOptions = Pick<RestoreChangesQuery, 'kind' | 'opensAccess' | 'limit' | 'cursor'> & {
-  /** False for a caller who may not list users and tokens. */
+export type PageOptions = Pick<RestoreChangesQuery, 'kind' | 'limit' | 'cursor'> & {
+  /** False for a caller who may not list users and tokens. Such a caller gets no details either. */
   readonly showsCredentials: boolean;
 };
 
@@ -21,20 +17,19 @@ export type PageOptions = Pick<RestoreChangesQuery, 'kind' | 'opensAccess' | 'li
 const MAX_DETAILS = 280;
 const MAX_TEXT_LENGTH = 320;
 const MAX_PAGE_CHARACTERS = 500_000;
-const CREDENTIAL_KINDS: ReadonlySet<string> = new Set(CREDENTIAL_CHANGE_KINDS);
 
 /** Users choose names and labels, so a text must not control the terminal of the administrator who reviews it. */
 const toSafeText = (text: string): string =>
   (text.length > MAX_TEXT_LENGTH ? `${text.slice(0, MAX_TEXT_LENGTH)}…` : text).replaceAll(/[\p{Cc}\p{Cf}]/gu, ' ');
 
-const toListedChange = ({ key, ...change }: RecordChange): ListedChange => {
-  const { kind, name, action, details, opensAccess } = change;
+export const toListedChange = ({ key, ...change }: RecordChange): ListedChange => {
+  const { kind, name, action, details, rollBackId } = change;
   const omitted = details.length - MAX_DETAILS;
   const shown =
     omitted > 0 ? [...details.slice(0, MAX_DETAILS), `${omitted} more differences are not shown.`] : details;
   return {
     sortKey: [
-      `${opensAccess ? 0 : 1}${String(CHANGE_KINDS.indexOf(kind)).padStart(2, '0')}`,
+      `${rollBackId === undefined ? 1 : 0}${kind.replaceAll('/', '.')}`,
       name.slice(0, 130).replaceAll(/[^\w.-]/g, '_'),
       hash('sha256', `${key} ${action}`).slice(0, 16),
     ].join('+'),
@@ -48,31 +43,29 @@ export const getAction = (existed: boolean, exists: boolean): RestoreChange['act
   return exists ? 'added' : 'removed';
 };
 
-/** Returns the changes in list order: those that open access first, and then by kind and name. */
+/** Returns the changes in list order: those that need a decision first, and then by kind and name. */
 export const sortChanges = (changes: readonly RecordChange[]): ListedChange[] =>
   changes.map(toListedChange).sort((a, b) => (a.sortKey < b.sortKey ? -1 : 1));
 
 export const countChanges = (changes: readonly RestoreChange[]): ChangeSummary['counts'] => ({
   total: changes.length,
-  opensAccess: changes.filter(({ opensAccess }) => opensAccess).length,
-  changesFilters: changes.filter(({ changesFilters }) => changesFilters).length,
+  decisions: changes.filter(({ rollBackId }) => rollBackId !== undefined).length,
   revoked: changes.filter(({ action }) => action === 'revoked').length,
 });
 
 /** Returns the page after the cursor. A page with large changes has fewer than `limit` entries. */
 export const takePage = async (
   list: Iterable<ListedChange> | AsyncIterable<ListedChange>,
-  { kind, opensAccess, limit, cursor = '', showsCredentials }: PageOptions,
+  { kind, limit, cursor = '', showsCredentials }: PageOptions,
 ): Promise<RestoreChangesPage> => {
   const changes: RestoreChange[] = [];
   let characters = 0;
   let lastKey = cursor;
   for await (const { sortKey, change } of list) {
     if (sortKey <= cursor || (kind ?? change.kind) !== change.kind) continue;
-    if ((opensAccess ?? change.opensAccess) !== change.opensAccess) continue;
-    if (!showsCredentials && CREDENTIAL_KINDS.has(change.kind)) continue;
+    if (!showsCredentials && getKindTraits(change.kind).restored === 'merged') continue;
     if (changes.length === limit || characters > MAX_PAGE_CHARACTERS) return { changes, nextCursor: lastKey };
-    changes.push(change);
+    changes.push(showsCredentials ? change : { ...change, details: [] });
     characters += change.details.join('').length;
     lastKey = sortKey;
   }

@@ -6,11 +6,7 @@ import { hash } from 'node:crypto';
 import { type ProjectRoles, ROLES, type Role } from '@quorate/core/access/role';
 import { roleAllows } from '@quorate/core/access/role-allows';
 import { SshKeySchema } from '@quorate/core/api/cloud-init';
-import { deviceKind } from '@quorate/core/api/devices';
 import type { StoredKind } from '@quorate/core/browse/kinds';
-import type { ChangeKind } from '@quorate/core/cluster-backups/restore/review';
-import type { DeviceMapping } from '@quorate/core/placement/device-assignment';
-import { formatSelector } from '@quorate/core/vms/passthrough';
 import { z } from 'zod';
 import { type Codec, createCodec } from '../../../platform/store/records';
 import { type ApiTokenRecord, apiTokenCodec } from '../../access/definitions/api-token';
@@ -31,7 +27,6 @@ type Limits<T> = { readonly allows: (grant: string) => boolean; readonly current
 
 export type CredentialRule<T> = {
   readonly storedKind: StoredKind;
-  readonly kind: ChangeKind;
   readonly codec: Codec<T>;
   /** Returns the name in the list of changes. Without this function, the record belongs to the user with its ID. */
   readonly getName?: (record: T) => string;
@@ -77,7 +72,6 @@ const restrictProjectRoles = (roles: ProjectRoles, allows: Limits<never>['allows
 
 export const userRule: CredentialRule<UserRecord> = {
   storedKind: 'access/users',
-  kind: 'user',
   codec: userCodec,
   getName: ({ userName }) => userName,
   listGrants: ({ isDisabled, role, projectRoles, groups = [], oidcSubject }) => [
@@ -122,7 +116,6 @@ const chooseSecrets = (
 
 export const signInRule: CredentialRule<CredentialsRecord> = {
   storedKind: 'access/credentials',
-  kind: 'sign-in',
   codec: credentialsCodec,
   listGrants: (record) => [
     [getPasswordGrant(record), record.password === null ? null : 'the password'],
@@ -144,7 +137,6 @@ export const signInRule: CredentialRule<CredentialsRecord> = {
 
 export const groupRule: CredentialRule<GroupRecord> = {
   storedKind: 'access/groups',
-  kind: 'group',
   codec: groupCodec,
   getName: ({ name }) => name,
   listGrants: ({ projectRoles }) => listProjectGrants(projectRoles),
@@ -156,7 +148,6 @@ export const groupRule: CredentialRule<GroupRecord> = {
 
 export const apiTokenRule: CredentialRule<ApiTokenRecord> = {
   storedKind: 'access/api-tokens',
-  kind: 'api-token',
   codec: apiTokenCodec,
   getName: ({ name, id }) => `${name} (${id})`,
   hasFinalRevocation: ({ revokedAtMs }) => revokedAtMs !== null,
@@ -175,7 +166,6 @@ export const apiTokenRule: CredentialRule<ApiTokenRecord> = {
 
 export const joinTokenRule: CredentialRule<JoinTokenRecord> = {
   storedKind: 'join-tokens',
-  kind: 'join-token',
   codec: createCodec(JoinTokenRecordSchema),
   getName: ({ name, id }) => (name === null ? id : `${name} (${id})`),
   hasFinalRevocation: ({ revokedAtMs }) => revokedAtMs !== null,
@@ -193,32 +183,7 @@ const SshKeysSchema = z.object({ v: z.literal(1), keys: z.array(SshKeySchema.loo
 
 export const sshKeysRule: CredentialRule<z.output<typeof SshKeysSchema>> = {
   storedKind: 'compute/ssh-keys',
-  kind: 'ssh-key',
   codec: createCodec(SshKeysSchema),
   listGrants: ({ keys }) => keys.map(({ name, fingerprint }) => [fingerprint, `key ${name} (${fingerprint})`]),
   restrict: (target, { allows }) => ({ ...target, keys: target.keys.filter(({ fingerprint }) => allows(fingerprint)) }),
-};
-
-export const DeviceSchema = z.looseObject({ v: z.literal(1), name: z.string(), spec: deviceKind.responseSpec });
-
-const getMappingGrant = ({ node, id, address, serial }: DeviceMapping): string =>
-  `mapping:${JSON.stringify([node, id, address, serial])}`;
-
-/** A mapping gives hardware to the projects of its device, so it is a grant too, unless the device has no project. */
-export const deviceRule: CredentialRule<z.output<typeof DeviceSchema>> = {
-  storedKind: 'compute/devices',
-  kind: 'device',
-  codec: createCodec(DeviceSchema),
-  getName: ({ name }) => name,
-  listGrants: ({ spec: { projects, mappings } }) => [
-    ...projects.map((project): Grant => [`project:${project}`, `the grant to project ${project}`]),
-    ...(projects.length === 0 ? [] : mappings).map(
-      (mapping): Grant => [getMappingGrant(mapping), `the use of ${formatSelector(mapping)} on ${mapping.node}`],
-    ),
-  ],
-  restrict: (target, { allows }) => {
-    const projects = target.spec.projects.filter((project) => allows(`project:${project}`));
-    const mappings = target.spec.mappings.filter((entry) => projects.length === 0 || allows(getMappingGrant(entry)));
-    return { ...target, spec: { ...target.spec, projects, mappings } };
-  },
 };

@@ -1,5 +1,5 @@
 /** Reads the records that a review compares, from a running etcd or from a database file. */
-import { getRecordKind, type StoredKind } from '@quorate/core/browse/kinds';
+import { filterKinds, getRecordKind, type StoredKind } from '@quorate/core/browse/kinds';
 import { tryParseJson } from '@quorate/core/text/json';
 import type { EtcdClient, KeyValue } from '@quorate/etcd/api';
 import { readLatestWrites } from '@quorate/etcd/database-file';
@@ -21,71 +21,29 @@ export type RecordVersions = {
   readonly target: KeyValue | undefined;
 };
 
-const SINGLE_KINDS: readonly StoredKind[] = [
-  'access/admins',
-  'access/setup',
-  'acme/settings',
-  'acme/uploaded',
-  'backups/policy',
-  'restore-review/gap',
-  'restore-review/state',
-  'settings/cluster',
-];
-const LIST_KINDS: readonly StoredKind[] = [
-  'access/api-tokens',
-  'access/credentials',
-  'access/groups',
+/** The list of changes and the indexes of users are rewritten without being read. */
+const UNREAD_KINDS: readonly StoredKind[] = ['restore-review/changes', 'access/user-names', 'access/oidc-subjects'];
+const REVIEWED_KINDS: ReadonlySet<string> = new Set<StoredKind>([
+  ...filterKinds(({ restored }) => restored === 'newer' || restored === 'ask' || restored === 'merged').filter(
+    (kind) => !UNREAD_KINDS.includes(kind),
+  ),
   'access/sessions',
-  'access/used-nonces',
-  'access/users',
-  'alerts/channels',
-  'compute/devices',
-  'compute/ha-permits',
-  'compute/ha-suspension',
-  'compute/images',
-  'compute/load-balancers',
-  'compute/networks',
-  'compute/nodes',
-  'compute/pools',
-  'compute/projects',
-  'compute/security-groups',
-  'compute/ssh-keys',
-  'compute/vm-backup-policies',
-  'compute/vms',
-  'join-tokens',
-  'restore-review/filters',
-  'restore-review/withheld',
-  'revoked-certificates',
-];
-const REVIEWED_KINDS: ReadonlySet<string> = new Set([...SINGLE_KINDS, ...LIST_KINDS]);
+  'jobs/fence-offset',
+]);
 
 const isReviewedKey = (key: string): boolean =>
   key.startsWith(keys.root) && REVIEWED_KINDS.has(getRecordKind(keyToPath(key)));
 
-/** A review writes these records, so it must read their latest versions. */
-const WRITTEN_COMPUTE_PREFIXES = ['compute/devices/', 'compute/nodes/', 'compute/ssh-keys/'];
-const isOnlyDescribed = (prefix: string): boolean =>
-  prefix === 'restore-review/state' || (prefix.startsWith('compute/') && !WRITTEN_COMPUTE_PREFIXES.includes(prefix));
-
-/**
- * Reads the records at one revision that includes every acknowledged write. Throws the errors of an etcd read.
- *
- * @param describedAt - An earlier revision at which to read the resources and the previous review, unless it was
- *   compacted. Nodes change the restored resources as soon as they connect.
- */
-export const readLiveData = async (
-  etcd: Pick<EtcdClient, 'range'>,
-  signal: AbortSignal,
-  describedAt?: bigint,
-): Promise<DataSet> => {
+/** Reads the records at one revision that includes every acknowledged write. Throws the errors of an etcd read. */
+export const readLiveData = async (etcd: Pick<EtcdClient, 'range'>, signal: AbortSignal): Promise<DataSet> => {
   const { revision } = await etcd.range({ prefix: keys.reviewState, limit: 1, keysOnly: true }, { signal });
   const records = new Map<string, KeyValue>();
   const read = async (prefix: string): Promise<void> => {
-    const walk = { prefix, revision: isOnlyDescribed(prefix) ? (describedAt ?? revision) : revision };
-    for await (const page of walkRecords(etcd, walk, signal)) for (const kv of page) records.set(kv.key, kv);
+    for await (const page of walkRecords(etcd, { prefix, revision }, signal))
+      for (const kv of page) if (isReviewedKey(kv.key)) records.set(kv.key, kv);
   };
   try {
-    await Promise.all([...SINGLE_KINDS, ...LIST_KINDS.map((kind) => `${kind}/`)].map(read));
+    await Promise.all([...REVIEWED_KINDS].map(read));
     return records;
   } catch (error) {
     if (!isEtcdFailure(error, 'compacted')) throw error;

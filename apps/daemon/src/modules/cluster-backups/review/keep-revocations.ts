@@ -12,7 +12,6 @@ import { getAction, type RecordChange } from './change-list';
 import {
   apiTokenRule,
   type CredentialRule,
-  deviceRule,
   type Grant,
   groupRule,
   joinTokenRule,
@@ -60,7 +59,6 @@ export const keepRevocations = (input: MergeInput): MergeResult & { readonly has
     ...mergeKind(input, signInRule, isDeletedUser),
     ...mergeKind(input, sshKeysRule, isDeletedUser),
     ...mergeKind(input, groupRule),
-    ...mergeKind(input, deviceRule),
     ...mergeKind(input, joinTokenRule),
     ...mergeKind(input, apiTokenRule).map(withTokenRetention),
     ...users,
@@ -164,8 +162,7 @@ const mergeRecord = <T>(
       ? describeGrants(grants, { existed: current !== null, exists: result !== null }).map((change) => ({
           ...change,
           key,
-          kind: rule.kind,
-          changesFilters: false,
+          kind: rule.storedKind,
         }))
       : [],
   };
@@ -192,7 +189,7 @@ type GrantSets = Readonly<Record<'current' | 'target' | 'result', ReadonlyMap<Gr
 const describeGrants = (
   { current, target, result }: GrantSets,
   { existed, exists }: { readonly existed: boolean; readonly exists: boolean },
-): Pick<RecordChange, 'action' | 'details' | 'opensAccess'>[] => {
+): Pick<RecordChange, 'action' | 'details'>[] => {
   const subtract = (grants: GrantSets['current'], others: GrantSets['current']): string[] => [
     ...new Set([...grants].flatMap(([id, label]) => (label === null || others.has(id) ? [] : [label]))),
   ];
@@ -205,8 +202,8 @@ const describeGrants = (
       : `Stays revoked: ${label}.`,
   );
   const changes = [
-    { action: getAction(existed, exists), details: [...gained, ...lost], opensAccess: gained.length > 0 },
-    { action: 'revoked' as const, details: revoked, opensAccess: false },
+    { action: getAction(existed, exists), details: [...gained, ...lost] },
+    { action: 'revoked' as const, details: revoked },
   ];
   return changes.filter(({ details }) => details.length > 0);
 };
@@ -257,10 +254,8 @@ const copyMissing = (input: MergeInput, kind: StoredKind, ttlSeconds: number): R
 
 const describeCertificate = ({ key }: RecordWrite): RecordChange => ({
   key,
-  kind: 'certificate',
+  kind: 'revoked-certificates',
   name: key.slice(key.lastIndexOf('/') + 1),
   action: 'revoked',
   details: ['The certificate belongs to a replica or node that was removed.'],
-  opensAccess: false,
-  changesFilters: false,
 });

@@ -1,5 +1,6 @@
 // Tests what a restore changes and what it must not change, without etcd.
 
+import { filterKinds } from '@quorate/core/browse/kinds';
 import { needsAcceptance } from '@quorate/core/cluster-backups/restore/review-text';
 import { publicKeySha256 } from '@quorate/pki/chain';
 import { generateKey } from '@quorate/pki/keys';
@@ -21,18 +22,18 @@ import {
   vm,
 } from './testing/data';
 
-/** Plans a switch, and returns the data that results from it. */
+/** Plans a switch, and returns the data that results from it. In `lines`, a question mark means a decision. */
 const switchData = (current: DataSet | null, target: DataSet, options: Partial<ReviewInput> = {}) => {
   const plan = planReview({ current, target, ...options });
   const data = new Map(target);
-  for (const { key, value } of plan.writes) {
+  for (const { key, value } of [...plan.writes, ...plan.kept.writes]) {
     if (value === null) data.delete(key);
     else data.set(key, { key, value, createRevision: 2_000n, modRevision: 2_000n, lease: 0n });
   }
   const read = (path: string) => JSON.parse(Buffer.from(data.get(pathToKey(path))?.value ?? 'null').toString());
   const changes = plan.changes.map(({ change }) => change);
   const lines = changes.map(
-    ({ kind, name, action, opensAccess }) => `${kind} ${name} ${action}${opensAccess ? '!' : ''}`,
+    ({ kind, name, action, rollBackId }) => `${kind} ${name} ${action}${rollBackId ? '?' : ''}`,
   );
   return { ...plan, data, read, lines, details: changes.flatMap(({ details }) => details) };
 };
@@ -43,7 +44,7 @@ describe('revocations in a restore', () => {
     const backup = { ...user('bob'), 'compute/ssh-keys/bob': { v: 1, keys: [] } };
     const { data, lines } = restore({}, backup);
     expect([...data.keys()]).toEqual([]);
-    expect(lines).toEqual(['user name-bob revoked', 'sign-in name-bob revoked']);
+    expect(lines).toEqual(['access/credentials name-bob revoked', 'access/users name-bob revoked']);
   });
 
   it('keeps only the roles that a user has both now and in the backup', () => {
@@ -100,13 +101,12 @@ describe('revocations in a restore', () => {
     expect(read('compute/ssh-keys/local').keys).toEqual([key('a')]);
   });
 
-  it('keeps a removed node out, and its record only for the VMs that refer to it', async () => {
+  it('keeps a removed node out', async () => {
     const { publicKeyPem } = await generateKey();
     const revocation = `revoked-certificates/${nodeSerial(publicKeySha256(publicKeyPem))}`;
     const node = { 'compute/nodes/n1': { publicKeyPem, overlay: { index: 1 } } };
     const { data } = restore({ [revocation]: {} }, node);
     expect([...data.keys()].map(keyToPath)).toEqual([revocation]);
-    expect(restore({ [revocation]: {} }, { ...node, ...vm('web') }).read('compute/nodes/n1')).toEqual({ publicKeyPem });
   });
 
   it('opens the setup again if no administrator remains', () => {
@@ -119,35 +119,9 @@ describe('revocations in a restore', () => {
     ]);
   });
 
-  it('repairs a credential that is unreadable now, and reports that it opens access', () => {
+  it('repairs a credential that is unreadable now', () => {
     const { read, lines } = restore({ 'access/api-tokens/t': 'corrupt' }, apiToken('t'));
-    expect([read('access/api-tokens/t').id, lines]).toEqual(['t', ['api-token ci (t) added!']]);
-  });
-});
-
-describe('device grants in a restore', () => {
-  const device = (projects: string[], nodes: string[]) => {
-    const mappings = nodes.map((node) => ({ node, address: '0000:01:00', id: '10de:2204' }));
-    return { 'compute/devices/gpu': { v: 1, id: 'a', name: 'gpu', spec: { type: 'pci', mappings, projects } } };
-  };
-  const expectDevice = ({ read }: ReturnType<typeof restore>, ...expected: Parameters<typeof device>) =>
-    expect({ 'compute/devices/gpu': read('compute/devices/gpu') }).toEqual(device(...expected));
-
-  it('keeps a grant revoked and a mapping removed, and returns the newer ones with the undo', () => {
-    const newer = device(['shop', 'new'], ['n1', 'n3']);
-    const restored = restore(newer, device(['shop', 'lab'], ['n1', 'n2']));
-    expectDevice(restored, ['shop'], ['n1']);
-    expect(restored.lines.toSorted()).toEqual(['device gpu changed', 'device gpu revoked']);
-    expect(restored.details).toContain('Stays revoked: the grant to project lab.');
-    expectDevice(switchData(restored.data, toDataSet(newer)), ['shop', 'new'], ['n1', 'n3']);
-  });
-
-  it('returns a deleted device without its grants, also in a second restore', () => {
-    const backup = device(['lab'], ['n1']);
-    const restored = restore({}, backup);
-    expectDevice(restored, [], ['n1']);
-    expect(restored.lines.toSorted()).toEqual(['device gpu added', 'device gpu revoked']);
-    expectDevice(switchData(restored.data, toDataSet(backup)), [], ['n1']);
+    expect([read('access/api-tokens/t').id, lines]).toEqual(['t', ['access/api-tokens ci (t) added']]);
   });
 });
 
@@ -169,7 +143,7 @@ describe('credentials that a restore has withheld', () => {
       expect.any(String),
     ]);
     expect(['new', 'old'].map((id) => read(`access/api-tokens/${id}`).revokedAtMs)).toEqual([null, 7]);
-    expect(lines).toContain('api-token ci (new) added!');
+    expect(lines).toContain('access/api-tokens ci (new) added');
   });
 
   it('are remembered across a second restore', () => {
@@ -200,78 +174,45 @@ describe('a restore whose newer state is lost', () => {
 });
 
 describe('the list of changes', () => {
-  const denyAll = securityGroup('db', { selector: 'tier=db' });
-  const balancer = (allowedSources: string[]) => ({
-    'compute/load-balancers/shop': {
-      project: 'default',
-      spec: { port: 80, selector: 'app=web', published: { port: 8000, allowedSources } },
-    },
+  it.each(filterKinds(({ restored }) => restored === 'ask'))('asks before %s returns or changes', (kind) => {
+    const record = (value: string) => ({ [`${kind}/a`]: { value } });
+    const offered = [{ key: pathToKey(`${kind}/a`), value: Buffer.from('{"value":"old"}') }];
+    for (const current of [{}, record('new')]) {
+      const { data, kept, summary } = restore(current, record('old'));
+      expect([...data.values()].map(({ value }) => JSON.parse(Buffer.from(value).toString()))).toEqual(
+        Object.values(current),
+      );
+      expect([kept.offers, needsAcceptance(summary)]).toEqual([offered, true]);
+    }
   });
 
-  it('names each rule that is lifted, and holds the current version', () => {
-    const { lines, details, held } = restore(
-      { ...denyAll, ...network('lab', ['10.0.0.5']), ...balancer(['192.0.2.0/24']) },
-      { ...network('lab', []), ...balancer([]) },
-    );
-    expect(lines).toEqual(['security-group db removed!', 'network lab changed!', 'load-balancer shop changed!']);
-    expect(details).toContain('Removes the rule "deny 10.0.0.5".');
-    expect([...held.values()].map((kv) => kv !== null)).toEqual([true, true, true]);
-  });
-
-  it('requires acceptance for a stricter filter, but does not mark it', () => {
-    const { lines, summary } = restore(balancer(['192.0.2.0/24']), balancer(['192.0.2.0/25']));
-    expect([lines, needsAcceptance(summary)]).toEqual([['load-balancer shop changed'], true]);
-  });
-
-  it('tells VMs apart by ID, and requires no acceptance if no rule selects them', () => {
-    const { lines, summary } = restore({ ...vm('web', { id: 'new' }), ...vm('same') }, { ...vm('web'), ...vm('same') });
-    expect([lines.toSorted(), needsAcceptance(summary)]).toEqual([['vm web added', 'vm web adopted'], false]);
-  });
-
-  it('marks a VM whose restored labels take it out of a security group', () => {
-    const { lines, held } = restore(
-      { ...denyAll, ...vm('db', { labels: { tier: 'db' } }) },
-      { ...denyAll, ...vm('db') },
-    );
-    expect([lines, [...held.keys()].map(keyToPath)]).toEqual([['vm db changed!'], ['compute/vms/db']]);
-  });
-
-  it('holds the project that owns the filters if the backup has another project with its name, or none', () => {
-    const project = (name: string, id: string) => ({ [`compute/projects/${name}`]: { id, spec: {} } });
-    const { held } = restore(
-      { ...project('same', 'a'), ...project('twice', 'later'), ...project('lost', 'b') },
-      { ...project('same', 'a'), ...project('twice', 'first'), ...project('deleted', 'c') },
-    );
-    const ids = [...held].map(([key, kv]) => [keyToPath(key), kv && JSON.parse(Buffer.from(kv.value).toString()).id]);
-    expect(Object.fromEntries(ids)).toEqual({
-      'compute/projects/twice': 'later',
-      'compute/projects/lost': 'b',
-      'compute/projects/deleted': null,
-    });
-  });
-
-  it('marks a project that may use more pools', () => {
-    const project = (pools: string[]) => ({ 'compute/projects/shop': { spec: { pools } } });
-    expect(restore(project(['local']), project(['*'])).lines).toEqual(['project shop changed!']);
-    expect(restore(project(['*']), project(['local'])).lines).toEqual(['project shop changed']);
-  });
-
-  it('requires acceptance if guests could reach the servers of a pool that is lost', () => {
-    const pool = { 'compute/pools/fast': { ceph: { monitors: ['192.0.2.7'] } } };
-    expect([restore(pool, {}), restore({}, pool)].map(({ summary }) => needsAcceptance(summary))).toEqual([
-      true,
-      false,
+  it('names each field that differs', () => {
+    const { lines, details } = restore(network('lab', ['10.0.0.5']), network('lab', []));
+    expect([lines, details]).toEqual([
+      ['compute/networks lab changed?'],
+      ['rules.deny is ["10.0.0.5"] now, and [] in the backup.'],
     ]);
   });
 
-  it('shows no value of a record that has secrets', () => {
+  it('offers to delete a newer security group, but no newer network, which VMs may use', () => {
+    const { lines } = restore({ ...securityGroup('db', { selector: 'tier=db' }), ...network('lab', []) }, {});
+    expect(lines).toEqual(['compute/security-groups db removed?', 'compute/networks lab kept']);
+  });
+
+  it('keeps the newer VM records without a decision', () => {
+    const { read, summary } = restore(vm('web', { labels: { tier: 'db' } }), { ...vm('web'), ...vm('deleted') });
+    expect([read('compute/vms/web').metadata.labels, read('compute/vms/deleted')]).toEqual([{ tier: 'db' }, null]);
+    expect(needsAcceptance(summary)).toBe(false);
+  });
+
+  it('shows no secret', () => {
     const channel = (ciphertext: string) => ({ 'alerts/channels/mail': { ciphertext } });
-    expect(restore(channel('first'), channel('second')).details).toEqual(['These fields change: ciphertext.']);
+    expect(restore(channel('first'), channel('second')).details.join()).toMatch(/^ciphertext is (?!.*(first|second))/);
   });
 
   it('has pages without gaps, and hides credentials on request', async () => {
-    const vms = Array.from({ length: 25 }, (_, index) => vm(`vm-${index}`));
-    const { changes } = restore(Object.assign(apiToken('t'), ...vms), {});
+    const networks = Array.from({ length: 25 }, (_, index) => network(`net-${index}`, []));
+    const { changes } = restore(Object.assign(apiToken('t'), ...networks), {});
     const names: string[] = [];
     for (let cursor: string | null | undefined; cursor !== null; ) {
       const page = await takePage(changes, { limit: 10, cursor, showsCredentials: false });
@@ -290,12 +231,14 @@ describe('the cluster settings in a restore', () => {
 
   it('keeps the current settings', () => {
     const { read, lines } = restore(settings({ 'node.lease': '5m' }), backup);
-    expect([read('settings/cluster').values, lines]).toEqual([{ 'node.lease': '5m' }, ['settings cluster kept']]);
+    expect([read('settings/cluster').values, lines]).toEqual([
+      { 'node.lease': '5m' },
+      ['settings/cluster cluster kept'],
+    ]);
     expect(restore({}, backup).read('settings/cluster')).toBeNull();
   });
 
-  it('reports that restored sign-in settings can open access if the current ones are unknown', () => {
-    for (const current of [null, toDataSet({ 'settings/cluster': 'unreadable' })])
-      expect(switchData(current, toDataSet(backup)).lines).toEqual(['settings cluster changed!']);
+  it('lists the restored settings if the current ones are lost', () => {
+    expect(switchData(null, toDataSet(backup)).lines).toEqual(['settings/cluster cluster added']);
   });
 });

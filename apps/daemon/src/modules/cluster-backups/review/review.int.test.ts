@@ -10,14 +10,14 @@ import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-e
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
-import { createResources } from '../../../platform/resources/resource-store';
+import { createRestoreHold } from '../../../platform/restore-hold';
 import { keys } from '../../../platform/store/keys';
 import { keyToPath } from '../../../platform/store/walk-records';
+import { acceptReview } from './accept';
 import { beginReview, type DataSwitch, reviewDataSwitch } from './apply-review';
 import { takePage } from './change-list';
-import { getHeldFiltersCache } from './held-filters';
-import { createReviewStore } from './store';
-import { apiToken, network, type Records, securityGroup, toDataSet, user, vm } from './testing/data';
+import { readChanges, readOffers } from './store';
+import { apiToken, network, type Records, toDataSet, user, vm } from './testing/data';
 
 const ID = '00112233445566aa';
 const NEXT_ID = '00112233445566bb';
@@ -59,75 +59,54 @@ const review = (options: Partial<DataSwitch>, etcd: EtcdClient = restored.client
 const begin = (id = ID) =>
   beginReview({ etcd: restored.client, clock: systemClock, logger: silentLogger }, { id, acceptedBy: null }, signal);
 const listChanges = async (id = ID) => {
-  const list = createReviewStore(restored.client).changes(id, '', signal);
+  const list = readChanges(restored.client, { id }, signal);
   const { changes } = await takePage(list, { limit: 1_000, showsCredentials: true });
   return changes.map(({ kind, name, action }) => `${kind} ${name} ${action}`);
 };
-const readHeldFilters = () => getHeldFiltersCache(createResources({ etcd: restored.client })).read(signal);
-const readHeld = async () =>
-  [...((await readHeldFilters())?.records ?? [])].map(([key, kv]) => [
-    keyToPath(key),
-    kv && JSON.parse(Buffer.from(kv.value).toString()).rules.deny,
-  ]);
-const accept = (id: string) =>
-  createReviewStore(restored.client).accept(
-    { id, by: 'ada', atMs: 1, toEvent: async () => ({ kind: 'put', key: keys.event('e'), value: Buffer.from('{}') }) },
-    signal,
-  );
+const isOnHold = async () => (await createRestoreHold(restored.client).read(signal)) !== null;
+const readDenied = async (name: string) => {
+  const kv = await restored.client.get(`${keys.root}compute/networks/${name}`);
+  return kv && JSON.parse(Buffer.from(kv.value).toString()).rules.deny;
+};
+const accept = (id: string, rollBack: 'all' | string[] = []) => {
+  const toPut = async () => ({ kind: 'put', key: keys.event('e'), value: Buffer.from('{}') }) as const;
+  const context = { etcd: restored.client, clock: systemClock, events: { toPut } };
+  return acceptReview(context, { id, rollBack, by: 'ada', isRetry: false }, signal);
+};
 
-it('holds the newer filters until the review is accepted', async () => {
-  await write(previous, network('lab', ['10.0.0.5']));
-  await write(restored, { ...network('lab', []), ...network('old', ['10.0.0.6']) });
+it('keeps the newer records, and rolls back only those that the administrator has chosen', async () => {
+  await write(previous, { ...network('lab', ['10.0.0.5']), ...network('other', ['10.0.0.5']) });
+  await write(restored, { ...network('lab', []), ...network('other', []), ...network('old', ['10.0.0.6']) });
   expect(await review({ previousDatabase: await saveDatabase(previous) })).toMatchObject({ state: 'pending' });
-  expect(await readHeld()).toEqual([
-    ['compute/networks/lab', ['10.0.0.5']],
-    ['compute/networks/old', null],
-  ]);
-  expect(await readHeldFilters()).toMatchObject({ id: ID, isComplete: true });
+  const readAll = () => Promise.all(['lab', 'other', 'old'].map(readDenied));
+  expect([await isOnHold(), await readAll()]).toEqual([true, [['10.0.0.5'], ['10.0.0.5'], null]]);
   await expect(accept(NEXT_ID)).rejects.toMatchObject({ code: 'NOT_FOUND' });
-  expect(await accept(ID)).toMatchObject({ state: 'accepted', acceptedBy: 'ada' });
-  expect(await readHeldFilters()).toBeNull();
-  expect((await restored.client.range({ prefix: keys.reviewFilters(ID) })).kvs).toEqual([]);
+  await expect(accept(ID, ['compute/networks/lab', 'access/admins'])).rejects.toMatchObject({ code: 'INVALID_INPUT' });
+  expect(await readDenied('lab')).toEqual(['10.0.0.5']);
+  expect(await accept(ID, ['compute/networks/lab'])).toMatchObject({ state: 'accepted', acceptedBy: 'ada' });
+  expect([await isOnHold(), await readAll()]).toEqual([false, [[], ['10.0.0.5'], null]]);
+  expect(await readOffers(restored.client, ID, signal)).toEqual([]);
+  await expect(accept(ID, 'all')).rejects.toMatchObject({ code: 'CONFLICT' });
 });
 
-it('holds all filters during the comparison, and lists the data as it was before nodes connected', async () => {
+it('rolls back no resource without its project', async () => {
+  const group = { 'compute/security-groups/db.shop': { project: 'shop', spec: {} } };
+  await write(previous, user('ada'));
+  await write(restored, { ...group, 'compute/projects/shop': { spec: {}, name: 'shop' } });
+  await review({ previousDatabase: await saveDatabase(previous) });
+  await expect(accept(ID, Object.keys(group))).rejects.toThrow('its project no longer exists');
+  expect(await accept(ID, 'all')).toMatchObject({ state: 'accepted' });
+});
+
+it('is on hold during the comparison, and afterward only if something needs a decision', async () => {
   await write(previous, vm('web'));
   await begin();
-  expect(await readHeldFilters()).toMatchObject({ id: ID, isComplete: false });
+  expect(await isOnHold()).toBe(true);
   await expect(accept(ID)).rejects.toMatchObject({ code: 'STARTING' });
-  await write(restored, vm('web'));
   const result = await review({ previousDatabase: await saveDatabase(previous) });
   expect(result).toMatchObject({ state: 'not-required', newerState: 'known' });
   await begin();
-  expect([await listChanges(), await readHeldFilters()]).toEqual([['vm web adopted'], null]);
-});
-
-it('does not hold a record that a user has changed during the comparison', async () => {
-  const withFilters = (deny: string): Records => ({
-    ...network('lab', [deny]),
-    ...network('other', [deny]),
-    ...securityGroup('db', { selector: `tier=${deny}` }),
-    'compute/load-balancers/web': { spec: { allowedSources: [deny] } },
-    ...vm('web', { id: 'id-of-web', labels: { deny } }),
-  });
-  await write(previous, withFilters('10.0.0.5'));
-  await write(restored, withFilters('10.0.0.6'));
-  await begin();
-  const then = ['network/lab', 'group/db', 'balancer/web', 'vm/id-of-web'].map((subject) => ({
-    kind: 'put' as const,
-    key: `${keys.reviewReleased(ID)}${subject}`,
-    value: Buffer.from('{"v":1}'),
-  }));
-  await restored.client.txn({ compares: [], then });
-  await review({ previousDatabase: await saveDatabase(previous) });
-  const held = await readHeldFilters();
-  expect([...(held?.records.keys() ?? [])].map((key) => keyToPath(key))).toEqual(['compute/networks/other']);
-  const list = createReviewStore(restored.client).changes(ID, '', signal);
-  const { changes } = await takePage(list, { kind: 'network', limit: 10, showsCredentials: true });
-  expect(changes).toMatchObject([
-    { name: 'lab', opensAccess: false, details: [expect.stringContaining('since the restore')] },
-    { name: 'other', opensAccess: true },
-  ]);
+  expect(await isOnHold()).toBe(false);
 });
 
 it('keeps newer credentials when a restore is undone before it was reviewed', async () => {
@@ -145,22 +124,22 @@ it('requires acceptance after a recovery that may have lost writes, and keeps al
   expect(await restored.client.get(keys.user('ada'))).not.toBeNull();
 });
 
-it('holds nothing if the changes were accepted in advance', async () => {
+it('returns no access if the defaults were accepted in advance', async () => {
   await write(previous, network('lab', ['10.0.0.5']));
+  await write(restored, network('lab', []));
   const result = await review({ previousDatabase: await saveDatabase(previous), acceptedBy: 'ada' });
-  expect([result.state, await readHeldFilters()]).toEqual(['accepted', null]);
+  expect([result.state, await isOnHold(), await readDenied('lab')]).toEqual(['accepted', false, ['10.0.0.5']]);
 });
 
-it('keeps the filters that are in force when a second restore follows a pending one', async () => {
+it('keeps the records that are in force when a second restore follows a pending one', async () => {
   await write(previous, network('lab', ['10.0.0.5']));
   await write(restored, network('lab', []));
   await review({ previousDatabase: await saveDatabase(previous) });
   const pending = await saveDatabase(restored);
+  await write(restored, network('lab', ['10.0.0.6']));
   expect(await review({ id: NEXT_ID, previousDatabase: pending })).toMatchObject({ state: 'pending' });
-  expect(await readHeld()).toEqual([['compute/networks/lab', ['10.0.0.5']]]);
-  expect([await listChanges(ID), await listChanges(NEXT_ID)]).toEqual([[], ['network lab changed']]);
-
-  await write(restored, network('lab', ['10.0.0.5']));
+  expect(await readDenied('lab')).toEqual(['10.0.0.5']);
+  expect([await listChanges(ID), await listChanges(NEXT_ID)]).toEqual([[], ['compute/networks lab changed']]);
   expect(await review({ id: ID, previousDatabase: pending })).toMatchObject({ state: 'not-required' });
 });
 
@@ -169,7 +148,6 @@ it('says that the newer state is lost if the previous data is unreadable', async
     state: 'pending',
     newerState: 'lost',
   });
-  expect(await readHeldFilters()).toMatchObject({ isComplete: false });
 });
 
 it.each([1, 2, 3])('reaches the same result after an interruption before transaction %i', async (failing) => {
@@ -204,7 +182,7 @@ it('adds a revocation that only a later replica knows, even to a used token, and
   await write(previous, apiToken('t', { revokedAtMs: 5 }));
   await review({ previousDatabase: await saveDatabase(previous) });
   await review({ previousDatabase: stale });
-  expect(await listChanges()).toEqual(['api-token ci (t) revoked']);
+  expect(await listChanges()).toEqual(['access/api-tokens ci (t) revoked']);
   expect(Buffer.from((await restored.client.get(keys.apiToken('t')))?.value ?? '').toString()).toContain(
     '"revokedAtMs":5',
   );

@@ -25,7 +25,7 @@ import { createJournal, type Journal, type JournalContext } from './journal';
 import type { AlertsStore, StoredAlerts } from './store';
 
 export type AlertLoopContext = JournalContext &
-  Pick<ServiceContext, 'clock' | 'gate' | 'logger' | 'signal'> & {
+  Pick<ServiceContext, 'clock' | 'gate' | 'logger' | 'restoreHold' | 'signal'> & {
     readonly setFailingChannels: (failing: HealthView['failingChannels']) => void;
   };
 
@@ -146,7 +146,7 @@ type DispatcherDeps = Pick<AlertLoopDeps, 'notify'> & { readonly journal: Journa
  * others, and no channel receives a resolution before the alert itself.
  */
 const createDispatcher = (
-  { clock, gate, logger, observer, signal }: AlertLoopContext,
+  { clock, gate, logger, observer, restoreHold, signal }: AlertLoopContext,
   { journal, notify, wake }: DispatcherDeps,
 ) => {
   const busy = new Set<string>();
@@ -194,6 +194,9 @@ const createDispatcher = (
     deliver: (hasLeader: boolean): void => {
       const { channels = [], mutes = [] } = journal.stored() ?? {};
       if (channels.length === 0 || !gate.isOpen()) return;
+      // A review keeps the channels from before the restore. If those are lost, the restored ones wait for the acceptance.
+      const hold = restoreHold.feed.get();
+      if (hold === undefined || hold?.newerState === 'lost') return;
       const status = observer.feed.get();
       const ownedIncidents = [...journal.incidents()].filter(
         ([key, incident]) =>

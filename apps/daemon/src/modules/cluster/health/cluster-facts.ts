@@ -115,6 +115,6 @@ export type ClusterFacts = {
   readonly caRotation: HealthView['caRotation'];
   readonly upgrade: HealthView['upgrade'];
   readonly restore: HealthView['restore'];
-  readonly pendingReview?: HealthView['pendingReview'];
+  readonly reviewOnHold?: HealthView['reviewOnHold'];
   readonly unreadableKeys: readonly string[];
 };

@@ -95,7 +95,7 @@ const toHealthView = (
   caRotation: facts.caRotation,
   upgrade: facts.upgrade,
   restore: facts.restore,
-  pendingReview: facts.pendingReview,
+  reviewOnHold: facts.reviewOnHold,
   // A corrupt member is no longer reported after it has been removed.
   corrupt: facts.corrupt.filter(({ name }) => members.some((member) => member.name === name)),
   corruptSnapshots: facts.corruptSnapshots,

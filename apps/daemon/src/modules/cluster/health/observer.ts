@@ -88,7 +88,7 @@ export type ObserverDeps = {
     | 'caRotation'
     | 'upgrade'
     | 'restore'
-    | 'pendingReview'
+    | 'reviewOnHold'
     | 'disks'
   >;
 };

@@ -27,7 +27,7 @@ const deletePrefix = (prefix: string): Op => ({ kind: 'delete', key: prefix, thr
  * delete both the key itself and all keys below it.
  */
 export const buildDeleteOps = (...behaviors: readonly RestoreTreatment[]): readonly Op[] =>
-  filterKinds(({ restored }) => restored !== undefined && behaviors.includes(restored)).flatMap((kind) => [
+  filterKinds(({ restored }) => behaviors.includes(restored)).flatMap((kind) => [
     { kind: 'delete', key: pathToKey(kind) },
     deletePrefix(pathToKey(`${kind}/`)),
   ]);

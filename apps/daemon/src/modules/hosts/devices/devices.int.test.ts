@@ -10,12 +10,7 @@ import { systemClock } from '@quorate/kit/clock';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { z } from 'zod';
 import { createResources } from '../../../platform/resources/resource-store';
-import { keys, keysForResource } from '../../../platform/store/keys';
-import { commit } from '../../../platform/store/txn';
-import { reviewDataSwitch } from '../../cluster-backups/review/apply-review';
-import { readLiveData } from '../../cluster-backups/review/data-sets';
-import { planReview } from '../../cluster-backups/review/plan-review';
-import { createReviewStore, reviewUnchanged } from '../../cluster-backups/review/store';
+import { keysForResource } from '../../../platform/store/keys';
 import type { HostCalls } from '../../nodes/host-service/calls';
 import type { ClusterHost } from '../../nodes/host-service/cluster-hosts';
 import { admitVmDevices } from '../../resources/admission/vm-devices';
@@ -294,42 +289,5 @@ describe('a VM with a device', () => {
     await settle('a');
     await resources.of(deviceResource).modify('gpu', () => ({ record: null }), { signal });
     await expect(vms.start({ name: 'a' }, request())).rejects.toThrow('is not granted to project default');
-  });
-
-  it('is rejected if its grant was revoked after the restored backup', async () => {
-    const { name, change, create } = setUp();
-    const etcd = server.client;
-    await name('gpu');
-    const target = await readLiveData(etcd, signal);
-    await change({ projects: [] });
-    const current = await readLiveData(etcd, signal);
-    await change({ projects: ['default'] });
-    const { writes } = planReview({ current, target });
-    const then = writes.flatMap(({ key, value }) => (value === null ? [] : [{ kind: 'put', key, value } as const]));
-    expect(then).toHaveLength(1);
-    await commit({ etcd }, { compares: [reviewUnchanged(0n)], then }, { signal });
-    await expect(create('a')).rejects.toThrow('is not granted to project default');
-  });
-
-  it('is neither created nor started until a restore without the newer state is accepted', async () => {
-    const { name, create, settle, vms, readVm } = setUp();
-    await name('gpu', { mappings: [on('n1'), on('n2'), on('n2', '0000:02:00.0')] });
-    await create('running');
-    await create('stopped', { powerState: 'stopped' });
-    await Promise.all(['running', 'stopped'].map(settle));
-    const id = '00112233445566aa';
-    const deps = { etcd: server.client, clock: systemClock, logger: { warn: () => undefined } };
-    await reviewDataSwitch(deps, { id, previousDatabase: null, acceptedBy: null }, signal);
-    const start = () => vms.start({ name: 'stopped' }, request());
-    const message = `does not apply until an administrator accepts restore ${id}`;
-    await expect(create('new')).rejects.toThrow(message);
-    await expect(start()).rejects.toThrow(message);
-    expect((await readVm('running'))?.desired).toBe('running');
-
-    const toEvent = async () => ({ kind: 'put', key: `${keys.root}test-event`, value: Buffer.from('{}') }) as const;
-    await createReviewStore(server.client).accept({ id, by: 'ada', atMs: systemClock.now(), toEvent }, signal);
-    await start();
-    await create('new');
-    await Promise.all(['stopped', 'new'].map(settle));
   });
 });

@@ -96,7 +96,6 @@ describe('the node of a replica that has left', () => {
       node: 'with-vm',
       desired: 'stopped',
       task: null,
-      generation: 1,
     });
     await server.client.txn({ compares: [], then: [put] });
     expect(await staysAfter('with-vm', VOTER)).toBe(true);

@@ -117,10 +117,10 @@ const isLeftToFailover = ({ spec, desired }: VmRecord): boolean => spec.ha && de
  * HA VMs and VMs with a job are not marked as lost, and become missing when the new host connects. A restored record can
  * also be missing because its VM was deleted.
  */
-const needsRestore = ({ generation, resources }: Deps, record: VmRecord): boolean => {
+const needsRestore = ({ resources }: Deps, record: VmRecord): boolean => {
   if (record.lost?.isHostReplaced) return true;
   const status = createVmsStore(resources).cache.status(record.spec.name);
-  return record.generation === generation && isMissing(status) && !isLeftToFailover(record);
+  return record.unconfirmedAbove === undefined && isMissing(status) && !isLeftToFailover(record);
 };
 
 /** Returns the usable backups of a VM in its current project, with the latest first. */

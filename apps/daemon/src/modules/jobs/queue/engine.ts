@@ -40,6 +40,8 @@ export type EngineOptions = {
   readonly commands?: readonly string[];
 };
 export type EngineDeps = {
+  /** Returns true while `work` must claim no job of a kind. Call `queueCache.changed` when that ends. */
+  readonly isPaused?: (kind: AnyJobKind) => boolean;
   readonly etcd: JobsEtcd;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -178,7 +180,8 @@ export const createJobsEngine = (deps: EngineDeps, options: EngineOptions): Jobs
       classIds.get({ queue, kind, replica: target, project, isLong }),
     work: async (stop) => {
       const hasLongKinds = [...kinds.keys()].some((kind) => builtInRule(kind)?.isLong);
-      await Promise.all([runSessions(stop, kinds, false), hasLongKinds && runSessions(stop, kinds, true)]);
+      const pausable = new Map([...kinds].map(([name, kind]) => [name, toPausable(kind, deps.isPaused)]));
+      await Promise.all([runSessions(stop, pausable, false), hasLongKinds && runSessions(stop, pausable, true)]);
     },
     workInternalOnly: (stop) =>
       runSessions(
@@ -188,3 +191,11 @@ export const createJobsEngine = (deps: EngineDeps, options: EngineOptions): Jobs
       ),
   };
 };
+
+/** Returns the kind with a concurrency of 0 while it is paused. The worker reads the limit before each claim. */
+const toPausable = (kind: AnyJobKind, isPaused?: (kind: AnyJobKind) => boolean): AnyJobKind => ({
+  ...kind,
+  get concurrency() {
+    return isPaused?.(kind) ? 0 : kind.concurrency;
+  },
+});

@@ -180,7 +180,7 @@ describe('an unfinished job in restored data', () => {
     expect(await readEvents()).toEqual([]);
   });
 
-  it('that destroys data continues if it has committed, and otherwise fails', async () => {
+  it('that destroys data fails, even if it has committed', async () => {
     const committed = createLatch<null>();
     const before = startReplica('n1', {
       run: async (payload, run) => {
@@ -200,9 +200,9 @@ describe('an unfinished job in restored data', () => {
 
     const started: string[] = [];
     const after = startReplica('n2', { generation: 2, run: (_, { id }) => started.push(id) });
-    await after.waitFor(checking, { phase: 'failed', error: { message: expect.stringContaining('taken effect') } });
-    await after.waitFor(deleting, { phase: 'succeeded' });
-    expect(started).toEqual([deleting]);
+    for (const id of [checking, deleting])
+      await after.waitFor(id, { phase: 'failed', error: { message: expect.stringContaining('taken effect') } });
+    expect(started).toEqual([]);
   });
 });
 

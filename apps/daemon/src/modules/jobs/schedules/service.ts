@@ -11,7 +11,7 @@ const WATCH_RETRY_MS = 1_000;
 
 type SchedulesContext = Pick<
   ServiceContext,
-  'clock' | 'closer' | 'config' | 'etcd' | 'gate' | 'logger' | 'self' | 'signal'
+  'clock' | 'closer' | 'config' | 'etcd' | 'gate' | 'logger' | 'restoreHold' | 'self' | 'signal'
 > &
   WithJobsStores;
 
@@ -34,11 +34,12 @@ export const startSchedulesService = (
     const localWorkerPrefix = `${context.self().name}-`;
     let isPrimary = false;
     const common = { clock, logger, signal };
-    // Wait for a reliable clock, because a tick that fires too early cannot be undone. Ticks during a suspension are
+    // Wait for a reliable clock, because a tick that fires too early cannot be undone. Ticks during a suspension or a hold are
     // treated as missed, as after an outage.
     const mayFire = async (abortSignal: AbortSignal): Promise<void> => {
       await clock.settled(abortSignal);
       await context.gate.opened(abortSignal);
+      await context.restoreHold.untilEnded(abortSignal);
     };
     const electionLoop = runLoop({
       ...common,

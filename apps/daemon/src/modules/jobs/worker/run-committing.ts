@@ -66,8 +66,11 @@ const runOrUndo = async (attempt: Attempt): Promise<AttemptEnd | null> => {
   const afterRestore = decideRestoredJob(record, deps.generation);
   if (decision === undefined && afterRestore === 'undo')
     decision = await decideToUndo(attempt, toUndoDecision('canceled', OBSOLETE_END.error));
-  if (decision === undefined && afterRestore === 'verify')
+  if (decision === undefined && afterRestore === 'fail')
     decision = await decideToUndo(attempt, toUndoDecision('failed', INTERRUPTED_ERROR));
+  // A commit in restored data does not show that the job may continue, because a lost write may have replaced it.
+  if (decision?.action !== 'undo' && afterRestore === 'fail')
+    return { kind: 'failed', error: INTERRUPTED_ERROR, isFinal: true };
   if (decision === undefined && (record.lost ?? 0) >= MAX_LOST_WORKERS)
     decision = await decideToUndo(attempt, toUndoDecision('failed', LOST_WORKERS));
   if (decision?.action === 'undo') return undo(attempt, { decision, hasRun });

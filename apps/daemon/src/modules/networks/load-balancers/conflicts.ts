@@ -16,8 +16,7 @@ import {
 import { describeForProject } from '@quorate/core/resources/names';
 import type { Forward } from '@quorate/core/vms/forward';
 import type { VmSpec } from '@quorate/core/vms/vm';
-import type { Hold } from '../../resources/definitions/hold';
-import { type LoadBalancersStore, loadBalancerResource } from '../../resources/definitions/load-balancer';
+import type { LoadBalancersStore } from '../../resources/definitions/load-balancer';
 
 type Balancers = Pick<LoadBalancersStore['cache'], 'get' | 'find'>;
 type Addresses = Pick<AddressIndex, 'getHolders' | 'hasMac'>;
@@ -35,23 +34,6 @@ const nameInUseError = (user: string, network: string): AppError =>
     message: `${user} already has this name in network ${network}`,
     hint: 'Choose a different name. VMs and load balancers share the DNS names of their network.',
   });
-
-/**
- * Adds the load balancers that nodes serve until a restore is accepted, to reserve their addresses and ports.
- *
- * @param saved - The name of the load balancer that is being saved, which replaces its held version.
- */
-export const withHeldBalancers = (recorded: Balancers, hold: Hold | null, saved?: string): Balancers => {
-  if (hold === null) return recorded;
-  const held = [...hold.balancers.values()].filter((balancer) => balancer !== null);
-  return {
-    get: (name) => recorded.get(name) ?? hold.balancers.get(name) ?? undefined,
-    find: (index, key) => [
-      ...recorded.find(index, key),
-      ...held.filter(({ name, value }) => name !== saved && loadBalancerResource.indexes[index](value).includes(key)),
-    ],
-  };
-};
 
 /** Returns an address index that also contains the addresses of load balancers. */
 export const withBalancerAddresses = (addresses: Addresses, balancers: Balancers): Addresses => ({

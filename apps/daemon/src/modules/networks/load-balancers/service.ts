@@ -17,7 +17,6 @@ import type { AuditedMutationContext } from '../../../platform/store/txn';
 import { admitToProject } from '../../resources/admission/admission';
 import { createResourceService, type SpecChange } from '../../resources/api/service';
 import { notFoundError } from '../../resources/api/writer';
-import { createHoldStore } from '../../resources/definitions/hold';
 import {
   createLoadBalancersStore,
   type LoadBalancerRecord,
@@ -25,7 +24,7 @@ import {
   loadBalancerResource,
 } from '../../resources/definitions/load-balancer';
 import { createVmsStore } from '../../resources/definitions/vm';
-import { planAddress, requireFreeNameAndPort, withHeldBalancers } from './conflicts';
+import { planAddress, requireFreeNameAndPort } from './conflicts';
 import { type ClusterView, describeLoadBalancer, renderLoadBalancerMetrics } from './describe';
 import { createMonitor, type MonitorContext } from './monitor';
 import { chooseOwner } from './owner';
@@ -136,17 +135,12 @@ const createSavePlanner = ({ clock, config, resources }: Context, deps: Deps) =>
     const { name, project } = fields;
     const { signal } = mutation;
     const { allocationGuard, vms: records } = await vms.inventory(signal);
-    const [balancers, networks, hold] = await Promise.all([
-      store.read(signal),
-      deps.listNetworks(signal),
-      createHoldStore(resources).read(signal),
-    ]);
+    const [balancers, networks] = await Promise.all([store.read(signal), deps.listNetworks(signal)]);
     const change = { before: current ? toDemand(current.value.spec) : undefined, after: toDemand(fields.spec) };
     const guard = await admitToProject(resources, { project, ...change, allocationGuard }, signal);
     const network = requireOverlay(networks, fields.spec.network, project);
     const spec = { ...fields.spec, network: network.name };
-    const reserved = withHeldBalancers(balancers, hold, name);
-    const cluster = { network, balancers: reserved, vms: records.map(({ value }) => value.spec) };
+    const cluster = { network, balancers, vms: records.map(({ value }) => value.spec) };
     requireFreeNameAndPort({ name, project, spec }, cluster);
     const address = planAddress({ name, project, spec }, cluster);
     const port = spec.published?.port;

@@ -1,7 +1,7 @@
 /** The API operations on security groups. The networks service resolves the stored groups and sends them to the nodes. */
 import type { ExplainConnectionInput } from '@quorate/core/networks/connection-explanation';
 import { type Lag, toEnforcedCondition } from '@quorate/core/networks/enforcement';
-import { type ExplainCluster, explainConnection, explainDuringHold } from '@quorate/core/networks/explain-connection';
+import { type ExplainCluster, explainConnection } from '@quorate/core/networks/explain-connection';
 import { listBackends } from '@quorate/core/networks/load-balancer';
 import { compileFilter, type Endpoints } from '@quorate/core/networks/network-rules';
 import { getNetworkId } from '@quorate/core/networks/network-state';
@@ -15,8 +15,10 @@ import { createLoadBalancersStore } from '../../resources/definitions/load-balan
 import { createSecurityGroupsStore, securityGroupResource } from '../../resources/definitions/security-group';
 import { createVmsStore, getAllocatedNodes } from '../../resources/definitions/vm';
 import type { Enforcement } from '../enforcement';
-import type { Filters } from '../filters-in-force';
 import { listEnforcement, type VmEnforcement } from './enforcement';
+
+const ON_HOLD_WARNING =
+  'The cluster is on hold after a restore, and nodes keep the rules that they have. This result applies after the hold.';
 
 type GroupsDeps = {
   readonly nodes: (signal: AbortSignal) => Promise<readonly NodeInfo[]>;
@@ -63,7 +65,10 @@ export const createSecurityGroupsService = (context: WriterContext, deps: Groups
       ]);
       const isVisible = ({ project }: { readonly project?: string | undefined }) =>
         project !== undefined && projects.includes(project);
-      const toCluster = ({ vms, groups, balancers, rules }: Filters): ExplainCluster => ({
+      const { isOnHold, filters } = comparison.states;
+      const { vms, groups, balancers, rules } = filters;
+      const result = explainConnection(input, {
+        findLag: isOnHold ? () => [] : createLagFinder(comparison, context.resources),
         vms: listEnforcement({ ...vmStore.cache, all: () => vms }, { groups, nodes }).filter(isVisible),
         groups,
         balancers: balancers
@@ -79,10 +84,7 @@ export const createSecurityGroupsService = (context: WriterContext, deps: Groups
           [...rules].map(([network, { allow, deny }]) => ({ network, allow, deny })),
         ),
       });
-      const { hold, recorded, inForce } = comparison.states;
-      const cluster = { ...toCluster(inForce), findLag: createLagFinder(comparison, context.resources) };
-      if (hold === null) return explainConnection(input, cluster);
-      return explainDuringHold(input, { inForce: cluster, recorded: toCluster(recorded) }, hold);
+      return isOnHold ? { ...result, warnings: [ON_HOLD_WARNING, ...result.warnings] } : result;
     },
   };
 };

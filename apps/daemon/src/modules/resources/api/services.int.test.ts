@@ -10,13 +10,13 @@ import type { Compare, Op } from '@quorate/etcd/api';
 import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { systemClock as clock } from '@quorate/kit/clock';
 import { silentLogger as logger } from '@quorate/kit/logger';
-import { tinyGuestImage } from '@quorate/qemu/tiny-guest';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { z } from 'zod';
 import { createResources } from '../../../platform/resources/resource-store';
 import { keysForResource } from '../../../platform/store/keys';
+import { createNoHold } from '../../../platform/testing/no-hold';
 import { createNodesApi } from '../../hosts/nodes/api';
-import { defineJobKind, type JobRun } from '../../jobs/job-kind';
+import { defineJobKind } from '../../jobs/job-kind';
 import { createJobsEngine } from '../../jobs/queue/engine';
 import { createJobFactory, toEnqueueOptions } from '../../jobs/queue/job-factory';
 import { createJobsService } from '../../jobs/queue/jobs-service';
@@ -25,12 +25,9 @@ import { createProjectsService } from '../../projects/service';
 import type { SiteDeps } from '../../site-recovery/deps';
 import { startSiteService } from '../../site-recovery/service';
 import type { PoolsDeps } from '../../storage/pools/deps';
-import { importImage } from '../../storage/pools/image-jobs';
 import { createImages } from '../../storage/pools/images';
-import { createPools } from '../../storage/pools/pools';
 import { createVmBackups } from '../../vm-backups/api';
 import type { BackupsDeps } from '../../vm-backups/deps';
-import { readKnownOrder } from '../../vms/state/record-order';
 import { fakeNode, startReplica } from '../../vms/testing/fake-nodes';
 import { admitToProject } from '../admission/admission';
 import { prepareRedactPool } from '../admission/shared-resources';
@@ -253,7 +250,7 @@ describe('a retry whose checks would now fail', () => {
   it('returns the site restore whose fallback pool was deleted', async () => {
     const { queue, jobId } = await enqueueFirst('backup.site-restore', { fallbackPool: 'fast' });
     // The aborted signal keeps the upload loop from running.
-    const background = { logger, signal: AbortSignal.abort() };
+    const background = { logger, signal: AbortSignal.abort(), restoreHold: createNoHold() };
     const deps = { ...background, generation: 2, pools: { known: async () => [] }, queue } as unknown as SiteDeps;
     const { api } = startSiteService(deps, { ...deps, reportMissing: () => undefined });
     const input = { confirm: SITE_RESTORE_CONFIRMATION, fallbackPool: 'fast' } as RestoreSiteInput;
@@ -282,75 +279,5 @@ describe('a retry whose checks would now fail', () => {
     const task = await images.create(input, first);
     find.mockResolvedValue(null);
     expect(await images.create(input, retry)).toEqual(task);
-  });
-});
-
-describe('a label update', () => {
-  it('does not make a restored VM record look newer than the copies on the nodes', async () => {
-    await createVm();
-    const { vms } = open();
-    const restored = startReplica(server.client, { nodes: [fakeNode('n2')], generation: 2 });
-    const readLastFence = async () =>
-      readKnownOrder(
-        { etcd: server.client, generation: 2 },
-        (await vms.get('web', signal)) ?? expect.unreachable(),
-        signal,
-      );
-    const before = await readLastFence();
-    const { metadata } = await restored.vms.setMetadata({ name: 'web', labels: { env: 'prod' } }, mutation);
-    expect([metadata.labels, await readLastFence()]).toEqual([{ app: 'web', env: 'prod' }, before]);
-  });
-
-  it('is kept by an image import that started earlier', async () => {
-    const { context, store, write } = open();
-    await write(store.images.put({ ...IMPORTING, name: 'disk', project: 'default' }));
-    const bytes = tinyGuestImage();
-    const files = {
-      find: async () => ({ isComplete: true, sha256: IMPORTING.sha256, sizeBytes: bytes.length }),
-      read: async function* () {
-        const { status } = await images.setMetadata({ name: 'disk', labels: { os: 'none' } }, mutation);
-        expect(status.conditions).toMatchObject([{ type: 'Ready', status: 'false' }]);
-        yield bytes;
-      },
-    };
-    const deps = {
-      ...context,
-      files,
-      queue: { jobFactory: { isFinished: async () => false } },
-      // Without a node, the replica inspects the image itself.
-      nodes: async () => [],
-    } as unknown as PoolsDeps;
-    const images = createImages(deps);
-    const run = { id: 'job', signal, progress: () => undefined } as unknown as JobRun;
-    await importImage(deps, { name: 'disk', url: null, format: 'raw' }, run);
-    expect(await images.get('disk', signal)).toMatchObject({
-      metadata: { labels: { os: 'none' } },
-      status: { conditions: [{ type: 'Ready', status: 'true' }] },
-    });
-  });
-
-  it('is kept by a pool update that started earlier, and does not fail that update', async () => {
-    const { context, store, write } = open();
-    const place = { name: 'fast', type: 'dir', path: '/srv/fast' } as const;
-    const fields = { name: 'fast', place, nodes: ['n1'], isShared: false, supportsLocks: null };
-    await write(store.pools.put({ v: 1, ...fields, ...CREATED }));
-    let isLabeled = false;
-    // The response of `setMetadata` also calls the node.
-    const call = async () => {
-      if (isLabeled) return {};
-      isLabeled = true;
-      return pools.setMetadata({ name: 'fast', labels: { tier: 'ssd' } }, mutation);
-    };
-    const pools: ReturnType<typeof createPools> = createPools({
-      ...context,
-      backups: { all: async () => [] },
-      gate: { pass: () => signal },
-      nodes: async () => [{ name: 'n1' }, { name: 'n2' }],
-      links: { call, statusTimeoutMs: () => 45_000 },
-    } as unknown as PoolsDeps);
-    expect(await pools.update({ name: 'fast', spec: { nodes: ['n2'] } }, mutation)).toMatchObject({
-      metadata: { labels: { tier: 'ssd' }, generation: 2 },
-      spec: { nodes: ['n2'] },
-    });
   });
 });

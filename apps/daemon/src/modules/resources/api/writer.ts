@@ -12,7 +12,6 @@ import { isFullNameIn } from '@quorate/core/resources/names';
 import type { ServiceContext } from '../../../platform/context';
 import {
   type Identity,
-  type PlanWrite,
   type Resource,
   type ResourceDefinition,
   type ResourceRecord,
@@ -22,7 +21,6 @@ import {
 import type { AuditedMutationContext, Txn } from '../../../platform/store/txn';
 import { admitToProject } from '../admission/admission';
 import { measureBytes, requireRecordBytes, requireRecordCount } from '../admission/record-budgets';
-import { planRelease } from '../definitions/hold';
 
 export type WriterContext = Pick<ServiceContext, 'resources'> & {
   readonly clock: Pick<ServiceContext['clock'], 'now'>;
@@ -51,8 +49,6 @@ export type WriterOptions<R> = {
   readonly canCreateAgain?: boolean;
   /** Returns the spec for the audit entry. Default: `getSpec` of the definition. The audit log redacts secrets. */
   readonly getAuditedSpec?: (record: R) => unknown;
-  /** Checks a write of `setMetadata`, and returns the rest of its transaction. */
-  readonly admitMetadata?: (change: { before: R; after: R }, signal: AbortSignal) => Promise<Txn | undefined>;
 };
 
 /** The conditions under which a client wants a write to be applied. */
@@ -215,11 +211,7 @@ export const createResourceWriter = <R extends ResourceRecord, Report, Index ext
           description: input.description ?? before.description,
         };
         if (isDeepStrictEqual(before, after)) return null;
-        const record = withMetadata(await prepare(current, mutation.signal), after);
-        return {
-          record,
-          ...(await options.admitMetadata?.({ before: current.value, after: record }, mutation.signal)),
-        };
+        return { record: withMetadata(await prepare(current, mutation.signal), after) };
       }),
     /**
      * Deletes a resource, even if its record is unreadable, in which case `plan` receives null. A plan that returns a
@@ -258,26 +250,6 @@ export const createResourceWriter = <R extends ResourceRecord, Report, Index ext
 };
 export type ResourceWriter<R extends ResourceRecord> = ReturnType<typeof createResourceWriter<R, unknown, never>>;
 
-/** Returns the store's `modify`, extended so that a write takes effect even while a restore awaits acceptance. */
-const withRelease =
-  <R extends ResourceRecord, Report, Index extends string>(
-    resources: WriterContext['resources'],
-    definition: ResourceDefinition<R, Report, Index>,
-  ) =>
-  (
-    name: string,
-    plan: PlanWrite<R>,
-    options: { readonly signal: AbortSignal; readonly acceptsUnreadable?: boolean },
-  ) => {
-    const planWithRelease: PlanWrite<R> = async (current, state) => {
-      const write = await plan(current, state);
-      if (write === null) return null;
-      const change = { definition, name, before: current?.value ?? null, after: write.record };
-      return { ...write, then: [...(write.then ?? []), ...(await planRelease<R>(resources, change, options.signal))] };
-    };
-    return resources.of(definition).modify(name, planWithRelease, options);
-  };
-
 /** Creates the steps that the write operations share. */
 const createSteps = <R extends ResourceRecord, Report, Index extends string>(
   { resources }: WriterContext,
@@ -298,7 +270,7 @@ const createSteps = <R extends ResourceRecord, Report, Index extends string>(
   const requireBytes = async (project: string, growthBytes: number, signal: AbortSignal): Promise<void> => {
     if (kind.scope === 'project') await requireRecordBytes(resources, { project, growthBytes }, signal);
   };
-  const modify = withRelease(resources, definition);
+  const { modify } = store;
   return {
     modify,
     toAudited,

@@ -4,9 +4,8 @@ import { ProcessRefSchema } from '@quorate/core/vms/claims';
 import type { Compare, KeyValue, Op } from '@quorate/etcd/api';
 import { z } from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
-import { keys, keysForKind } from '../../../platform/store/keys';
+import { keysForKind } from '../../../platform/store/keys';
 import { createCodec, type RecordsEtcd, readAll, tryDecode } from '../../../platform/store/records';
-import { reviewCodec } from '../../cluster-backups/review/store';
 
 export const HA_STATE_KEY = keysForKind('compute/ha-suspension').getKey('state');
 export const HA_PERMITS = keysForKind('compute/ha-permits');
@@ -59,9 +58,6 @@ export type NodeFencing = {
   readonly report: HaReport | null;
   readonly unchanged: readonly Compare[];
 };
-
-/** A review takes seconds. The limit only keeps an abandoned review from blocking HA permanently. */
-const MAX_REVIEW_MS = 600_000;
 
 /** Returns the ID of the suspension, or null if HA is not suspended. */
 export const getSuspensionId = (state: HaState | null): string | null => (state?.holds.length ? state.id : null);
@@ -144,12 +140,6 @@ export const createHaSuspensionStore = (etcd: RecordsEtcd) => {
       if ((await confirmedRead(etcd, () => etcd.range(permits, { signal }))).kvs.length === 0) return [];
       const { names, getNode } = await readCluster(signal);
       return names.filter((name) => mayRunUnpinned(getNode(name), generation));
-    },
-    /** Returns true while the review of a restore may still copy permits from the replaced data. */
-    isReviewRunning: async (nowMs: number, signal: AbortSignal): Promise<boolean> => {
-      const kv = await confirmedRead(etcd, () => etcd.get(keys.reviewState, { signal }));
-      const review = kv && tryDecode(reviewCodec, kv);
-      return review?.isProvisional === true && nowMs - Date.parse(review.createdAt) < MAX_REVIEW_MS;
     },
   };
 };

@@ -10,7 +10,6 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout } from 'node:timers/promises';
 import { vmKind } from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
-import { MoveMarkSchema } from '@quorate/core/storage/pool-calls';
 import { requireRestoreComplete } from '@quorate/core/vm-backups/instant-restore';
 import { MigrationReportSchema } from '@quorate/core/vms/migration-report';
 import {
@@ -108,23 +107,6 @@ export const VmRecordSchema = z.object({
   metadata: StoredMetadataSchema,
   spec: VmSpecSchema,
   node: z.string(),
-  /** When the latest task or change began. An adoption keeps it. See "Former nodes" in the VM service's DESIGN.md. */
-  placedAtMs: z.number().optional(),
-  /** The highest generation in which a task or change began. Default: 1. */
-  placedIn: z.number().int().optional(),
-  /** The nodes that have given up the VM. Their signed copies up to this `placedAtMs` and `placedIn` are outdated. */
-  formerNodes: z
-    .array(
-      z.object({
-        node: z.string(),
-        placedAtMs: z.number(),
-        placedIn: z.number().int().optional(),
-        isFailover: z.boolean().optional(),
-      }),
-    )
-    .optional(),
-  /** True if the VM was adopted without a signature of this cluster, so that other nodes may run it without one too. */
-  isForeign: z.boolean().optional(),
   /**
    * The desired state: what a user last requested, or what the guest did. It decides what is restarted after a node is
    * lost, and is not the actual state.
@@ -133,38 +115,10 @@ export const VmRecordSchema = z.object({
   /** The latest start, stop or edit that needed no job. Its ID is derived from the request's idempotency key. */
   change: SpecChangeSchema.optional(),
   /**
-   * The cluster generation in which the record was last known to be correct. A record of an earlier generation may be
-   * outdated.
+   * Set if no node has confirmed the record since a restore, until the VM's next task or change. The record then follows
+   * a signed copy with a higher order. See "After a restore" in the VM service's DESIGN.md.
    */
-  generation: z.number().int().optional(),
-  /**
-   * Set from the confirmation or adoption of a record until the VM's next task or change. A node that connects later
-   * with a signed copy above `order` still updates the record. `hasNewerMetadata` then keeps the record's labels.
-   */
-  provisional: z.object({ order: z.string().regex(/^\d{1,20}$/), hasNewerMetadata: z.boolean().optional() }).optional(),
-  /**
-   * The placement that the record had when it was last confirmed or adopted. Unlike `provisional`, it stays after a task
-   * or change, until the VM moves to another node. See "Late copies" in the VM service's DESIGN.md.
-   */
-  confirmedOn: z
-    .object({
-      node: z.string(),
-      project: z.string(),
-      generation: z.number().int().optional(),
-      placedAtMs: z.number().optional(),
-      placedIn: z.number().int().optional(),
-      /** True if the node reported that it has the VM. */
-      wasReported: z.boolean(),
-      hasNewerMetadata: z.boolean().optional(),
-    })
-    .optional(),
-  /**
-   * Set when an unconfirmed record is changed. A signed copy with a higher order is newer than this record.
-   */
-  validUpToFence: z
-    .string()
-    .regex(/^\d{1,20}$/)
-    .optional(),
+  unconfirmedAbove: OrderSchema.optional(),
   /** The `since` time of the last status that the node reported on its own. It prevents duplicate events. */
   reportedSince: z.string().optional(),
   /** Absent for a clone and a restored copy, until its cloud-init settings change. */
@@ -181,15 +135,8 @@ export const VmRecordSchema = z.object({
   isStranded: z.boolean().optional(),
   /** The size that the VM's process may still have after the spec was reduced. It counts toward the project's quota. */
   runningSize: VmSpecSchema.pick({ cpus: true, memoryBytes: true }).optional(),
-  /**
-   * Set by a site restore or the replacement of a host, until the VM's volumes exist again. `order` is that of the
-   * restored record.
-   */
-  lost: z
-    .object({ wasRunning: z.boolean(), order: OrderSchema.optional(), isHostReplaced: z.boolean().optional() })
-    .optional(),
-  /** The mark that locks a restored or lost record. See "Move marks" in the DESIGN.md of the VM service. */
-  laterMove: MoveMarkSchema.optional(),
+  /** Set by a site restore or the replacement of a host, until the VM's volumes exist again. */
+  lost: z.object({ wasRunning: z.boolean(), isHostReplaced: z.boolean().optional() }).optional(),
   /** Set if failover has left the VM stopped. The value is the reason of the condition `Scheduled`. */
   givenUpReason: GivenUpReasonSchema.optional(),
   /**
@@ -225,13 +172,13 @@ export const requireHostNotReplaced = ({ lost, node, spec }: VmRecord): void => 
 };
 
 /**
- * Throws a retryable `VM_BUSY` for a restored or lost record, whose disks may belong to another project by now, and
+ * Throws a retryable `VM_BUSY` for an unconfirmed or lost record, whose disks may have changed, and
  * during an instant restore. Call it before you read a VM's disks outside a task.
  */
-export const requireCurrentRecord = (record: VmRecord, generation: number): void => {
+export const requireCurrentRecord = (record: VmRecord): void => {
   requireHostNotReplaced(record);
   requireRestoreComplete(record.spec);
-  if (record.generation === generation && record.lost === undefined) return;
+  if (record.unconfirmedAbove === undefined && record.lost === undefined) return;
   throw new AppError('VM_BUSY', {
     message: `VM ${record.spec.name} has not been located on a node since the cluster was restored or recovered`,
     hint: `Check the VM with "quorate vm show ${record.spec.name}", and retry when its node is ready.`,

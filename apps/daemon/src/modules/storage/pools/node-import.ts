@@ -80,7 +80,7 @@ export const importOnNode = async (deps: PoolsDeps, task: SourceImport, run: Job
     const owner = vms.find(({ value }) => includesVolume(getOwnedVolumes(value.spec), volume))?.value;
     if (owner === undefined || owner.spec.project !== project)
       throw new AppError('NOT_FOUND', { message: `the disk of VM ${vm} no longer exists in project ${project}` });
-    requireCurrentRecord(owner, deps.generation);
+    requireCurrentRecord(owner);
     return callNode(deps, { ...task, source: { kind: 'disk', volume } }, run).catch((error: unknown) => {
       if (!isAppError(error, 'IN_USE')) throw error;
       throw new AppError('VM_STATE', {

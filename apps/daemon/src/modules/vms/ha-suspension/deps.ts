@@ -19,7 +19,7 @@ import {
 
 export type HaContext = Pick<
   ServiceContext,
-  'clusterId' | 'etcd' | 'generation' | 'logger' | 'signal' | 'untilServing'
+  'clusterId' | 'etcd' | 'generation' | 'logger' | 'restoreHold' | 'signal' | 'untilServing'
 > & {
   readonly clock: Clock;
   readonly events: Pick<ServiceContext['events'], 'toPut'>;

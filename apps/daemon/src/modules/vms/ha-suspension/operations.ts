@@ -1,7 +1,9 @@
 /** The operations on the HA suspension, for the API and for higher modules. See DESIGN.md. */
+
 import { randomUUID } from 'node:crypto';
 import { type HaStatus, listAwaitedNodes, MAX_HA_REASON_LENGTH } from '@quorate/core/api/ha';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { awaitsNodes } from '../../../platform/restore-hold';
 import { commit, type Idempotency, type Txn } from '../../../platform/store/txn';
 import { getSuspensionId, isConfirmedOff, isReplaced, mayBeDisarmed } from '../../resources/definitions/ha-suspension';
 import { removePin } from '../leases/claims-store';
@@ -110,8 +112,8 @@ export const createHaOperations = (deps: HaDeps) => {
       }
     },
     /**
-     * Records that a node is powered off, so that its HA VMs can fail over. It changes nothing if the node is armed and
-     * HA is not suspended. If another host has reported under the node's name, the confirmation is about the former host.
+     * Records that a node is powered off, so that its HA VMs can fail over. It changes nothing if neither a suspension nor the
+     * hold after a restore waits for the node. If another host has reported under the node's name, the confirmation is about the former host.
      *
      * @throws AppError `CONFIRMATION_REQUIRED` unless `confirm` is the name, `NOT_FOUND`, or `CONFLICT` for a live node.
      */
@@ -159,7 +161,8 @@ const planConfirmation = async (deps: HaDeps, name: string, caller: Caller): Pro
       hint: 'Power off the host, and wait until the node is not ready.',
     });
   const pins = stored.report?.pins ?? [];
-  if (!mayBeDisarmed(stored) && pins.length === 0 && getSuspensionId(stored.state) === null) return null;
+  const isAwaited = mayBeDisarmed(stored) || awaitsNodes(await deps.restoreHold.read(signal));
+  if (!isAwaited && pins.length === 0 && getSuspensionId(stored.state) === null) return null;
   const report = {
     token: randomUUID(),
     agentId: null,

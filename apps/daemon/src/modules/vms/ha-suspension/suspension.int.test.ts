@@ -1,4 +1,5 @@
 /** Tests the cluster's side of the HA suspension against real etcd, with the real VM service and fake nodes. */
+
 import { randomUUID } from 'node:crypto';
 import type { FencingOrder, FencingReport } from '@quorate/core/vms/ha-suspension';
 import type { VmSpec } from '@quorate/core/vms/vm';
@@ -9,6 +10,7 @@ import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import { createResources } from '../../../platform/resources/resource-store';
 import { keys, keysForKind } from '../../../platform/store/keys';
 import type { Receipts } from '../../../platform/store/txn';
+import { createNoHold } from '../../../platform/testing/no-hold';
 import { beginReview, reviewDataSwitch } from '../../cluster-backups/review/apply-review';
 import { createHaSuspensionStore } from '../../resources/definitions/ha-suspension';
 import { createVmsStore } from '../../resources/definitions/vm';
@@ -52,6 +54,7 @@ const openCluster = (generation = 1) => {
       toPut: async () => ({ kind: 'put', key: keys.event(randomUUID()), value: Buffer.from('{}') }),
     },
     untilServing: async () => undefined,
+    restoreHold: createNoHold(),
     store: createHaSuspensionStore(server.client),
     nodes: async () => nodes,
     listNewNodes: async () => newNodes,
@@ -81,7 +84,7 @@ const openCluster = (generation = 1) => {
   return { ha, send, sync, disarm, readStates };
 };
 
-const recordVm = async (name: string, { node = 'n1', generation = 1, startOrder = 100 } = {}): Promise<string> => {
+const recordVm = async (name: string, { node = 'n1', startOrder = 100 } = {}): Promise<string> => {
   const volume = { pool: SHARED_POOL, name: `${name}.qcow2`, format: 'qcow2' } as const;
   const spec: VmSpec = {
     ...{ id: randomUUID(), name, project: 'default', cpus: 1, memoryBytes: 2 ** 28, iso: null, seed: null, nics: [] },
@@ -89,7 +92,7 @@ const recordVm = async (name: string, { node = 'n1', generation = 1, startOrder 
     disks: [{ volume, sizeBytes: 2 ** 20, image: null }],
   };
   nodes.find((candidate) => candidate.name === node)?.vms.set(spec.id, { spec, fence: '1', state: 'running' });
-  const record = { v: 1, spec, node, desired: 'running', task: null, generation } as const;
+  const record = { v: 1, spec, node, desired: 'running', task: null } as const;
   await server.client.txn({ compares: [], then: [vms().put(record)] });
   return spec.id;
 };
@@ -112,6 +115,7 @@ const mayOpenDisks = async (node: string): Promise<void> => {
     clock: systemClock,
     config,
     gate,
+    restoreHold: createNoHold(),
     generation: 1,
     signal,
   };
@@ -226,7 +230,7 @@ it("pins no process without a claim, and releases a pin with its process's claim
 });
 
 it('learns the suspension from one node after a restore, and starts no HA VM until all nodes have reported', async () => {
-  const id = await recordVm('web', { generation: 2 });
+  const id = await recordVm('web');
   const { ha, sync, readStates } = openCluster(2);
   const disarmed = { suspensionId: 'lost-in-the-restore', isDisarmed: true };
   await sync('n2', disarmed);
@@ -267,7 +271,7 @@ it.each([
   ['a restore on a new host', {}],
   ['a recovery that may have lost writes', { keepsData: true, isPartial: true }],
 ])('starts no HA VM after %s until every node has reported or is confirmed to be off', async (_, options) => {
-  const id = await recordVm('web', { node: 'n2', generation: 2 });
+  const id = await recordVm('web', { node: 'n2' });
   await reviewLostState(options);
   await claims().open(2, signal);
   n1.isAlive = false;
@@ -280,6 +284,7 @@ it.each([
   const start = () => replica.hold('n2', { id, run: 'second', isHeld: false });
   await expect(start()).rejects.toMatchObject({ hint: expect.stringContaining('quorate ha confirm-off n1') });
   await ha.confirmOff({ name: 'n1', confirm: 'n1' }, { signal });
+  await replica.restoreHold.untilEnded(signal);
   await start();
 });
 
@@ -287,7 +292,7 @@ it.each([
   ['an administrator', (ha: HaSuspension) => ha.confirmOff({ name: 'n1', confirm: 'n1' }, { signal })],
   ['a site restore', (ha: HaSuspension) => ha.confirmSiteOff(['deleted'], { signal })],
 ])('waits for the former host after a restore on a blank host of its name, until %s confirms', async (_, confirm) => {
-  const id = await recordVm('web', { generation: 2 });
+  const id = await recordVm('web');
   await reviewLostState();
   await claims().open(2, signal);
   const { ha, sync, readStates } = openCluster(2);
@@ -300,11 +305,12 @@ it.each([
   await confirm(ha);
   await sync('n1', { agentId: 'blank' });
   expect(await readStates()).toEqual(['armed', 'armed', 'armed']);
+  await replica.restoreHold.untilEnded(signal);
   await start();
 });
 
 it('restores a hold that was lost with the data, but not after an administrator has released it', async () => {
-  await recordVm('web', { generation: 2 });
+  await recordVm('web');
   await reviewLostState();
   const { ha, sync } = openCluster(2);
   const disarmed = { suspensionId: 'lost-in-the-restore', isDisarmed: true };
@@ -326,7 +332,8 @@ it('starts no HA VM before the review of a restore has copied the permits', asyn
   const id = await recordVm('web');
   const context = { etcd: server.client, clock: systemClock, logger: silentLogger };
   await beginReview(context, { id: '00112233445566aa', acceptedBy: null }, signal);
-  const replica = startReplica(server.client, { nodes });
+  await claims().open(2, signal);
+  const replica = startReplica(server.client, { nodes, generation: 2 });
   await expect(replica.hold('n1', { id, run: 'first', isHeld: false })).rejects.toMatchObject({ code: 'VM_BUSY' });
   await replica.hold('n1', { id, run: 'first', isHeld: true });
 });

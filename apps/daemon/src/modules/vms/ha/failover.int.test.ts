@@ -74,7 +74,6 @@ const recordVm = async (overrides: Partial<VmRecord> = {}, specOverrides: Partia
     node: 'n1',
     desired: 'running',
     task: null,
-    generation: 1,
     ...overrides,
   };
   await server.client.txn({ compares: [], then: [vms().put(record)] }, { signal });
@@ -626,6 +625,7 @@ describe('after a restore of the cluster, which contains no leases', () => {
     const spec = await recordVm();
     const lease = { grantedSeconds: LEASE_SECONDS, longestSeconds: 600 };
     const replica = startReplica(server.client, { nodes, generation: 2, lease });
+    await replica.restoreHold.untilEnded(signal);
     const hold = () => replica.hold('n1', { id: spec.id, run: 'new', isHeld: false });
     await expect(hold()).rejects.toMatchObject({ code: 'VM_BUSY' });
     replica.skipTime(LEASE_SECONDS * 1_000);
@@ -634,10 +634,11 @@ describe('after a restore of the cluster, which contains no leases', () => {
     expect(await hold()).toEqual({ ttlSeconds: LEASE_SECONDS });
   });
 
-  it('the VM of a lost node is restarted only after a full lease period', async () => {
+  it('the VM of a node that is confirmed as off is restarted only after a full lease period', async () => {
     const spec = await recordVm();
     n1.isAlive = false;
-    const replica = startReplica(server.client, { nodes, generation: 2 });
+    const replica = startReplica(server.client, { nodes, generation: 2, confirmedOff: ['n1'] });
+    await replica.restoreHold.untilEnded(signal);
     await expect(replica.vms.start({ name: spec.name }, REQUEST_CONTEXT)).rejects.toMatchObject({ code: 'VM_BUSY' });
     expect([replica.commitAttempts(), await readClaimHolder(spec)]).toEqual([0, undefined]);
     replica.skipTime(LEASE_SECONDS * 1_000);
@@ -654,7 +655,7 @@ describe('after a restore of the cluster, which contains no leases', () => {
     await expect.poll(() => getStatus(replica, 'web'), POLL_OPTIONS).toMatchObject({ state: 'missing' });
     replica.skipTime(LEASE_SECONDS * 1_000);
     await untilRestartedOn('n1', later);
-    expect(await readRecord(deleted)).toMatchObject({ task: null, generation: 1 });
+    expect(await readRecord(deleted)).toMatchObject({ task: null, unconfirmedAbove: expect.any(String) });
     expect(await getStatus(replica, 'web')).toMatchObject({ state: 'missing' });
   });
 
@@ -669,7 +670,8 @@ describe('after a restore of the cluster, which contains no leases', () => {
     const checkSecond = vi.fn((): 'open' | 'closed' => 'open');
     n2.checkUse = (volume) => (volume === 'second' ? checkSecond() : 'closed');
     n2.onRemoveVolume = vi.fn();
-    const replica = startReplica(server.client, { nodes, generation: 2 });
+    const replica = startReplica(server.client, { nodes, generation: 2, confirmedOff: ['n1'] });
+    await replica.restoreHold.untilEnded(signal);
     const remove = () => replica.vms.delete({ name: 'web', confirm: 'web' }, REQUEST_CONTEXT);
     await expect(remove()).rejects.toMatchObject({ code: 'VM_BUSY' });
     replica.skipTime(LEASE_SECONDS * 1_000);
@@ -686,8 +688,8 @@ describe('after a restore of the cluster, which contains no leases', () => {
     n1.vms.clear();
     runSignedVm(n2, spec);
     const replica = startReplica(server.client, { nodes, generation: 2 });
-    await expect.poll(() => readRecord(spec), POLL_OPTIONS).toMatchObject({ node: 'n2', generation: 2 });
-    await expect(replica.hold('n1', firstRun(spec, true))).rejects.toMatchObject({ code: 'JOB_LEASE_LOST' });
+    await expect.poll(() => readRecord(spec), POLL_OPTIONS).toMatchObject({ node: 'n2' });
+    await expect(replica.hold('n1', firstRun(spec, false))).rejects.toMatchObject({ code: 'JOB_LEASE_LOST' });
     await replica.hold('n2', firstRun(spec, true));
     expect([await readClaimHolder(spec), replica.commitAttempts()]).toEqual(['n2', 0]);
   });

@@ -5,24 +5,19 @@
  */
 
 import type { Job } from '@quorate/core/api/jobs';
-import { isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { isShuttingDown } from '@quorate/core/hosts/shutdown';
 import type { NodeInfo } from '@quorate/core/nodes/node';
 import { decideRestart, listRecentRestarts, type UnclaimedVm } from '@quorate/core/vms/claims';
 import { createStartBarrier, sortInTurns } from '@quorate/core/vms/start-order';
 import { hasTaskTrait } from '@quorate/core/vms/task-kinds';
-import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { runLoop } from '@quorate/kit/loop';
 import type { Txn } from '../../../platform/store/txn';
 import { createHaSuspensionStore, isFailoverSuspended } from '../../resources/definitions/ha-suspension';
 import type { VmRecord, VmResource } from '../../resources/definitions/vm';
 import { getRequirements, type PlacementState, readPlacementState } from '../placement/placement-state';
 import { getOpenChange } from '../state/change-state';
-import { confirmRecord, isConfirmed } from '../state/confirm-restored-records';
 import type { VmsDeps } from '../state/deps';
 import { isBootDiskMissing } from '../state/disk-use';
-import { withFailoverNode } from '../state/former-nodes';
-import { isUnknownProjectError } from '../state/move-marks';
 import { fetchVmStatuses } from '../state/queries';
 import { planStartOrder, readShutdown } from '../state/start-order';
 import { getPendingJob, isJobActive } from '../state/tasks';
@@ -33,7 +28,6 @@ import {
   needsClaim,
   reportFailingStart,
   reportFencedVms,
-  reportStrandedVms,
   startUnclaimedVmTracker,
   type UnclaimedVms,
   wasGivenUpWithoutCrashes,
@@ -43,8 +37,6 @@ const SHORT_DELAY_MS = 300;
 const LONG_DELAY_MS = 3_000;
 /** The interval when there is nothing to do. The watch wakes the loop earlier. */
 const IDLE_DELAY_MS = 3_600_000;
-/** How long other VMs wait for the confirmation of a restored record, which can depend on a slow pool. */
-const CONFIRMATION_WAIT_MS = 5_000;
 /** The interval between the attempts to start a VM after a cluster shutdown, for example while its pool is missing. */
 const POWER_ON_RETRY_MS = 15_000;
 const MAX_CONCURRENT_CHECKS = 50;
@@ -64,10 +56,8 @@ type Failover = {
    * When each stranded VM is placed again, in monotonic milliseconds, so that other events do not repeat the search.
    */
   readonly retryAtMs: WeakMap<VmResource, number>;
-  /** The names of the VMs whose restored records are being confirmed. */
-  readonly confirming: Set<string>;
 };
-type VmCheck = Pick<Failover, 'confirming'> & {
+type VmCheck = {
   readonly stored: VmResource;
   readonly view: NodeView;
   /** The ID of the cluster shutdown after which the VMs are being started, if any. */
@@ -87,11 +77,12 @@ type NodeView = {
 export const startFailoverLoop = (deps: VmsDeps): void => {
   const { logger, signal } = deps;
   const unclaimed = startUnclaimedVmTracker(deps, () => loop.wake());
-  const failover: Failover = { unclaimed, retryAtMs: new WeakMap(), confirming: new Set() };
+  const failover: Failover = { unclaimed, retryAtMs: new WeakMap() };
   let nextCheckMs = IDLE_DELAY_MS;
   const run = async (runSignal: AbortSignal): Promise<void> => {
     await deps.untilServing(runSignal);
     await deps.gate.opened(runSignal);
+    await deps.restoreHold.untilEnded(runSignal);
     nextCheckMs = await checkUnclaimedVms(deps, failover, runSignal);
   };
   const loop = runLoop({
@@ -110,7 +101,7 @@ export const startFailoverLoop = (deps: VmsDeps): void => {
  */
 const checkUnclaimedVms = async (
   deps: VmsDeps,
-  { unclaimed, retryAtMs, confirming }: Failover,
+  { unclaimed, retryAtMs }: Failover,
   signal: AbortSignal,
 ): Promise<number> => {
   if (unclaimed.list().length === 0) return IDLE_DELAY_MS;
@@ -145,7 +136,7 @@ const checkUnclaimedVms = async (
     if (wasGivenUpWithoutCrashes(vm.value)) return resumeFailover(deps, vm, signal);
     const waitMs = (retryAtMs.get(vm) ?? 0) - deps.clock.monotonic();
     if (waitMs > 0) return { nextCheckMs: waitMs };
-    return checkVm(deps, { stored: vm, view, confirming, shutdownId: powerOn?.id }, signal);
+    return checkVm(deps, { stored: vm, view, shutdownId: powerOn?.id }, signal);
   };
 
   let nextCheckMs = IDLE_DELAY_MS;
@@ -217,8 +208,8 @@ const createNodeView = (deps: VmsDeps, nodes: readonly NodeInfo[], signal: Abort
 };
 
 /** A pending start is left to its node while that node is alive. A pending stop needs no node (see converge.ts). */
-const isLeftToChange = (deps: VmsDeps, record: VmRecord, view: NodeView): boolean => {
-  const requested = isConfirmed(deps, record) ? getOpenChange(record)?.power?.state : undefined;
+const isLeftToChange = (record: VmRecord, view: NodeView): boolean => {
+  const requested = getOpenChange(record)?.power?.state;
   return requested === 'stopped' || (requested === 'running' && view.isAlive(record.node));
 };
 
@@ -232,7 +223,7 @@ const isWorking = async (job: Job | null, record: VmRecord, view: NodeView): Pro
 const checkVm = async (deps: VmsDeps, check: VmCheck, signal: AbortSignal): Promise<CheckResult> => {
   const { stored, view } = check;
   const { value: record } = stored;
-  if (isLeftToChange(deps, record, view)) return { nextCheckMs: SHORT_DELAY_MS };
+  if (isLeftToChange(record, view)) return { nextCheckMs: SHORT_DELAY_MS };
   const job = await getPendingJob(deps, record, signal);
   await reportFailingStart(deps, { vm: stored, job }, signal);
   if (isWaitingTask(deps, job) && (await isDownOnLiveNode(record, view))) {
@@ -267,10 +258,9 @@ const checkVm = async (deps: VmsDeps, check: VmCheck, signal: AbortSignal): Prom
   if (decision === 'leave') return { nextCheckMs: IDLE_DELAY_MS };
   if (decision === 'wait') return { nextCheckMs: SHORT_DELAY_MS };
   // A start would define a VM that was deleted after the cluster backup, which would then look crashed, not missing.
-  const mayBeDeleted = state === 'absent' || (state === 'lost' && !isConfirmed(deps, record));
+  const mayBeDeleted = state === 'absent' || (state === 'lost' && record.unconfirmedAbove !== undefined);
   if (decision === 'start' && mayBeDeleted && (await isBootDiskMissing(deps, record, signal)))
     return { nextCheckMs: LONG_DELAY_MS };
-  if (decision === 'start' && !isConfirmed(deps, record)) return confirmWithoutBlocking(deps, check, signal);
   const committedJob = openTask?.isCommitted ? job : null;
   if (decision === 'start' && !isInterruptedRevert(deps, committedJob, view.getLostAtMs(record.node))) {
     const interrupted = openTask === null ? undefined : findInterruptedTask(openTask, job);
@@ -341,39 +331,6 @@ const isInterruptedRevert = ({ clusterSettings }: VmsDeps, job: Job | null, lost
   return hasNoResult && Date.parse(job.endedAt) >= lostAtMs - clusterSettings.getLease().longestMs;
 };
 
-/** A slow confirmation continues in the background, and its write wakes the loop. */
-const confirmWithoutBlocking = async (
-  deps: VmsDeps,
-  { stored, confirming }: VmCheck,
-  signal: AbortSignal,
-): Promise<CheckResult> => {
-  const pending = { nextCheckMs: LONG_DELAY_MS };
-  if (confirming.has(stored.name)) return pending;
-  confirming.add(stored.name);
-  const result = confirmBeforeRestart(deps, stored, signal).finally(() => confirming.delete(stored.name));
-  const deadline = withTimeout(signal, CONFIRMATION_WAIT_MS);
-  return raceAbort(result, deadline).catch((error: unknown) =>
-    deadline.aborted && !signal.aborted ? pending : Promise.reject(error),
-  );
-};
-
-/** Confirms a restored record with the nodes. The next iteration restarts the VM. */
-const confirmBeforeRestart = async (deps: VmsDeps, stored: VmResource, signal: AbortSignal): Promise<CheckResult> => {
-  try {
-    await confirmRecord(deps, stored, signal);
-    return { nextCheckMs: SHORT_DELAY_MS, blocksLaterVms: true };
-  } catch (error) {
-    if (isUnknownProjectError(error)) {
-      const { message } = toAppError(error);
-      const update = { stored, change: { isStranded: true }, failure: `cannot be restarted: ${message}` };
-      if (!stored.value.isStranded) await updateUnclaimedVm(deps, update, signal);
-      await reportStrandedVms(deps, new Map([[stored.value.spec.name, message]]), signal);
-    }
-    if (isAppError(error, 'VM_BUSY') || isAppError(error, 'NODE_UNREACHABLE')) return { nextCheckMs: LONG_DELAY_MS };
-    throw error;
-  }
-};
-
 const guardUnclaimed = (
   { claims }: VmsDeps,
   { spec }: VmRecord,
@@ -404,5 +361,5 @@ export const planOnAnotherNode = async (
     memoryBytes,
     ...(memoryBytes === 0 ? { nics: [], ignoresRules: true } : {}),
   });
-  return { record: withFailoverNode(record, node), allocationGuard: guardUnclaimed(deps, record, cluster) };
+  return { record: { ...record, node }, allocationGuard: guardUnclaimed(deps, record, cluster) };
 };

@@ -17,9 +17,7 @@ import {
 } from '../placement/placement-state';
 import { withoutOpenChange } from '../state/change-state';
 import type { VmsDeps } from '../state/deps';
-import { renewPlacement, withFailoverNode } from '../state/former-nodes';
 import { withNetworks } from '../state/network-settings';
-import { withLastFence } from '../state/record-order';
 import { reportStrandedVms } from './unclaimed-vms';
 
 /** A VM to restart. `restartsMs` includes the time of this restart, unless `powerOn` is set. */
@@ -137,7 +135,7 @@ export const updateUnclaimedVm = async (
     deps,
     {
       compares: [store.unchanged(name, modRevision), claims.unclaimed(id)],
-      then: [...event, store.put({ ...(await withLastFence(deps, { value, modRevision }, signal)), ...change })],
+      then: [...event, store.put({ ...value, ...change })],
     },
     { signal },
   );
@@ -175,7 +173,8 @@ const planRestarts = async (
     try {
       const node = await cluster.place({ ...request, ...preference }).catch(() => cluster.place(request));
       const record = {
-        ...withFailoverNode(current, node),
+        ...current,
+        node,
         restartsMs,
         crashesMs,
         powerOn: powerOn ?? stored.value.powerOn,
@@ -196,7 +195,7 @@ const planRestarts = async (
  * Writes the records, events and jobs. Returns false if a VM has changed or has a claim, or if the plan is outdated.
  */
 const commitRestarts = async (
-  { claims, clock, events, generation, queue, store }: VmsDeps,
+  { claims, events, generation, queue, store }: VmsDeps,
   { placed, cluster }: { readonly placed: readonly PlacedRestart[]; readonly cluster: PlacementState },
   signal: AbortSignal,
 ): Promise<boolean> => {
@@ -229,8 +228,7 @@ const commitRestarts = async (
         const task = { jobId: ids[index] ?? '', kind: 'vm.start', isDone: false, requestId: '', generation };
         return store.put({
           ...withoutOpenChange(record),
-          ...renewPlacement({ clock, generation }, record),
-          generation,
+          unconfirmedAbove: undefined,
           task: { ...task, interrupted },
         });
       });

@@ -21,7 +21,7 @@ const HEALTH_TIMEOUT_MS = 15_000;
 /** Implements `claimRequests.checkTakeover`. A VM is confirmed if it fits on another node on which its pools respond. */
 export const checkTakeover = async (deps: VmsDeps, ids: readonly string[], { node, signal }: Requester) => {
   const response = { ids: [] as string[], waitMs: WAIT_LEASES * deps.config.node.lease };
-  if (!deps.gate.isOpen()) return response;
+  if (!deps.gate.isOpen() || (await deps.restoreHold.read(signal)) !== null) return response;
   if (isFailoverSuspended(await createHaSuspensionStore(deps.etcd).readNode(node, signal), deps.generation))
     return response;
   const cluster = await readPlacementState(deps, signal, { isFailover: true });

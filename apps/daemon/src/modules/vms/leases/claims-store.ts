@@ -111,17 +111,6 @@ export const createClaimsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGra
       if (precondition !== undefined) compares.push(precondition);
       return (await commit({ etcd }, { compares, then: [{ kind: 'put', key, value, lease }] }, { signal })).ok;
     },
-    /** Replaces a VM's claim with a rival claim of the same process. Returns false if the claim has changed. */
-    demote: async ({ kv, node }: StoredClaim, ttlSeconds: number, signal: AbortSignal): Promise<boolean> => {
-      const lease = await grantLease({ etcd }, ttlSeconds, { signal });
-      const compares: Compare[] = [{ kind: 'mod-revision', key: kv.key, equals: kv.modRevision }];
-      const key = CLAIMS.getKey(`${toVmId(kv.key)}/${node}`);
-      const then: Op[] = [
-        { kind: 'put', key, value: kv.value, lease },
-        { kind: 'delete', key: kv.key },
-      ];
-      return (await commit({ etcd }, { compares, then }, { signal })).ok;
-    },
     /** Deletes a claim. Returns false if the claim was written after it was read. Other claims may share its lease. */
     remove: async ({ key, modRevision }: KeyValue, signal: AbortSignal): Promise<boolean> => {
       const compares: Compare[] = [{ kind: 'mod-revision', key, equals: modRevision }];
@@ -129,11 +118,6 @@ export const createClaimsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGra
     },
     /** Returns a comparison that succeeds if the VM has no claim. */
     unclaimed,
-    /** Returns a comparison that succeeds if the VM has no claim, or still has the claim that `node` holds now. */
-    unclaimedByOthers: async (id: string, node: string, signal: AbortSignal): Promise<Compare> => {
-      const own = (await getAll(id, signal)).find((claim) => claim.node === node)?.kv;
-      return own === undefined ? unclaimed(id) : { kind: 'mod-revision', key: own.key, equals: own.modRevision };
-    },
 
     /** Returns true if `open` has recorded that the claims of all earlier generations have expired. */
     isOpen: async (generation: number, signal: AbortSignal): Promise<boolean> =>

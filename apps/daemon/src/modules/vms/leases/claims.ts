@@ -7,20 +7,17 @@ import { AppError, errorChain } from '@quorate/core/errors/app-error';
 import type { ProcessRef } from '@quorate/core/vms/claims';
 import { hasTaskTrait } from '@quorate/core/vms/task-kinds';
 import type { ServiceContext } from '../../../platform/context';
+import { awaitsNodes } from '../../../platform/restore-hold';
 import { createHaSuspensionStore, isReplaced } from '../../resources/definitions/ha-suspension';
 import type { VmRecord, VmsStore } from '../../resources/definitions/vm';
-import { type ClaimRequest, createClaimsStore, type StoredClaim } from './claims-store';
+import { createClaimsStore, type StoredClaim } from './claims-store';
 import { createNodeLeases, type Requester } from './node-lease';
 
 type Deps = Pick<
   ServiceContext,
-  'clock' | 'clusterSettings' | 'config' | 'etcd' | 'gate' | 'generation' | 'logger' | 'signal'
+  'clock' | 'clusterSettings' | 'config' | 'etcd' | 'gate' | 'generation' | 'logger' | 'restoreHold' | 'signal'
 > & {
   readonly store: VmsStore;
-  /** Returns true if the node may be running an HA VM that a restore has lost, or has assigned to another node. */
-  readonly mayRunUnassigned: (id: string, requester: Requester) => Promise<boolean>;
-  /** Returns true if the VM has left the node, and the node does not show that it was given the VM again. */
-  readonly hasLeftNode: (id: string, requester: Requester) => Promise<boolean>;
 };
 type StoreDeps = Deps & {
   readonly claims: ReturnType<typeof createClaimsStore>;
@@ -42,9 +39,8 @@ export const createClaims = (deps: Deps) => {
   const checkAssigned = async ({ id, isHeld }: { id: string; isHeld: boolean }, { node, signal }: Requester) => {
     const stored = (await store.read(signal)).find('id', id)[0];
     const conditions = { precondition: stored && store.unchanged(stored.name, stored.modRevision) };
-    // After a restore, the adoption can take longer than the lease, or wait for an administrator.
-    if (stored?.value.node !== node)
-      return isHeld && (await deps.mayRunUnassigned(id, { node, signal })) ? conditions : null;
+    // After a restore, every running guest keeps its claim, whatever the records say.
+    if (stored?.value.node !== node) return isHeld && (await previous.isReclaimPeriod(signal)) ? conditions : null;
     // A process that is still within its deadline is itself the previous holder, so it does not have to wait.
     if (isHeld) return conditions;
     if (mustStayStopped(stored.value)) return null;
@@ -62,15 +58,19 @@ export const createClaims = (deps: Deps) => {
       const own = all.find((claim) => claim.node === node);
       if (own?.run === run) return renewClaim(storeDeps, { id, own, all }, requester);
       const { isHeld, holder } = findHolder(stored, process, node);
+      // An undo or a recovery can return the claim of an earlier process on the same node.
+      if (isHeld && own !== undefined && (await previous.isReclaimPeriod(signal))) {
+        await claims.remove(own.kv, signal);
+        continue;
+      }
       if (holder !== undefined && (!isHeld || own !== undefined)) throw heldByError(holder.node);
       const conditions = await checkAssigned({ id, isHeld }, requester);
       if (conditions === null) throw holder === undefined ? notAssignedError(node) : heldByError(holder.node);
-      // Only one honest process can be within its deadline, but the first one to ask need not be that process.
+      // Only one process can be within its deadline, but recovered data can have the claim of an earlier one.
       const isRival = holder?.isRival === false;
       const ttlSeconds = config.node.lease / 1_000;
       const request = { ...conditions, id, node, run, ttlSeconds, isHeld, isRival };
-      if (!(await takeClaim(storeDeps, request, signal))) continue;
-      if (isRival) deps.logger.warn({ id, nodes: [holder.node, node] }, 'two nodes report that they run one HA VM');
+      if (!(await claims.take(request, signal))) continue;
       return { ttlSeconds };
     }
   };
@@ -98,16 +98,12 @@ export const createClaims = (deps: Deps) => {
     hold,
     renew: nodeLeases.renewAll,
     release: (process: ProcessRef, requester: Requester) => releaseClaim(claims, process, requester),
-    demoteFormerNode: (id: string, signal: AbortSignal) => demoteFormerNode(storeDeps, id, signal),
     ...previous,
     requireUnclaimed,
     list: claims.list,
     unclaimed: claims.unclaimed,
-    unclaimedByOthers: claims.unclaimedByOthers,
     isClaimed: async (id: string, signal: AbortSignal): Promise<boolean> =>
       (await claims.getAll(id, signal)).length > 0,
-    isClaimedBy: async (id: string, { node, signal }: Requester): Promise<boolean> =>
-      (await claims.getAll(id, signal)).some((claim) => claim.node === node),
     changesAfter: claims.changesAfter,
   };
 };
@@ -135,8 +131,8 @@ const trackPreviousClaims = (deps: StoreDeps) => {
    * A disarmed process has no deadline, so the period also lasts until every node that may be disarmed has reported.
    */
   const isReclaimPeriod = async (signal: AbortSignal): Promise<boolean> => {
-    // The review is read first, because it stores the permits of disarmed nodes before it ends.
-    if (await suspension.isReviewRunning(clock.now(), signal)) return true;
+    // The hold is read first, because its review stores the permits of disarmed nodes before it ends.
+    if (awaitsNodes(await deps.restoreHold.read(signal))) return true;
     if ((await suspension.listUnknownNodes(generation, signal)).length > 0) return true;
     isOpen ||= await claims.isOpen(generation, signal);
     if (isOpen) return false;
@@ -180,42 +176,17 @@ const renewClaim = async (deps: StoreDeps, held: HeldClaim, requester: Requester
  */
 const renewRival = async (deps: StoreDeps, { id, own, all }: HeldClaim, signal: AbortSignal) => {
   const { config, etcd, logger } = deps;
-  // The node may only have failed to respond, so it can try again until its claim expires.
-  if (await deps.hasLeftNode(id, { node: own.node, signal }))
-    throw new AppError('TIMEOUT', { message: `node ${own.node} has not shown a current record of this VM` });
   const renewed = await etcd.leaseKeepAliveOnce(own.kv.lease, { signal });
   const ttlSeconds = Math.min(renewed.ttlSeconds, config.node.lease / 1_000);
   if (ttlSeconds === 0) return null;
   try {
     if (all.every(({ isRival }) => isRival))
-      await takeClaim(deps, { id, node: own.node, run: own.run, ttlSeconds, isHeld: true }, signal);
+      await deps.claims.take({ id, node: own.node, run: own.run, ttlSeconds, isHeld: true }, signal);
   } catch (error) {
     // The lease is renewed, so the VM keeps running while etcd is full. The next renewal tries again.
     logger.debug({ id, chain: errorChain(error) }, 'failed to replace a rival HA claim');
   }
   return ttlSeconds;
-};
-
-/** Makes the claim of a former node a rival claim, which then expires. The node lease would keep it alive. */
-const demoteFormerNode = async (deps: StoreDeps, id: string, signal: AbortSignal): Promise<void> => {
-  const { claims } = deps;
-  for (;;) {
-    const claim = (await claims.getAll(id, signal)).find(({ isRival }) => !isRival);
-    if (claim === undefined || !(await deps.hasLeftNode(id, { node: claim.node, signal }))) return;
-    // The node can renew its claim until the write commits, so the new lease lasts one lease period longer.
-    if (await claims.demote(claim, (2 * getLongestMs(deps)) / 1_000, signal)) return;
-  }
-};
-
-/** Creates a claim, and checks its node again, because the record can have changed since the request was checked. */
-const takeClaim = async (deps: StoreDeps, request: ClaimRequest, signal: AbortSignal): Promise<boolean> => {
-  const { id, isHeld, isRival } = request;
-  if (!(await deps.claims.take(request, signal))) return false;
-  if (isHeld && !isRival)
-    await demoteFormerNode(deps, id, signal).catch((error: unknown) =>
-      deps.logger.debug({ id, chain: errorChain(error) }, 'failed to check the HA claim of a former node'),
-    );
-  return true;
 };
 
 const releaseClaim = async (

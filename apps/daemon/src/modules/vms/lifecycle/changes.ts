@@ -9,12 +9,10 @@ import type { DesiredPower } from '@quorate/core/vms/vm';
 import type { Op } from '@quorate/etcd/api';
 import { commit } from '../../../platform/store/txn';
 import { requireHostNotReplaced, type SpecChange, type VmRecord } from '../../resources/definitions/vm';
-import { admitVm } from '../state/admission';
+import { admitVm, requireAllowedOnHold } from '../state/admission';
 import { getOpenChange } from '../state/change-state';
-import { confirmRecord, isConfirmed } from '../state/confirm-restored-records';
 import type { VmsDeps } from '../state/deps';
 import { toAuditedVm, toAuditSubject } from '../state/describe';
-import { renewPlacement } from '../state/former-nodes';
 import {
   createOperationFactory,
   type Named,
@@ -91,15 +89,13 @@ const writeChange = async <Input extends Named>(
   if (earlier !== undefined) return earlier;
   if (current.task?.requestId === id || (await hasStartedTask({ name, kind }, context))) return null;
   await requireNoShutdown(deps, kind, signal);
-  if (!isConfirmed(deps, current)) {
-    await confirmRecord(deps, found, signal);
-    return 'retry';
-  }
+  await requireAllowedOnHold(deps, null, signal);
   requireHostNotReplaced(current);
   await requireAvailable(deps, { vm: found, input, replacesChange: true }, signal);
   const planned = await plan(current, input, signal);
   const { record: after = current, power, needsJob, warnings, allocationGuard, ops = [] } = planned;
   if (needsJob) return null;
+  await requireAllowedOnHold(deps, { before: current, after }, signal);
   const { record, guard } = await admitVm(deps, { before: current, after, allocationGuard }, signal);
   context.audit?.change({ ...planned.audited });
 
@@ -109,7 +105,7 @@ const writeChange = async <Input extends Named>(
   // Removing the task also ends a job that the request takes over.
   const isForced = power?.state === 'stopped' && power.isForced;
   const task = isForced && (await outlastsForcedStop(deps, current, signal)) ? current.task : null;
-  const put = store.put({ ...record, ...renewPlacement(deps, record), change, task });
+  const put = store.put({ ...record, unconfirmedAbove: undefined, change, task });
   const compares = [store.unchanged(name, modRevision), ...guard.compares, ...receipt.absent()];
   const result = { name, node: record.node, generation, jobId: null };
   const then = [put, ...ops, ...guard.then, ...receipt.put(result)];

@@ -140,7 +140,7 @@ const readWorld = async () => {
 /** Records the VM `web` on n1, and starts a replica. */
 const start = async (state: 'running' | 'stopped', diesAt?: string): Promise<Replica> => {
   n1.vms.set(ID, { spec: SPEC, fence: '1', state });
-  const put = store().put({ v: 1, spec: SPEC, node: 'n1', desired: state, task: null, generation: 1 });
+  const put = store().put({ v: 1, spec: SPEC, node: 'n1', desired: state, task: null });
   await server.client.txn({ compares: [], then: [put] }, { signal });
   await queues().change({ name: 'vms' }, signal);
   const backups = { getVmTemplate: async () => TEMPLATE, restoreDisks };
@@ -399,39 +399,20 @@ describe('a committed job after a quorum recovery', () => {
   const recover = async (): Promise<Replica> => {
     n1.checkUse = (name) => (data.has(name) ? 'closed' : 'missing');
     await createClaimsStore(server.client).open(2, signal);
-    return startReplica(server.client, { nodes, generation: 2, fenceOffset: 10n ** 9n });
+    return startReplica(server.client, { nodes, generation: 2, isLossless: true, fenceOffset: 10n ** 9n });
   };
-  const changeOnNode = (id: string, fields: object) => Object.assign(n1.vms.get(id) ?? expect.unreachable(), fields);
 
-  it('finishes a deletion that has stopped the VM', async () => {
+  it('fails a deletion and keeps the disks', async () => {
     const jobId = await dieAt('delete.stopped', deleteWeb);
-    await untilJob(await recover(), jobId, { phase: 'succeeded' });
-    expect(await readWorld()).toMatchObject({ names: [], states: [], data: ['snapshot old'] });
-  });
-
-  it('removes the record of a VM whose disks are gone', async () => {
-    const jobId = await dieAt('delete.stopped', deleteWeb);
-    n1.vms.clear();
-    data.clear();
-    await untilJob(await recover(), jobId, { phase: 'succeeded' });
-    expect((await readWorld()).names).toEqual([]);
-  });
-
-  it.each([
-    ['has received a later request', () => changeOnNode(ID, { fence: '999999' })],
-    ['is running', () => changeOnNode(ID, { state: 'running' })],
-    ['has left its node', () => n1.vms.clear()],
-  ])('fails a deletion and keeps the disks if the VM %s', async (_, change) => {
-    const jobId = await dieAt('delete.stopped', deleteWeb);
-    change();
     await untilJob(await recover(), jobId, INTERRUPTED);
     expect(await readWorld()).toMatchObject({ names: ['web'], data: ORIGINAL_DATA.toSorted() });
   });
 
-  it.each(['replace.stopped', 'replace.started'])('finishes a replacement from %s', async (point) => {
+  it.each(['replace.stopped', 'replace.started'])('keeps both VMs of a replacement at %s', async (point) => {
     const jobId = await dieAt(point);
-    await untilJob(await recover(), jobId, { phase: 'succeeded' });
-    expect(await readWorld()).toMatchObject({ names: ['web'], states: ['running'], data: ['snapshot old', newVolume] });
+    await untilJob(await recover(), jobId, INTERRUPTED);
+    const expected = { names: ['web', OLD_NAME], data: expect.arrayContaining([...ORIGINAL_DATA, newVolume]) };
+    expect(await readWorld()).toMatchObject(expected);
   });
 
   it('keeps the old VM if a lost undo has deleted the disks of the new VM', async () => {
@@ -457,11 +438,14 @@ describe('a committed job after a quorum recovery', () => {
     expect((await readWorld()).names).toEqual(['web']);
   });
 
-  it('starts a VM that was restored in place', async () => {
+  it('keeps the old and the new disks of a restore in place', async () => {
     const input = { id: 'b', confirm: 'web', start: true, deleteSnapshots: true, copyFirst: true };
     const jobId = await dieAt('restore-in-place.switched', ({ vms }) => vms.restoreInPlace(input, CONTEXT), 'stopped');
-    await untilJob(await recover(), jobId, { phase: 'succeeded' });
-    expect(n1.vms.get(ID)).toMatchObject({ state: 'running', spec: { disks: [{ volume: { name: newVolume } }] } });
+    await untilJob(await recover(), jobId, INTERRUPTED);
+    expect(await readWorld()).toMatchObject({
+      states: ['stopped'],
+      data: expect.arrayContaining(['system.qcow2', newVolume]),
+    });
   });
 });
 

@@ -80,7 +80,6 @@ const recordVm = async (
     node: 'n1',
     desired: state,
     task: null,
-    generation: 1,
     ...overrides,
   });
   return spec;
@@ -198,7 +197,7 @@ describe('a change of the spec', () => {
     await writeRecord({ ...record, metadata: { ...record.metadata, labels: { app: 'web' } } });
     await expect(replica.vms.start(WEB, request())).rejects.toMatchObject({ code: 'VM_BUSY' });
     const other = { ...record.spec, id: randomUUID(), name: 'other' };
-    await writeRecord({ v: 1, spec: other, node: 'n1', desired: 'stopped', task: null, generation: 1 });
+    await writeRecord({ v: 1, spec: other, node: 'n1', desired: 'stopped', task: null });
     await waitFor(replica, await replica.vms.stop({ name: 'other', force: true }, request()));
     expect(beforeApply.mock.calls.map(([{ spec }]) => spec.name)).toEqual(['other']);
 
@@ -213,7 +212,8 @@ describe('a change of the spec', () => {
     const change = { id: 'restored', generation: 1, power, state: 'pending', error: null } as const;
     const { id } = await recordVm('running', { desired: 'stopped', change });
     const replica = start({ generation: 2 });
-    await expect.poll(readRecord, POLL_OPTIONS).toMatchObject({ generation: 2, desired: 'running' });
+    await replica.restoreHold.untilEnded(signal);
+    expect(await readRecord()).toMatchObject({ desired: 'running' });
     const progress = await waitFor(replica, { ...WEB, generation: 1 });
     expect(progress).toMatchObject({ state: 'failed', error: { code: 'CONFLICT' } });
     expect(n1.vms.get(id)).toMatchObject({ state: 'running', fence: '1' });
@@ -288,7 +288,7 @@ describe('a change of an HA VM', () => {
       await replica.release('n1', { id, run });
       // Failover has examined `web` once it has restarted a VM that became unclaimed later.
       const other = { ...spec, id: randomUUID(), name: 'witness' };
-      await writeRecord({ v: 1, spec: other, node: 'n2', desired: 'running', task: null, generation: 1 });
+      await writeRecord({ v: 1, spec: other, node: 'n2', desired: 'running', task: null });
       await vi.waitUntil(() => [n1, n2].some(({ vms }) => vms.has(other.id)), POLL_OPTIONS);
     };
     const stopped = await replica.vms.stop(GRACEFUL, request());

@@ -16,7 +16,6 @@ import { commit } from '../../../platform/store/txn';
 import type { SpecChange, VmReport, VmResource } from '../../resources/definitions/vm';
 import { hasLostItsNode } from '../ha/failover';
 import { findNewResult, getOpenChange, withResult } from '../state/change-state';
-import { isConfirmed } from '../state/confirm-restored-records';
 import type { VmsDeps } from '../state/deps';
 import { requireNotRunningElsewhere } from '../state/running-elsewhere';
 import { readSigner } from '../state/signed-records';
@@ -68,6 +67,7 @@ export const startConverging = (deps: VmsDeps): ((node: string) => void) => {
     reconcile: async (node, signal) => {
       await deps.untilServing(signal);
       await deps.gate.opened(signal);
+      await deps.restoreHold.untilNodesReported(signal);
       await store.read(signal);
       await storeReportedResults(deps, node, signal);
       const dueIds = takeDue(node, findOpenVms(deps, node));
@@ -101,7 +101,7 @@ const findOpenVms = (deps: VmsDeps, node: string): OpenVm[] =>
     const change = getOpenChange(record);
     const isForced = change?.power?.state === 'stopped' && change.power.isForced;
     const isFree = record.task?.isDone !== false || (isForced && hasTaskTrait(record.task.kind, 'survivesPowerOff'));
-    const isEligible = record.node === node && isConfirmed(deps, record) && isFree;
+    const isEligible = record.node === node && isFree;
     return change !== null && isEligible ? [{ vm, change }] : [];
   });
 

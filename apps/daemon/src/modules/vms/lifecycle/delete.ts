@@ -9,7 +9,6 @@ import { getOwnedVolumes, hasProcess } from '@quorate/core/vms/vm';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
 import { commit } from '../../../platform/store/txn';
-import type { CommittingRun } from '../../jobs/job-kind';
 import type { VmRecord, VmResource } from '../../resources/definitions/vm';
 import { hasLostItsNode, planOnAnotherNode } from '../ha/failover';
 import { markDeleted } from '../state/adopt-signed';
@@ -17,13 +16,6 @@ import type { VmsDeps } from '../state/deps';
 import { toAuditedVm } from '../state/describe';
 import { requireClosedDisks } from '../state/disk-use';
 import { createOperationFactory, type Plan } from '../state/operation';
-import {
-  interruptedError,
-  type LocatedVm,
-  requireDeletionInForce,
-  resumeRestoredTask,
-  toResumedRecord,
-} from '../state/restored-tasks';
 import { requireNotRunningElsewhere } from '../state/running-elsewhere';
 import { defineTaskHandler, type TaskHandler } from '../state/task-handler';
 import {
@@ -69,8 +61,8 @@ export const createDeleteOperation = (deps: VmsDeps) => {
   };
 };
 
-export const createDeleteHandler = (deps: VmsDeps): TaskHandler => {
-  const handler = defineTaskHandler(deps, {
+export const createDeleteHandler = (deps: VmsDeps): TaskHandler =>
+  defineTaskHandler(deps, {
     kind: 'vm.delete',
     shape: {},
     work: async (_, task) => {
@@ -79,32 +71,6 @@ export const createDeleteHandler = (deps: VmsDeps): TaskHandler => {
       return deleteVm(deps, task.isResumed ? await withLiveNode(deps, task) : task);
     },
   });
-  return {
-    ...handler,
-    run: async (payload, run) => {
-      const { name, vmId } = payload;
-      await resumeRestoredTask(deps, { vmId, run }, (located) => resumeDeletion(deps, located, run));
-      // The handler takes a name without this VM for a finished deletion, but a restored record can follow a rename.
-      if (run.isCommitted() && (await deps.store.read(run.signal)).find('id', vmId).some((vm) => vm.name !== name)) {
-        run.allowFailure('keep');
-        throw interruptedError('the VM has another name now');
-      }
-      await handler.run(payload, run);
-    },
-  };
-};
-
-/** A VM that is gone leaves no tombstone, so that it is adopted if it exists on an unknown node after all. */
-const resumeDeletion = async (deps: VmsDeps, located: LocatedVm, run: CommittingRun): Promise<void> => {
-  const { store } = deps;
-  const { name, value: record, modRevision } = located.vm;
-  if ((await requireDeletionInForce(deps, located, run)) === 'gone') {
-    await removeRecord(deps, createTaskContext(deps, record, run));
-    return;
-  }
-  const then = [store.put(toResumedRecord(deps, record))];
-  await commit(deps, { compares: [store.unchanged(name, modRevision)], then }, { signal: run.signal });
-};
 
 const findStatus = async ({ record, call }: TaskContext) =>
   (await call(vmCalls.list, {})).vms.find(({ id }) => id === record.spec.id);

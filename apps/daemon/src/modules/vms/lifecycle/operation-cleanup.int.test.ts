@@ -62,7 +62,7 @@ const recordVm = async (state: 'running' | 'stopped', { ha = false } = {}): Prom
     ...history,
   };
   n1.vms.set(spec.id, { spec, fence: '1', state });
-  const put = store().put({ v: 1, spec, node: 'n1', desired: state, task: null, generation: 1 });
+  const put = store().put({ v: 1, spec, node: 'n1', desired: state, task: null });
   await server.client.txn({ compares: [], then: [put] }, { signal });
   return spec;
 };
@@ -82,7 +82,7 @@ describe('the creation of an HA VM', () => {
     // The failover of a VM with a higher start order shows that the loop has examined the first VM.
     const { spec: web } = (await readRecord()) ?? expect.unreachable();
     const spec = { ...web, id: randomUUID(), name: 'db', startOrder: web.startOrder + 1 };
-    const put = store().put({ v: 1, spec, node: 'n1', desired: 'running', task: null, generation: 1 });
+    const put = store().put({ v: 1, spec, node: 'n1', desired: 'running', task: null });
     await server.client.txn({ compares: [], then: [put] }, { signal });
     await expect.poll(() => n2.vms.has(spec.id), POLL).toBe(true);
     expect(await readRecord()).toMatchObject({ node: 'n1', task: { jobId } });
@@ -257,6 +257,6 @@ describe('an operation that a replica finds when it starts', () => {
     await writeOperation((await recordVm('stopped')).id, deleting);
     startReplica(server.client, { nodes: [n1], generation: 2 });
     await untilSteps();
-    expect([(await readRecord())?.generation, removedVolumes]).toEqual([2, []]);
+    expect(removedVolumes).toEqual([]);
   });
 });

@@ -14,7 +14,6 @@ import {
   type Progress,
   type StoredOperation,
 } from '../../resources/definitions/vm-operation';
-import { isConfirmed } from '../state/confirm-restored-records';
 import type { VmsDeps } from '../state/deps';
 import { advanceRestoreCleanup } from './restore-cleanup';
 
@@ -44,6 +43,7 @@ export const startOperationCleanup = (deps: VmsDeps): void => {
     reconcile: async (name, signal) => {
       await deps.untilServing(signal);
       await deps.gate.opened(signal);
+      await deps.restoreHold.untilNodesReported(signal);
       await deps.resources.sync([copy.source], signal);
       const id = copy.get(name);
       return id && cleanUp(deps, id, withTimeout(signal, CLEANUP_TIMEOUT_MS));
@@ -68,7 +68,7 @@ const cleanUp = async (deps: VmsDeps, id: OperationId, signal: AbortSignal): Pro
   const operation = await operations.get(id, signal);
   if (operation === null) return undefined;
   if (operation.modRevision > readAt || mayBeUnreadable) return CHECK_INTERVAL_MS;
-  if (record !== undefined && !isDue(deps, record, operation)) return undefined;
+  if (record !== undefined && !isDue(record, operation)) return undefined;
   const next = record === undefined ? null : await advance(deps, { record, operation }, signal);
   if (next !== operation.value.progress) {
     const compares = [operations.unchanged(id, operation.modRevision)];
@@ -78,9 +78,9 @@ const cleanUp = async (deps: VmsDeps, id: OperationId, signal: AbortSignal): Pro
 };
 
 /** Returns false if the operation's record must stay as it is until the VM's record changes. */
-const isDue = (deps: VmsDeps, record: VmRecord, { value: { jobId, progress } }: StoredOperation): boolean => {
+const isDue = (record: VmRecord, { value: { jobId, progress } }: StoredOperation): boolean => {
   // Until the disks exist, the deletion of the VM needs the step, even after another task.
-  if (!isConfirmed(deps, record) || progress.step === 'creating-disks') return false;
+  if (progress.step === 'creating-disks') return false;
   // A user can retry a failed job while it is the VM's task, except for an in-place restore.
   return 'volumes' in progress || record.task?.jobId !== jobId || record.task.isDone;
 };

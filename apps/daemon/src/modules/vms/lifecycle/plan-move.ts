@@ -15,7 +15,6 @@ import { addUsage, findProjectViolations, getVmDemand, getVmUsage } from '@quora
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { getLocalName, toFullName } from '@quorate/core/resources/names';
 import { resolveNetworkName } from '@quorate/core/resources/references';
-import type { MoveMark } from '@quorate/core/storage/pool-calls';
 import { requireRestoreComplete } from '@quorate/core/vm-backups/instant-restore';
 import { getOwnedVolumes, getSlot, includesVolume, type VmNic, type VmSpec } from '@quorate/core/vms/vm';
 import { getAllDisks } from '@quorate/core/vms/vm-disks';
@@ -30,10 +29,8 @@ import { createLoadBalancersStore, type LoadBalancersStore } from '../../resourc
 import { imageResource } from '../../resources/definitions/pool';
 import { createProjectsStore, requireProject } from '../../resources/definitions/project';
 import type { VmRecord, VmResource, VmsStore } from '../../resources/definitions/vm';
-import { summarizeVmBackups, toSeries } from '../../resources/definitions/vm-backup-index';
 import { type PlacementState, readPlacementState } from '../placement/placement-state';
 import type { VmsDeps } from '../state/deps';
-import { findUndecidedMove, withAcceptedMove } from '../state/move-marks';
 import { requireNotLost } from '../state/operation';
 import { QUERY_TIMEOUT_MS, requireStopped } from '../state/queries';
 import { requireIdle } from '../state/tasks';
@@ -77,8 +74,7 @@ export const requireUsableName = (
 };
 
 /**
- * @returns `record` may be written with `guard` only if `errors` is empty. `laterMove` is set if the request decides
- *   the project of a VM whose restored record is older than a move. No node runs that VM, and it may keep its project.
+ * @returns `record` may be written with `guard` only if `errors` is empty.
  * @throws AppError `NOT_FOUND` for the project or a NIC's slot, or `INVALID_INPUT` if the VM is already in the project.
  */
 export const planMove = async (deps: VmsDeps, { vm, input }: Pick<Move, 'vm' | 'input'>, signal: AbortSignal) => {
@@ -86,9 +82,6 @@ export const planMove = async (deps: VmsDeps, { vm, input }: Pick<Move, 'vm' | '
   const { toProject } = input;
   const current = vm.value.spec;
   const errors: AppError[] = [];
-  const laterMove = await attempt({ errors }, () => findUndecidedMove(deps, vm, signal));
-  if (laterMove !== null && toProject === current.project && getMovedName(input) === vm.name)
-    return planStay(deps, { vm, laterMove }, signal);
   requireValidRequest(current, input);
   const cluster = await readPlacementState(deps, signal);
   const [target, balancers, images] = await Promise.all([
@@ -97,7 +90,7 @@ export const planMove = async (deps: VmsDeps, { vm, input }: Pick<Move, 'vm' | '
     resources.of(imageResource).read(signal),
   ]);
   const move = { vm, input, cluster, balancers, errors, signal };
-  if (laterMove === null) await attempt(move, () => requireMovable(deps, vm.value, signal));
+  await attempt(move, () => requireMovable(deps, vm.value, signal));
   const nics = await planMovedNics(deps, move);
   const isPublic = (name: string) => isPublicImage({ name, isPublic: images.get(name)?.value.isPublic });
   const spec: VmSpec = {
@@ -123,8 +116,7 @@ export const planMove = async (deps: VmsDeps, { vm, input }: Pick<Move, 'vm' | '
     errors.push(new AppError(code, { message, hint, data: { project: toProject, limit: field } }));
 
   const { createdBySet: _, ...metadata } = vm.value.metadata ?? {};
-  const base = laterMove === null ? vm.value : withAcceptedMove(deps, vm.value, laterMove);
-  const record: VmRecord = { ...base, spec, metadata, runningSize: undefined };
+  const record: VmRecord = { ...vm.value, spec, metadata, runningSize: undefined };
   const { allocationGuard } = cluster.inventory;
   const { compares, then } = allocationGuard;
   await attempt(move, () => admitVmNetworks(resources, { before: undefined, after: record, allocationGuard }, signal));
@@ -139,42 +131,9 @@ export const planMove = async (deps: VmsDeps, { vm, input }: Pick<Move, 'vm' | '
     resourceVersion: vm.metadata.resourceVersion,
     quotas: [...quotas],
     ...effects,
-    notes: [...(laterMove === null ? [] : [describeLaterMove(laterMove)]), ...effects.notes],
     blockers: errors.map(({ code, message, hint }) => ({ id: code, ...failed(message, hint) })),
   };
-  return { record, guard: { compares: [...compares, target.unchanged], then }, errors, preview, laterMove };
-};
-
-const describeLaterMove = ({ project }: MoveMark): string =>
-  `The VM's disks show that it was moved to project ${project} after the cluster backup, so they can contain the data of that project.`;
-
-/** Plans the decision that a VM keeps the project in its restored record, although it was moved later. */
-const planStay = async (
-  deps: VmsDeps,
-  { vm, laterMove }: { readonly vm: VmResource; readonly laterMove: MoveMark },
-  signal: AbortSignal,
-) => {
-  const { name, project } = vm.value.spec;
-  const unchanged = { removed: [], added: [] };
-  const preview: VmMovePlan = {
-    name,
-    newName: name,
-    fromProject: project,
-    toProject: project,
-    resourceVersion: vm.metadata.resourceVersion,
-    nics: [],
-    securityGroups: unchanged,
-    loadBalancers: unchanged,
-    quotas: [],
-    backups: await summarizeVmBackups(deps.resources, toSeries(vm.value.spec), signal),
-    backupPolicies: unchanged,
-    backupSchedules: [],
-    notes: [describeLaterMove(laterMove), `The VM stays in project ${project}, whose members get access to its disks.`],
-    blockers: [],
-  };
-  const { allocationGuard: guard } = await deps.store.inventory(signal);
-  const errors: AppError[] = [];
-  return { record: withAcceptedMove(deps, vm.value, laterMove), guard, errors, preview, laterMove };
+  return { record, guard: { compares: [...compares, target.unchanged], then }, errors, preview };
 };
 
 /** Runs a step of the plan, and returns null if the step has found a blocker. */

@@ -26,7 +26,6 @@ import { getDiskOptions } from '../../resources/definitions/vm-backup-devices';
 import { createNewVmPlacer } from '../placement/place-new-vm';
 import { getRequirements, planPlacementRules, readPlacementState } from '../placement/placement-state';
 import { readProjectLimits } from '../state/admission';
-import { confirmRecord, isConfirmed } from '../state/confirm-restored-records';
 import type { VmsDeps } from '../state/deps';
 import { toAuditedVm } from '../state/describe';
 import { requireNotLost } from '../state/operation';
@@ -185,9 +184,7 @@ const planClone = async (
 ): Promise<TaskPlan> => {
   const { signal } = context;
   const cluster = await readPlacementState(deps, signal);
-  let original = await findVm(deps, name, signal);
-  for (; !isConfirmed(deps, original.value); original = await findVm(deps, name, signal))
-    await confirmRecord(deps, original, signal);
+  const original = await findVm(deps, name, signal);
   const { spec: originalSpec, node } = original.value;
   const { project } = originalSpec;
   requireNotLost(original.value);

@@ -62,7 +62,7 @@ const buildSpec = (fields: Partial<VmSpec> = {}): VmSpec => ({
 const recordVm = async (state: 'running' | 'stopped', fields: Partial<VmSpec> = {}, more: Partial<VmRecord> = {}) => {
   const spec = buildSpec(fields);
   n1.vms.set(spec.id, { spec, fence: '1', state });
-  const record: VmRecord = { v: 1, spec, node: 'n1', desired: state, task: null, generation: 1, ...more };
+  const record: VmRecord = { v: 1, spec, node: 'n1', desired: state, task: null, ...more };
   await server.client.txn({ compares: [], then: [createVmsStore(resources()).put(record)] });
   return spec;
 };
@@ -226,13 +226,8 @@ describe('a move', () => {
 
 describe('a restored record', () => {
   const restore = async (expected: Record<string, string>, unmanagedCount = 0) => {
-    start({ generation: 2 });
-    const readIds = async () =>
-      Object.fromEntries(
-        (await listRecords()).flatMap(({ spec, generation }) => (generation === 2 ? [[spec.name, spec.id]] : [])),
-      );
-    await expect.poll(readIds, POLL_OPTIONS).toEqual(expected);
-    await expect.poll(listNames, POLL_OPTIONS).toHaveLength(Object.keys(expected).length);
+    await start({ generation: 2 }).restoreHold.untilEnded(signal);
+    expect(Object.fromEntries((await listRecords()).map(({ spec }) => [spec.name, spec.id]))).toEqual(expected);
     const running = Array(Object.keys(expected).length + unmanagedCount).fill('running');
     expect([...n1.vms.values()].map(({ state }) => state)).toEqual(running);
   };
@@ -256,7 +251,7 @@ describe('a restored record', () => {
 
   it('follows a later move, even if a newer VM has the name in that project', async () => {
     const web = await recordVm('running');
-    const other = await recordVm('running', { name: 'web.shop', project: 'shop' }, { generation: 2 });
+    const other = await recordVm('running', { name: 'web.shop', project: 'shop' });
     runSignedVm(n1, moveToShop(web));
     await restore({ [`web-${web.id.slice(0, 8)}.shop`]: web.id, 'web.shop': other.id });
   });

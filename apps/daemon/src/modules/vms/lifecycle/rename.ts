@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto';
 import type { MoveVmInput, PlanVmMoveInput, RenameVmInput } from '@quorate/core/api/vm-move';
 import { type VmChange, vmKind } from '@quorate/core/api/vms';
 import type { Warning } from '@quorate/core/api/warnings';
-import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { AppError } from '@quorate/core/errors/app-error';
 import { toVmSubject } from '@quorate/core/events/event';
 import { getLocalName, isFullNameIn } from '@quorate/core/resources/names';
 import type { VmSpec } from '@quorate/core/vms/vm';
@@ -13,13 +13,9 @@ import { requireUnchanged } from '../../resources/api/writer';
 import { createLoadBalancersStore } from '../../resources/definitions/load-balancer';
 import type { SpecChange, VmRecord, VmResource } from '../../resources/definitions/vm';
 import { getOpenChange } from '../state/change-state';
-import { confirmRecord, isConfirmed } from '../state/confirm-restored-records';
 import type { VmsDeps } from '../state/deps';
 import { toAuditedVm } from '../state/describe';
-import { renewPlacement } from '../state/former-nodes';
-import { findUndecidedMove, isUnknownProjectError, writeMoveMarks } from '../state/move-marks';
 import { requireNotLost } from '../state/operation';
-import { withLastFence } from '../state/record-order';
 import { findVm, getRequestId, type RequestContext, requireNoActiveJob, throwVmNotFound } from '../state/tasks';
 import type { ChangeHooks } from './changes';
 import { getMovedName, planMove, requireUsableName } from './plan-move';
@@ -31,8 +27,6 @@ type RenamePlan = {
   readonly guard: Txn;
   readonly events: readonly Event[];
   readonly warnings?: readonly Warning[];
-  /** True if the VM has no node that could apply the change. */
-  readonly isApplied?: boolean;
 };
 /** Both names are full names. */
 type RenameRequest = RenameVmInput & { readonly plan: (vm: VmResource) => Promise<RenamePlan> };
@@ -49,34 +43,18 @@ export const createRenameOperations = (deps: VmsDeps, { sendNow }: ChangeHooks) 
   return {
     /** Throws `NOT_FOUND`, `VM_BUSY`, `VM_STATE` for a lost VM, `CONFLICT`, or `IN_USE` for a load balancer's name. */
     rename: async (input: RenameVmInput, context: RequestContext) => {
-      await confirmByName(deps, input.name, context.signal);
       return submit({ ...input, plan: (vm) => planRename(deps, { vm, newName: input.newName }, context) }, context);
     },
     /** Throws `NOT_FOUND` for the VM or the project, or `INVALID_INPUT`. Every other problem is a blocker. */
     planMove: async (input: PlanVmMoveInput, signal: AbortSignal) =>
       (await planMove(deps, { vm: await findVm(deps, input.name, signal), input }, signal)).preview,
-    /** Throws the errors of `planMove`, the first blocker, `CONFLICT` for an outdated version, or a pool's error. */
+    /** Throws the errors of `planMove`, the first blocker, or `CONFLICT` for an outdated version. */
     move: async (input: MoveVmInput, context: RequestContext) => {
-      await confirmUnlessMoved(deps, input.name, context.signal);
-      const markedRevisions = new Set<bigint>();
-      const plan = (vm: VmResource) => requireMove(deps, { vm, input, markedRevisions }, context);
+      const plan = (vm: VmResource) => requireMove(deps, { vm, input }, context);
       return submit({ ...input, newName: getMovedName(input), plan }, context);
     },
   };
 };
-
-const confirmByName = async (deps: VmsDeps, name: string, signal: AbortSignal): Promise<void> => {
-  let found = await deps.store.get(name, signal);
-  for (; found !== null && !isConfirmed(deps, found.value); found = await deps.store.get(name, signal))
-    await confirmRecord(deps, found, signal);
-};
-
-/** A record that is older than a move cannot be confirmed without its node, until a move has decided its project. */
-const confirmUnlessMoved = (deps: VmsDeps, name: string, signal: AbortSignal): Promise<void> =>
-  confirmByName(deps, name, signal).catch(async (error: unknown) => {
-    if (!isUnknownProjectError(error) && !isAppError(error, 'NODE_UNREACHABLE')) throw error;
-    if ((await findUndecidedMove(deps, await findVm(deps, name, signal), signal)) === null) throw error;
-  });
 
 const planRename = async (
   deps: VmsDeps,
@@ -104,30 +82,21 @@ const planRename = async (
   };
 };
 
-/**
- * Marks the VM's volumes, once for each revision of its record, so that a plan that has lost the allocation guard is
- * repeated quickly. Each project gets its own event, which does not name the other project.
- */
+/** Each project gets its own event, which does not name the other project. */
 const requireMove = async (
   deps: VmsDeps,
-  request: { readonly vm: VmResource; readonly input: MoveVmInput; readonly markedRevisions: Set<bigint> },
+  { vm, input }: { readonly vm: VmResource; readonly input: MoveVmInput },
   { actor, signal }: RequestContext,
 ): Promise<RenamePlan> => {
-  const { vm, input, markedRevisions } = request;
-  const { record, guard, errors, laterMove } = await planMove(deps, { vm, input }, signal);
+  const { record, guard, errors } = await planMove(deps, { vm, input }, signal);
   if (errors[0] !== undefined) throw errors[0];
-  const isApplied = laterMove !== null;
-  if (!isApplied && !markedRevisions.has(vm.modRevision))
-    await writeMoveMarks(deps, { vm, project: input.toProject }, signal);
-  markedRevisions.add(vm.modRevision);
-  if (record.spec.project === vm.value.spec.project) return { record, guard, events: [], isApplied };
   const toEvent = (spec: VmSpec, direction: string): Event => ({
     type: 'vm.moved',
     ...toVmSubject(spec),
     detail: `VM ${spec.name} was moved ${direction} another project by ${actor.name}`,
   });
   const events = [toEvent(vm.value.spec, 'to'), toEvent(record.spec, 'here from')];
-  return { record, guard, events, isApplied };
+  return { record, guard, events };
 };
 
 /** Writes the record under its new name, with a change that sends the new spec to the node. */
@@ -150,7 +119,7 @@ const writeNewName = async (
     }
     const vm = found ?? throwVmNotFound(name);
     requireUnchanged(vmKind, vm, { resourceVersion });
-    const { record, guard, events: planned, warnings = [], isApplied } = await plan(vm);
+    const { record, guard, events: planned, warnings = [] } = await plan(vm);
     await bindSpreadRules(deps, vm.value.spec, signal);
     context.audit?.change({
       before: toAuditedIdentity(vm.value),
@@ -158,13 +127,13 @@ const writeNewName = async (
       subject: toSubject(name, record),
     });
     const generation = vm.metadata.generation + 1;
-    const power = isApplied ? null : (getOpenChange(vm.value)?.power ?? null);
+    const power = getOpenChange(vm.value)?.power ?? null;
     response = { name: newName, node: record.node, generation, jobId: null };
     if (warnings.length > 0) response.warnings = [...warnings];
-    const change: SpecChange = { id, generation, power, state: isApplied ? 'applied' : 'pending', error: null };
+    const change: SpecChange = { id, generation, power, state: 'pending', error: null };
     const eventPuts = await Promise.all(planned.map((event) => events.toPut(event, signal)));
     return {
-      record: { ...record, change, task: null, ...renewPlacement(deps, record) },
+      record: { ...record, change, task: null, unconfirmedAbove: undefined },
       compares: guard.compares,
       then: [...guard.then, ...eventPuts],
     };
@@ -197,7 +166,7 @@ const bindSpreadRules = async (deps: VmsDeps, { id, name }: VmSpec, signal: Abor
     if (vm === null || !placement?.spread.includes(name)) return null;
     await requireNoActiveJob(deps, vm.value, signal);
     const spread = placement.spread.map((entry) => (entry === name ? id : entry));
-    const record = await withLastFence(deps, vm, signal);
+    const { value: record } = vm;
     return { record: { ...record, spec: { ...record.spec, placement: { ...placement, spread } } } };
   };
   for (const other of deps.store.cache.all())

@@ -80,7 +80,7 @@ const retire = ({ old, successor }: Pair): VmRecord => {
 
 /** Commits the replacement. Throws the errors of the request's plan, or `CONFLICT` if the temporary name is taken. */
 export const commitSwap = async (deps: VmsDeps, { record, run }: CommittingTask, successor: VmRecord) => {
-  const { store, generation } = deps;
+  const { store } = deps;
   const { name, id: vmId } = record.spec;
   return retryOnConflict({ signal: run.signal }, async () => {
     const { value: old, modRevision } = await findVm(deps, name, run.signal);
@@ -94,7 +94,7 @@ export const commitSwap = async (deps: VmsDeps, { record, run }: CommittingTask,
     const task = { ...old.task, isCommitted: true, before: undefined, reservedPoolUse: undefined };
     const compares = [store.unchanged(name, modRevision), store.unchanged(retired.spec.name, 0n), ...guard.compares];
     const then = [
-      store.put({ ...successor, generation, task: { ...task, predecessorId: vmId, predecessorNode: old.node } }),
+      store.put({ ...successor, task: { ...task, predecessorId: vmId, predecessorNode: old.node } }),
       store.removeStatus(name),
       store.put(retired),
       store.operations.write({ vmId, jobId: run.id }, null),

@@ -6,27 +6,16 @@ import type { CreateVmInput, VmTask } from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
 import { requireUnprotected } from '@quorate/core/vms/deletion-protection';
 import { listMissingFirmwareKinds, nameFirmwareVolumes } from '@quorate/core/vms/firmware';
-import { getOwnedVolumes, hasProcess, VmIdSchema, type VmSpec } from '@quorate/core/vms/vm';
+import { getOwnedVolumes, VmIdSchema, type VmSpec } from '@quorate/core/vms/vm';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { z } from 'zod';
-import { commit } from '../../../platform/store/txn';
 import type { CommittingRun } from '../../jobs/job-kind';
 import { listVmUse } from '../../resources/admission/pool-use';
 import { type VmRecord, VmRecordSchema, type VmResource } from '../../resources/definitions/vm';
 import { findTaskVm, type TaskPayload } from '../../resources/vm-job';
-import { confirmRecord, isConfirmed } from '../state/confirm-restored-records';
 import type { VmsDeps } from '../state/deps';
 import { toAuditedVm } from '../state/describe';
 import { requireAvailable, requireNotLost } from '../state/operation';
-import {
-  checkDisksExist,
-  type LocatedVm,
-  locateRestoredVm,
-  requireDeletionInForce,
-  resumeRestoredTask,
-  toResumedRecord,
-  unsafeToResumeError,
-} from '../state/restored-tasks';
 import {
   type CommittingTask,
   defineTaskHandler,
@@ -48,15 +37,7 @@ import {
 } from '../state/tasks';
 import { requireAbsentIfUnreported } from '../state/unreported-vms';
 import { writeNewSeed } from './cloud-init';
-import {
-  deleteVm,
-  destroyOnNode,
-  isDefinedOnNode,
-  planDeletion,
-  removeRecord,
-  requireDeletable,
-  withLiveNode,
-} from './delete';
+import { deleteVm, destroyOnNode, isDefinedOnNode, planDeletion, requireDeletable, withLiveNode } from './delete';
 import { createFirmwareVolumes } from './firmware';
 import { withInsertedIsos } from './isos';
 import { downloadImage } from './new-vm-image';
@@ -138,10 +119,6 @@ export const createReplaceHandler = (deps: VmsDeps): TaskHandler => {
   return {
     ...task,
     run: async (payload, run) => {
-      const vmId = VmIdSchema.parse(payload['replacedId']);
-      await resumeRestoredTask(deps, { vmId, run }, (old) =>
-        resumeReplacement(deps, { old, payload: PayloadSchema.parse(payload) }, run),
-      );
       const name = await findOldName(payload, run.signal);
       if (name === undefined && run.isCommitted()) return finishWithoutOldVm(deps, payload, run);
       await task.run({ ...payload, name: name ?? payload.name }, run);
@@ -155,44 +132,6 @@ export const createReplaceHandler = (deps: VmsDeps): TaskHandler => {
 
 const findById = async ({ store }: VmsDeps, id: string, signal: AbortSignal): Promise<VmRecord | undefined> =>
   (await store.read(signal)).find('id', id)[0]?.value;
-
-/**
- * Derives the step of a restored replacement from the nodes. A new VM that a node knows may have data by now, so it is
- * never started again: a failed start would delete it.
- */
-const resumeReplacement = async (
-  deps: VmsDeps,
-  { old, payload }: { readonly old: LocatedVm; readonly payload: Payload },
-  run: CommittingRun,
-): Promise<void> => {
-  const { store } = deps;
-  const { signal } = run;
-  const isOldGone = (await requireDeletionInForce(deps, old, run)) === 'gone';
-  const [vm] = (await store.read(signal)).find('id', payload.vmId);
-  if (vm === undefined) throw unsafeToResumeError('the new VM no longer exists');
-  const located = await locateRestoredVm(deps, vm, signal);
-  if (located === null) return;
-  const { copy, isOnOtherNode } = located;
-  const successor = vm.value;
-  const isUnfinished = successor.task?.jobId === run.id && !successor.task.isDone;
-  if (copy === undefined) {
-    if (!isUnfinished || isOnOtherNode || (await checkDisksExist(deps, successor, signal)).includes(false))
-      throw unsafeToResumeError('the new VM is no longer on its node');
-    if (!isConfirmed(deps, successor)) return confirmRecord(deps, vm, signal);
-  } else if (isUnfinished && !isOldGone && payload.successor.desired === 'running' && !hasProcess(copy.status.state))
-    throw unsafeToResumeError(`the new VM is not running, so the old VM was kept as ${old.vm.name}`);
-
-  const isStarted = copy !== undefined;
-  const then = isUnfinished ? [store.put(isStarted ? markTaskDone(successor) : toResumedRecord(deps, successor))] : [];
-  if (!isOldGone) {
-    const operation = { vmId: old.vm.value.spec.id, jobId: run.id };
-    then.push(store.put(toResumedRecord(deps, old.vm.value)));
-    then.push(store.operations.write(operation, isStarted ? { step: 'deleting-vm' } : null));
-  }
-  const compares = [old.vm, vm].map(({ name, modRevision }) => store.unchanged(name, modRevision));
-  if (then.length > 0 && !(await commit(deps, { compares, then }, { signal })).ok) return;
-  if (isOldGone) await removeRecord(deps, createTaskContext(deps, old.vm.value, run));
-};
 
 /**
  * Ends a job whose old VM has no record. The deletion of that record is normally the last step, but the record can also

@@ -1,15 +1,15 @@
 /** Creates and deletes the snapshots of a VM, and reverts a VM to a snapshot. */
+
 import type { CreateVmSnapshotInput, VmSnapshotInput } from '@quorate/core/api/vms';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { nameDevices } from '@quorate/core/vms/passthrough';
-import { ComputeNameSchema, nameMemoryVolume, type VmSnapshot, type VmSpec } from '@quorate/core/vms/vm';
+import { ComputeNameSchema, hasProcess, nameMemoryVolume, type VmSnapshot, type VmSpec } from '@quorate/core/vms/vm';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { getDiskLayout, withSnapshotDisks } from '@quorate/core/vms/vm-disks';
 import { z } from 'zod';
 import { mayBeRunning } from '../../resources/admission/usage';
 import { hasLostItsNode } from '../ha/failover';
 import { getRequirements, readPlacementState } from '../placement/placement-state';
-import { toDesiredState } from '../state/confirm-restored-records';
 import type { VmsDeps } from '../state/deps';
 import { createOperationFactory, defineOnNode } from '../state/operation';
 import { requireNotRunningElsewhere } from '../state/running-elsewhere';
@@ -167,7 +167,7 @@ export const createSnapshotHandlers = (deps: VmsDeps): readonly TaskHandler[] =>
         return (record) => ({
           ...record,
           spec: withSnapshotDisks(spec, requireSnapshot(spec, name)),
-          desired: toDesiredState(status),
+          desired: hasProcess(status.state) ? 'running' : 'stopped',
           givenUpReason: undefined,
         });
       },

@@ -18,10 +18,9 @@ import { createLoadBalancersStore } from '../../resources/definitions/load-balan
 import { getAllocatedNodes, type VmRecord, type VmResource } from '../../resources/definitions/vm';
 import { type PlacementState, readPlacementState } from '../placement/placement-state';
 import { admitVm } from '../state/admission';
-import { toDesiredState } from '../state/confirm-restored-records';
 import type { VmsDeps } from '../state/deps';
 import { toAuditedVm } from '../state/describe';
-import { fetchCopies, isTrusted, type NodeCopy, requireNotMigrating } from '../state/node-copies';
+import { fetchCopies, isTrusted, type NodeCopy, requireNotMigrating, toDesiredState } from '../state/node-copies';
 import { fetchVmStatuses } from '../state/queries';
 import { getRequestId, type RequestContext, requireNoActiveJob } from '../state/tasks';
 import type { ChangeHooks } from './changes';
@@ -183,7 +182,7 @@ const planRecord = async (deps: VmsDeps, adoption: Adoption, { actor, signal }: 
     secondIso: undefined,
     placement: reported.placement && { ...reported.placement, spread: [] },
     // A running process has its devices, so admission requires their grants. A stopped VM must request them again.
-    devices: toDesiredState(copy.status) === 'running' ? reported.devices : undefined,
+    devices: toDesiredState(copy) === 'running' ? reported.devices : undefined,
     // Without a signature, nothing shows that the VM's pools are shared and that no other cluster restarts the VM.
     ha: signed?.spec.ha ?? false,
     restore: signed === undefined ? await planUnsignedRestore(deps, adoption, signal) : signed.spec.restore,
@@ -198,10 +197,8 @@ const planRecord = async (deps: VmsDeps, adoption: Adoption, { actor, signal }: 
     metadata: { ...known, labels: input.labels ?? known.labels },
     spec,
     node: input.node,
-    isForeign: copy.placement === undefined || signed?.isForeign,
-    desired: toDesiredState(copy.status),
+    desired: toDesiredState(copy),
     task: null,
-    generation: deps.generation,
   };
 };
 

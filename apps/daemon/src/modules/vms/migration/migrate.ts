@@ -19,7 +19,6 @@ import { z } from 'zod';
 import { listVmUse } from '../../resources/admission/pool-use';
 import type { PoolUse, VmRecord } from '../../resources/definitions/vm';
 import type { VmsDeps } from '../state/deps';
-import { withMigrationSource } from '../state/former-nodes';
 import { getVmState } from '../state/queries';
 import {
   type CommittingTask,
@@ -116,14 +115,12 @@ export const createMigrationHandler = (deps: VmsDeps) =>
       });
       const settledAtMs = deps.clock.monotonic();
       await releaseSource();
-      // Until the target has taken over, a restore or a recovery can return the VM to the source.
-      const withSource = (current: VmRecord) => withMigrationSource(current, route.from);
-      if (pausedAtMs === null || resumedAgoMs === null) return withSource;
+      if (pausedAtMs === null || resumedAgoMs === null) return undefined;
       const pauseMs = Math.max(0, Math.round(settledAtMs - resumedAgoMs - pausedAtMs));
       run.log(`The guest was paused for ${formatElapsed(pauseMs)}.`, 'note');
       return (current) => {
         const last = current.lastMigration;
-        return { ...withSource(current), lastMigration: last && { ...last, report: { ...last.report, pauseMs } } };
+        return { ...current, lastMigration: last && { ...last, report: { ...last.report, pauseMs } } };
       };
     },
     undo: async (payload, task) => {

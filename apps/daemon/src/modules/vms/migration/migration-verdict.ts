@@ -8,7 +8,6 @@ import { commit } from '../../../platform/store/txn';
 import type { VmRecord } from '../../resources/definitions/vm';
 import type { VmsDeps } from '../state/deps';
 import { fetchVmStatuses } from '../state/queries';
-import { withLastFence } from '../state/record-order';
 import { getPendingJob, isJobActive } from '../state/tasks';
 
 type VerdictRequest = {
@@ -53,7 +52,7 @@ export const abandonMigration = async (deps: VmsDeps, attemptId: AttemptId, sign
     const { found } = await findVmById(deps, attemptId.id, signal);
     if (found?.value.task?.jobId === operation.value.jobId) {
       compares.push(store.unchanged(found.value.spec.name, found.modRevision));
-      then.push(store.put(withTargetNode(await withLastFence(deps, found, signal), undefined)));
+      then.push(store.put(withTargetNode(found.value, undefined)));
     }
     if ((await commit(deps, { compares, then }, { signal })).ok) return;
   }

@@ -32,7 +32,6 @@ import {
 } from '@quorate/core/vms/placement-rules';
 import type { VmNic, VmSpec } from '@quorate/core/vms/vm';
 import { readDeviceDefinitions } from '../../resources/definitions/device';
-import { createHoldStore } from '../../resources/definitions/hold';
 import { createSecurityGroupsStore } from '../../resources/definitions/security-group';
 import type { KnownPool } from '../../storage/pools/deps';
 import type { VmsDeps } from '../state/deps';
@@ -78,11 +77,7 @@ export const readPlacementState = async (deps: VmsDeps, signal: AbortSignal, { i
   const { allocations, config, store } = deps;
   const groups = createSecurityGroupsStore(deps.resources);
   // The VMs are read first. If a node or pool is removed after this read, the allocation guard fails.
-  const [inventory, hold] = await Promise.all([
-    store.inventory(signal, { isFailover }),
-    createHoldStore(deps.resources).read(signal),
-    groups.read(signal),
-  ]);
+  const [inventory] = await Promise.all([store.inventory(signal, { isFailover }), groups.read(signal)]);
   const [nodes, pools, devices] = await Promise.all([
     deps.nodes(signal),
     deps.pools.known(signal),
@@ -91,7 +86,7 @@ export const readPlacementState = async (deps: VmsDeps, signal: AbortSignal, { i
   const cluster: PlacementCluster = {
     nodes,
     devices,
-    securityGroups: [...groups.definitions(), ...(hold?.groups.values() ?? [])].filter((group) => group !== null),
+    securityGroups: groups.definitions(),
     load: createClusterLoad(allocations.load),
     poolNodes: new Map(pools.map((entry) => [entry.place.name, new Set(entry.nodes)])),
     overcommit: { memory: config.vms.memory_overcommit_ratio, cpu: config.vms.cpu_overcommit_ratio },

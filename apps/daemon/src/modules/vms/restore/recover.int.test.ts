@@ -38,12 +38,14 @@ beforeEach(async () => {
       });
 });
 
-/** Records a VM of the first generation as lost with n1, and returns a function that requests its recovery. */
+/** Records a VM as lost with n1, and returns a function that requests its recovery. */
 const loseVm = async (generation = 1) => {
-  const record: VmRecord = { v: 1, spec: SPEC, node: 'n1', desired: 'running', task: null, generation: 1 };
+  const record: VmRecord = { v: 1, spec: SPEC, node: 'n1', desired: 'running', task: null };
   const then = [createVmsStore(createResources({ etcd: server.client })).put(record)];
   await server.client.txn({ compares: [], then }, { signal });
-  const { lostVms } = startReplica(server.client, { nodes: [replaced, other], generation });
+  const options = { nodes: [replaced, other], generation, confirmedOff: ['n2'] };
+  const { lostVms, restoreHold } = startReplica(server.client, options);
+  await restoreHold.untilEnded(signal);
   const request = { name: 'web', backup: null, lostNodes: ['n2'], start: true, copyFirst: false, isSameNode: true };
   return async (fields: object = {}) => {
     await lostVms.markLost(record, signal, { isHostReplaced: true });

@@ -34,9 +34,7 @@ import { defineAndStart } from '../lifecycle/provision-tasks';
 import { getRequirements, type PlacementState, readPlacementState } from '../placement/placement-state';
 import { readProjectLimits } from '../state/admission';
 import type { VmsDeps } from '../state/deps';
-import { requireNoLaterMove } from '../state/move-marks';
 import { fetchCopies, locateOnAllNodes } from '../state/node-copies';
-import { readKnownOrder } from '../state/record-order';
 import { MISSING_CONDITION } from '../state/status';
 import { defineTaskHandler, failIfRejected, type TaskHandler } from '../state/task-handler';
 import {
@@ -79,16 +77,8 @@ export const createLostVmOperations = (deps: VmsDeps) => ({
     const record = found.value;
     if (record.task?.generation === generation && isJobActive(await getPendingJob(deps, record, signal))) return;
     const wasRunning = record.lost?.wasRunning ?? (record.desired === 'running' || record.givenUpReason !== undefined);
-    // If the node returns after all, its signed copy can still be newer than a restored record.
-    const order = await readKnownOrder(deps, found, signal);
-    const state = {
-      generation,
-      lost: { ...record.lost, ...cause, wasRunning, order: record.lost?.order ?? order?.toString() },
-      validUpToFence: undefined,
-      confirmedOn: undefined,
-      provisional: order === null ? undefined : { order: String(order) },
-    };
-    const marked: VmRecord = { ...record, ...WITHOUT_PENDING_WORK, desired: 'stopped', ...state };
+    const lost = { ...record.lost, ...cause, wasRunning };
+    const marked: VmRecord = { ...record, ...WITHOUT_PENDING_WORK, desired: 'stopped', lost };
     const compares = [store.unchanged(name, found.modRevision), claims.unclaimed(id)];
     const then = [store.put(marked), store.operations.removeForVm(id)];
     if (!(await commit(deps, { compares, then }, { signal })).ok || !cause.isHostReplaced) return;
@@ -140,7 +130,6 @@ const planRecovery = async (deps: VmsDeps, { value: record, modRevision }: Store
   // The VM can run without the memory of a snapshot, which may have been deleted since the cluster backup.
   const required = getOwnedVolumes({ ...record.spec, snapshots: [] });
   const hasSurvived = required.every((volume) => includesVolume(surviving, volume));
-  if (hasSurvived) await requireNoLaterMove(deps, { value: record, modRevision }, signal);
   const {
     spec: recovered,
     source,
@@ -174,7 +163,7 @@ const requireNotOnOtherNode = async (deps: VmsDeps, record: VmRecord, { request,
   const running = copies.find(({ status }) => hasProcess(status.state));
   if (running !== undefined) throw new AppError('VM_BUSY', { message: `the VM is running on node ${running.node}` });
   const silent = [...located.unreachable, ...unreachable].filter((node) => !request.vacantNodes?.includes(node));
-  if (record.provisional === undefined || silent.length === 0) return;
+  if (record.unconfirmedAbove === undefined || silent.length === 0) return;
   throw new AppError('NODE_UNREACHABLE', {
     message: `the cluster was restored or recovered, so the VM may be running on ${silent.join(', ')}; start, replace or delete each of these nodes first`,
   });
@@ -308,7 +297,7 @@ export const createRecoverHandler = (deps: VmsDeps): TaskHandler =>
       const spec = task.isResumed
         ? task.record.spec
         : await provideFirmwareForNewVm(deps, task, await provideVolumes(deps, task, source));
-      await task.commit((current) => ({ ...current, spec, lost: undefined, laterMove: undefined }));
+      await task.commit((current) => ({ ...current, spec, lost: undefined }));
       const outcome = `VM ${spec.name} was restored, but has not started`;
       return void (await failIfRejected(task, { then: 'keep', outcome }, defineAndStart(deps, task, spec)));
     },

@@ -12,7 +12,6 @@ import { startReconciler } from '../../../platform/resources/reconciler';
 import { commit } from '../../../platform/store/txn';
 import type { VmRecord } from '../../resources/definitions/vm';
 import { buildVolumeDeletion } from '../lifecycle/restore-cleanup';
-import { isConfirmed } from '../state/confirm-restored-records';
 import type { VmsDeps } from '../state/deps';
 import { getPendingJob, isJobActive } from '../state/tasks';
 
@@ -35,7 +34,7 @@ export const startRestoreCopies = (deps: VmsDeps): ((node: string) => void) => {
     reconcile: async (id, replicaSignal) => {
       await deps.untilServing(replicaSignal);
       const cache = await store.read(replicaSignal);
-      const copy = findCopy(deps, cache.find('id', id)[0]?.value);
+      const copy = findCopy(cache.find('id', id)[0]?.value);
       if (copy === null || !deps.links.connectedNodes().includes(copy.node)) return void known.delete(id);
       const key = toKey(copy);
       const earlier = known.get(id);
@@ -55,7 +54,7 @@ export const startRestoreCopies = (deps: VmsDeps): ((node: string) => void) => {
     const id = (after ?? before)?.value.spec.id;
     if (id === undefined || !(after?.value.spec.restore || known.has(id))) return;
     // A rename deletes one record and creates another, so the VM is looked up by its ID.
-    const copy = findCopy(deps, after?.value ?? store.cache.find('id', id)[0]?.value);
+    const copy = findCopy(after?.value ?? store.cache.find('id', id)[0]?.value);
     if (known.get(id)?.key === (copy === null ? undefined : toKey(copy))) return;
     known.get(id)?.abort.abort();
     request(id);
@@ -74,8 +73,9 @@ export const startRestoreCopies = (deps: VmsDeps): ((node: string) => void) => {
 const toKey = ({ node, restoreId }: Copy): string => `${node} ${restoreId}`;
 
 /** Returns the copy that a record needs now, or null. */
-const findCopy = (deps: VmsDeps, record: VmRecord | undefined): Copy | null => {
-  if (record?.spec.restore === undefined || record.lost !== undefined || !isConfirmed(deps, record)) return null;
+const findCopy = (record: VmRecord | undefined): Copy | null => {
+  if (record?.spec.restore === undefined || record.lost !== undefined || record.unconfirmedAbove !== undefined)
+    return null;
   // The copy of a stopped VM keeps a disk open, which would block the deletion.
   if (record.task?.kind === 'vm.delete' && record.task.isCommitted) return null;
   const { id: restoreId, backup } = record.spec.restore;
@@ -105,8 +105,10 @@ const attemptCopy = async (
 /** Releases the backup and the old disks. Returns false if that must be tried again. */
 const finishRestore = async (deps: VmsDeps, copy: Copy, signal: AbortSignal): Promise<boolean> => {
   const { events, store } = deps;
+  // The copy itself continues during a hold, because the guest depends on it.
+  await deps.restoreHold.untilNodesReported(signal);
   const [found] = (await store.read(signal)).find('id', copy.id);
-  const current = findCopy(deps, found?.value);
+  const current = findCopy(found?.value);
   if (found === undefined || current === null || toKey(current) !== toKey(copy)) return true;
   const { value: record, name, modRevision } = found;
   // A job may write the spec that it has read at its start.

@@ -15,13 +15,12 @@ import {
 } from '@quorate/core/vm-backups/instant-restore';
 import { requireUnprotected } from '@quorate/core/vms/deletion-protection';
 import { requireSourceIsOff } from '@quorate/core/vms/import-confirmation';
-import { getSlot, getVolumePrefix, hasProcess, type VmSpec, type Volume, VolumeSchema } from '@quorate/core/vms/vm';
+import { getSlot, getVolumePrefix, type VmSpec, type Volume, VolumeSchema } from '@quorate/core/vms/vm';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { findDisk } from '@quorate/core/vms/vm-disks';
 import { randomHex } from '@quorate/kit/ids';
 import { z } from 'zod';
 import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
-import { commit as commitTxn } from '../../../platform/store/txn';
 import type { CommittingRun, JobRun } from '../../jobs/job-kind';
 import type { VmRecord } from '../../resources/definitions/vm';
 import type { Progress } from '../../resources/definitions/vm-operation';
@@ -35,13 +34,6 @@ import { readProjectLimits } from '../state/admission';
 import type { VmsDeps } from '../state/deps';
 import { createOperationFactory, type Plan } from '../state/operation';
 import { requireStopped } from '../state/queries';
-import {
-  checkDisksExist,
-  type LocatedVm,
-  resumeRestoredTask,
-  toResumedRecord,
-  unsafeToResumeError,
-} from '../state/restored-tasks';
 import { requireNotRunningElsewhere } from '../state/running-elsewhere';
 import { type CommittingTask, defineTaskHandler, type TaskHandler } from '../state/task-handler';
 import { findVm, type RequestContext, reserveDiskSpace, supersededError, throwVmNotFound } from '../state/tasks';
@@ -105,7 +97,6 @@ export const createRestoreInPlaceHandler = (deps: VmsDeps, startVm: StartVm): Ta
     run: async (payload, run) => {
       // The node gets the restored disks as a change, so a job that fails after the switch leaves nothing partly done.
       if (run.isCommitted()) run.allowFailure('keep');
-      await resumeRestoredTask(deps, { vmId: payload.vmId, run }, (located) => resumeRestore(deps, located, run));
       // The task is done after the switch, so the VM can have another name when the job is retried.
       const { spec } = (await findTaskVm(deps.store, payload, run.signal)) ?? throwVmNotFound(payload.name);
       const { name, revertedBy } = spec;
@@ -271,7 +262,6 @@ const switchVolumes = async (
       ...current,
       spec,
       lost: undefined,
-      laterMove: undefined,
       task: { ...task, isDone: true, before: undefined },
       change: { id: jobId, generation: metadata.generation + 1, power: null, state: 'pending', error: null },
     });
@@ -291,30 +281,14 @@ const switchVolumes = async (
   });
 };
 
-/** Opens the change again that a cluster restore has failed, unless the node has received a later request. */
-const resumeRestore = async (deps: VmsDeps, { vm, copy }: LocatedVm, { id, signal }: JobRun): Promise<void> => {
-  const { store } = deps;
-  const { name, value: record, modRevision } = vm;
-  if (copy === undefined) throw unsafeToResumeError(`VM ${name} is no longer on its node`);
-  if (record.spec.revertedBy !== id || (await checkDisksExist(deps, record, signal)).includes(false))
-    throw unsafeToResumeError(`VM ${name} no longer has the restored disks`);
-  const hasSwitched = copy.spec.revertedBy === id;
-  if (!hasSwitched && hasProcess(copy.status.state)) throw unsafeToResumeError(`VM ${name} runs on its old disks`);
-  const isLatest = !hasSwitched || copy.status.change?.id === id;
-  const change =
-    isLatest && record.change?.id === id ? ({ ...record.change, state: 'pending', error: null } as const) : undefined;
-  const then = [store.put({ ...toResumedRecord(deps, record), change })];
-  await commitTxn(deps, { compares: [store.unchanged(name, modRevision)], then }, { signal });
-};
-
 const finishRestore = async (
   deps: VmsDeps,
   { name, startVm }: { readonly name: string; readonly startVm: StartVm | null },
   { id: jobId, signal, progress }: JobRun,
 ): Promise<void> => {
   const { change, task } = (await findVm(deps, name, signal)).value;
-  // The job must not start the VM after a later request, or from a restored record that it has not checked.
-  if (change?.id !== jobId || task?.jobId !== jobId || task.generation !== deps.generation) return;
+  // The job must not start the VM after a later request.
+  if (change?.id !== jobId || task?.jobId !== jobId) return;
   const wait = (generation: number) => waitForChange(deps, { name, generation, waitMs: APPLY_TIMEOUT_MS }, { signal });
   const { state } = await wait(change.generation);
   if (startVm === null || state === 'superseded') return;

@@ -11,6 +11,7 @@ import { getVmDemand, getVmUsage, NO_USAGE, needsMore } from '@quorate/core/proj
 import { requireSourceIsOff } from '@quorate/core/vms/import-confirmation';
 import type { VmSpec } from '@quorate/core/vms/vm';
 import { getAllDisks } from '@quorate/core/vms/vm-disks';
+import { awaitsNodes, onHoldError, vmsOnHoldError } from '../../../platform/restore-hold';
 import type { Txn } from '../../../platform/store/txn';
 import { admitToProject } from '../../resources/admission/admission';
 import { admitVmNetworks } from '../../resources/admission/network-budgets';
@@ -19,7 +20,6 @@ import { measureBytes, requireRecordBytes } from '../../resources/admission/reco
 import { getCountedUsage, mayBeRunning } from '../../resources/admission/usage';
 import { admitVmDevices } from '../../resources/admission/vm-devices';
 import { getRecordedUsage, requireQuota } from '../../resources/admission/vm-quota';
-import { planVmRelease } from '../../resources/definitions/hold';
 import { requireProject } from '../../resources/definitions/project';
 import type { PoolUse, VmRecord } from '../../resources/definitions/vm';
 import type { VmsDeps } from './deps';
@@ -84,8 +84,27 @@ export const admitVm = async (
   const { cpus, memoryBytes } = counted ?? needed;
   const isDownsized = cpus > spec.cpus || memoryBytes > spec.memoryBytes;
   const runningSize = isDownsized && before && mayBeRunning(before, statuses) ? { cpus, memoryBytes } : undefined;
-  const then = [...(guard?.then ?? []), ...(await planVmRelease(resources, { before, after }, signal))];
-  return { record: { ...after, runningSize }, guard: { compares: guard?.compares ?? [], then } };
+  return { record: { ...after, runningSize }, guard: guard ?? { compares: [], then: [] } };
+};
+
+/**
+ * Checks a request against the hold after a restore.
+ *
+ * @param write - The planned write, if it is known already. `targetNode` is that of a migration.
+ * @throws AppError `CLUSTER_ON_HOLD` until the nodes have reported, and afterward if a node would need a new network state.
+ */
+export const requireAllowedOnHold = async (
+  { restoreHold }: Pick<VmsDeps, 'restoreHold'>,
+  write: (Pick<VmWrite, 'before' | 'after'> & { readonly targetNode?: string | undefined }) | null,
+  signal: AbortSignal,
+): Promise<void> => {
+  const hold = await restoreHold.read(signal);
+  if (awaitsNodes(hold)) throw vmsOnHoldError();
+  if (hold === null || write === null || write.after.spec.nics.length === 0) return;
+  const { before, after, targetNode = after.node } = write;
+  const listMacs = ({ spec }: VmRecord) => spec.nics.map(({ mac, network }) => `${network.name}/${mac}`);
+  if (before?.node === targetNode && listMacs(after).every((mac) => listMacs(before).includes(mac))) return;
+  throw onHoldError(`nodes keep their network state, and cannot connect a new NIC of VM ${after.spec.name}`);
 };
 
 const requireMayRun = ({ desired, spec }: VmRecord): void => {

@@ -2,19 +2,15 @@
 import type { UnmanagedReason } from '@quorate/core/api/unmanaged-vms';
 import { AppError } from '@quorate/core/errors/app-error';
 import { toVmSubject } from '@quorate/core/events/event';
-import { hasProcess } from '@quorate/core/vms/vm';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
 import type { Op } from '@quorate/etcd/api';
 import { withTimeout } from '@quorate/kit/abort';
 import { commit } from '../../../platform/store/txn';
 import { provideProject } from '../../projects/lost-projects';
 import type { VmRecord } from '../../resources/definitions/vm';
-import { toDesiredState } from './confirm-restored-records';
 import type { VmsDeps } from './deps';
-import { withConfirmedPlacement } from './former-nodes';
 import { LOCATE_TIMEOUT_MS } from './locator';
-import { findLaterMove } from './move-marks';
-import { chooseNewest, fetchCopies, isTrusted, locateOnAllNodes, type TrustedCopy } from './node-copies';
+import { chooseCopy, fetchCopies, isTrusted, locateOnAllNodes, type TrustedCopy, toDesiredState } from './node-copies';
 import { resolveConflicts } from './signed-conflicts';
 import type { VerifiedVm } from './vm-signature';
 
@@ -23,7 +19,7 @@ import type { VerifiedVm } from './vm-signature';
  * state never contains the VM without its security groups.
  *
  * @returns Why the VM cannot be adopted, or null if the caller must read the records again.
- * @throws AppError `NODE_UNREACHABLE`, or `VM_BUSY` while the VM is being migrated or its marks cannot be read.
+ * @throws AppError `NODE_UNREACHABLE`, or `VM_BUSY` while the VM is being migrated.
  */
 export const adoptSignedVm = async (
   deps: VmsDeps,
@@ -34,16 +30,11 @@ export const adoptSignedVm = async (
   if (reported === undefined)
     throw new AppError('NODE_UNREACHABLE', { message: `node ${node} did not return the record of VM ${id}` });
   if (typeof reported.verified === 'string') return reported.verified;
-  const { holders, unreachable } = await locateOnAllNodes(deps, reported, signal);
+  const { holders } = await locateOnAllNodes(deps, reported, signal);
   const fetched = await fetchCopies(deps, { id, nodes: holders.filter((other) => other !== node) }, signal);
-  const newest = chooseNewest([reported, ...fetched.copies].filter(isTrusted)) as TrustedCopy;
+  const newest = chooseCopy([reported, ...fetched.copies].filter(isTrusted)) as TrustedCopy;
   const { verified: signed } = newest;
   if (await wasDeleted(deps, signed, signal)) return 'deleted';
-  const mayHaveLeftNode = signed.spec.ha && !hasProcess(newest.status.state);
-  const mark = mayHaveLeftNode ? await findLaterMove(deps, signed, signal) : null;
-  // A move has failed if the node that wrote its mark has not received it, and no other node has either.
-  const hasMoveFailed = mark?.node === signed.node && unreachable.length + fetched.unreachable.length === 0;
-  if (mark !== null && !hasMoveFailed) return 'moved';
   if (!(await provideProject(deps, { name: signed.spec.project, id: signed.projectId }, signal)))
     return 'project-replaced';
 
@@ -55,7 +46,7 @@ export const adoptSignedVm = async (
     const summary = `Adopted VM ${spec.name} from its signed record on node ${signed.node}.`;
     const event = { type: 'vm.adopted', ...toVmSubject(spec), detail: [summary, ...notes].join(' ') } as const;
     const compares = [deps.store.unchanged(spec.name, 0n), ...guard.compares];
-    const record = withConfirmedPlacement(toRecord(deps, newest, spec), { wasReported: true });
+    const record = toRecord(newest, spec);
     const then = [...guard.then, deps.store.put(record), await deps.events.toPut(event, signal)];
     if ((await commit(deps, { compares, then }, { signal })).ok) return null;
   }
@@ -65,24 +56,19 @@ export const adoptSignedVm = async (
 const wasDeleted = async ({ store }: VmsDeps, { spec, node, order }: VerifiedVm, signal: AbortSignal) =>
   (await store.wasDeleted(spec, signal)) || order <= (await store.deletedUpTo.read(node, signal));
 
-const toRecord = ({ generation }: VmsDeps, { verified, status }: TrustedCopy, spec: VmRecord['spec']): VmRecord => {
-  const { node, metadata, seedDigests, order, placedAtMs, placedIn, formerNodes, isForeign } = verified;
+const toRecord = (copy: TrustedCopy, spec: VmRecord['spec']): VmRecord => {
+  const { verified, status } = copy;
+  const { node, metadata, seedDigests } = verified;
   return {
     v: 1,
     // A manifest set would prune a VM that has another name than in its manifest.
     metadata: spec.name === verified.spec.name ? metadata : { ...metadata, createdBySet: undefined },
     spec,
     node,
-    placedAtMs,
-    placedIn,
-    formerNodes,
-    isForeign,
     seedDigests,
     // The watchdog kills an HA VM if the restore takes longer than the VM's lease.
-    desired: spec.ha && status.state === 'crashed' ? 'running' : toDesiredState(status),
+    desired: toDesiredState(copy, status.state === 'crashed' ? 'running' : 'stopped'),
     task: null,
-    generation,
-    provisional: { order: String(order) },
   };
 };
 

@@ -29,6 +29,7 @@ export type VmsContext = Pick<
   | 'config'
   | 'etcd'
   | 'resources'
+  | 'restoreHold'
   | 'events'
   | 'failpoint'
   | 'gate'

@@ -3,7 +3,7 @@
  * locator asks each node for the IDs of all its VMs and reuses the response.
  *
  * A response stays valid for unconfirmed records. A node that has connected to this generation rejects earlier ones,
- * and this generation creates no copy of a VM before it has confirmed the VM's record.
+ * and this generation creates no copy of a VM while the VM's record is unconfirmed.
  */
 import type { NodeLinks } from '@quorate/agent/client/links';
 import { vmCalls } from '@quorate/core/vms/vm-calls';

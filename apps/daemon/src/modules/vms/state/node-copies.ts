@@ -1,34 +1,37 @@
 /** Reads a VM from the nodes that have it, and verifies each node's signed record. */
 
 import { AppError } from '@quorate/core/errors/app-error';
-import type { VmSpec, VmStatus } from '@quorate/core/vms/vm';
+import { hasProcess, type VmSpec, type VmStatus } from '@quorate/core/vms/vm';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { withTimeout } from '@quorate/kit/abort';
+import type { VmRecord } from '../../resources/definitions/vm';
 import type { VmsDeps } from './deps';
-import { hasEnded, type Placement, withoutAbandonedFailovers } from './former-nodes';
 import { LOCATE_TIMEOUT_MS } from './locator';
-import { readPlacementKey } from './placement-key';
 import { requireClusterKey } from './signed-records';
-import { type SignatureProblem, type VerifiedVm, verifyPlacement, verifyVm } from './vm-signature';
+import { type SignatureProblem, type VerifiedVm, verifyVm } from './vm-signature';
 
 /** What one node has of a VM. Only `verified` may be written to a record without an administrator's request. */
 export type NodeCopy = {
   readonly node: string;
   readonly spec: VmSpec;
   readonly status: VmStatus;
-  /** The highest fencing token that the node has accepted for the VM. */
-  readonly fence: string;
-  /** Undefined unless this cluster has given the VM to the node. Unlike `verified`, it survives a lost cluster key. */
-  readonly placement: Placement | undefined;
   readonly verified: VerifiedVm | SignatureProblem;
 };
 export type TrustedCopy = NodeCopy & { readonly verified: VerifiedVm };
 
 export const isTrusted = (copy: NodeCopy): copy is TrustedCopy => typeof copy.verified !== 'string';
 
-/** Returns true if the cluster has given the VM to the copy's node, and the record does not show that it has left. */
-export const mayBeRunning = ({ placement }: NodeCopy, record: Placement): boolean =>
-  placement !== undefined && !hasEnded(placement, record);
+/**
+ * Returns the desired state that matches what a node has. An HA VM without a process keeps `recorded`, because its
+ * watchdog or a reboot may have stopped it.
+ */
+export const toDesiredState = (
+  { spec, status }: Pick<NodeCopy, 'spec' | 'status'>,
+  recorded: VmRecord['desired'] = 'stopped',
+): VmRecord['desired'] => {
+  if (hasProcess(status.state)) return 'running';
+  return spec.ha ? recorded : 'stopped';
+};
 
 /** Returns the nodes that have a copy of the VM, and the nodes that do not respond. `node` is always included. */
 export const locateOnAllNodes = async (
@@ -54,28 +57,20 @@ export const fetchCopies = async (
       .catch(() => void unreachable.push(node));
     const found = response?.vms.find((vm) => vm.spec.id === id);
     if (found === undefined) return;
-    const { spec, status, fence, signed } = found;
-    const content = verifyVm(requireClusterKey(deps), { id, node, signed });
-    const verified = typeof content === 'string' ? content : withoutAbandonedFailovers(content, deps);
-    const placementKey = verified === 'invalid-signature' ? await readPlacementKey(deps, signal) : undefined;
-    const placement =
-      typeof verified === 'string' ? placementKey && verifyPlacement(placementKey, { id, node, signed }) : verified;
-    copies.push({ node, spec, status, fence, placement, verified });
+    const { spec, status, signed } = found;
+    copies.push({ node, spec, status, verified: verifyVm(requireClusterKey(deps), { id, node, signed }) });
   };
   await Promise.all(nodes.map(query));
   signal.throwIfAborted();
   return { copies, unreachable };
 };
 
-/**
- * Returns the copy with the highest order, except for the copies of former nodes, whose order an adoption can have
- * raised. Throws `VM_BUSY` if that copy is being migrated.
- */
-export const chooseNewest = (copies: readonly TrustedCopy[]): TrustedCopy | undefined => {
-  const sorted = copies.toSorted((a, b) => Number(b.verified.order - a.verified.order));
-  const newest = sorted.find((copy) => !copies.some((other) => hasEnded(copy.verified, other.verified))) ?? sorted[0];
-  if (newest !== undefined) requireNotMigrating(newest);
-  return newest;
+/** Returns the copy that runs, or else the one with the highest order. Throws `VM_BUSY` if a copy is being migrated. */
+export const chooseCopy = <Copy extends NodeCopy>(copies: readonly Copy[]): Copy | undefined => {
+  for (const copy of copies) requireNotMigrating(copy);
+  const getOrder = (copy: NodeCopy): bigint => (isTrusted(copy) ? copy.verified.order : 0n);
+  const sorted = copies.toSorted((a, b) => Number(getOrder(b) - getOrder(a)));
+  return sorted.find(({ status }) => hasProcess(status.state)) ?? sorted[0];
 };
 
 /** Throws `VM_BUSY` while a node waits for the outcome of a migration, because the VM may end up on another node. */

@@ -26,7 +26,6 @@ import { getVmBackupIndex, readLatestBackups } from '../../resources/definitions
 import { getOpenChange, toConvergedCondition } from './change-state';
 import type { VmsDeps } from './deps';
 import { describeVm, toDiskStatus } from './describe';
-import { describeLock } from './move-marks';
 import { getSortedPage } from './sort-vms';
 import { describeSpread } from './spread';
 import { describeSshAccess } from './ssh-forward';
@@ -153,12 +152,7 @@ const getConditions = (deps: StatusSources, vm: VmResource): Vm['status']['condi
     ...(silence === null ? {} : silent),
   };
   const sinceMs = silence?.sinceMs ?? reportedAtMs ?? (Date.parse(spec.createdAt) || 0);
-  const lock = { type: 'Locked', status: 'true', reason: 'MovedAfterBackup' } as const;
-  const withLock =
-    vm.value.laterMove === undefined
-      ? conditions
-      : withCondition(conditions, { ...lock, message: describeLock(vm.name) }, sinceMs);
-  const withReady = withCondition(withLock, ready, sinceMs);
+  const withReady = withCondition(conditions, ready, sinceMs);
   const converged = toConvergedCondition(vm.value, silence === null);
   return converged === null ? withReady : withCondition(withReady, converged, sinceMs);
 };

@@ -8,7 +8,7 @@ import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-
 import { systemClock } from '@quorate/kit/clock';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createResources } from '../../../platform/resources/resource-store';
-import { createFenceOffsetStore } from '../../jobs/fencing/store';
+import { createNoHold } from '../../../platform/testing/no-hold';
 import { getUsedAmounts } from '../../resources/admission/vm-quota';
 import { createVmsStore, type VmRecord } from '../../resources/definitions/vm';
 import { createClaimsStore } from '../leases/claims-store';
@@ -17,7 +17,6 @@ import { createAllocations } from './allocations';
 import type { VmsDeps } from './deps';
 import { createVmLocator } from './locator';
 import { reconcile } from './reconcile';
-import { startTask } from './tasks';
 import { createUnmanagedVms } from './unmanaged-vms';
 
 const { signal } = new AbortController();
@@ -41,8 +40,8 @@ const buildSpec = (name: string, project = 'default'): VmSpec => {
   };
   return { id: randomUUID(), name, project, cpus: 1, memoryBytes: 2 ** 24, disks: [], ...rest };
 };
-const storeVm = (spec: VmSpec, node: string, generation: number) => {
-  const record: VmRecord = { v: 1, spec, node, desired: 'running', task: null, generation };
+const storeVm = (spec: VmSpec, node: string, unconfirmedAbove?: string) => {
+  const record: VmRecord = { v: 1, spec, node, desired: 'running', task: null, unconfirmedAbove };
   return server.client.txn(
     { compares: [], then: [createVmsStore(createResources({ etcd: server.client })).put(record)] },
     { signal },
@@ -63,6 +62,7 @@ const buildDeps = (stubs: object): VmsDeps => {
     allocations: createAllocations(store),
     unmanaged: createUnmanagedVms(store, () => undefined),
     nodes: async () => [],
+    restoreHold: createNoHold(),
     ...stubs,
   } as unknown as VmsDeps;
   const links = { ...deps.links, onConnected: () => undefined };
@@ -97,7 +97,7 @@ const readSpec = async (name: string) =>
   (await createVmsStore(createResources({ etcd: server.client })).get(name, signal))?.value.spec;
 
 it('rejects a record whose name or network does not match its project', () => {
-  expect(() => storeVm(buildSpec('web.shop', 'blog'), 'n1', GENERATION)).toThrow('cannot be stored in project blog');
+  expect(() => storeVm(buildSpec('web.shop', 'blog'), 'n1')).toThrow('cannot be stored in project blog');
   const nic = { network: getDefaultNetwork('shop'), mac: '52:54:00:00:00:01', address: null, forwards: [] };
   expect(VmNicSchema.safeParse(nic).success).toBe(true);
   expect(VmNicSchema.safeParse({ ...nic, network: { ...nic.network, project: 'default' } }).success).toBe(false);
@@ -133,39 +133,23 @@ describe('VMs that a node reports', () => {
 
   it('do not take over a confirmed record from another node', async () => {
     const spec = buildSpec('theirs');
-    await storeVm(spec, 'n1', GENERATION);
+    await storeVm(spec, 'n1');
     await reconcileNode('n2', { n1: [], n2: [spec] });
     expect(await readNodeName('theirs')).toBe('n1');
   });
 
   it('give a restored record the node and spec of the newest signed copy', async () => {
     const spec = { ...buildSpec('moved'), ha: true };
-    await storeVm(spec, 'n1', GENERATION - 1);
+    await storeVm(spec, 'n1', '1');
     expect(await reconcileNode('n1', { n1: [spec], n2: [{ ...spec, cpus: 2 }] }, 'stopped')).toEqual([`n1 ${spec.id}`]);
     const { value } = (await createVmsStore(createResources({ etcd: server.client })).get('moved', signal)) ?? {};
-    expect(value).toMatchObject({ node: 'n2', spec: { cpus: 2 }, generation: GENERATION });
-  });
-
-  it('block tasks on a restored record while a node that may have the VM does not respond', async () => {
-    await storeVm(buildSpec('hidden'), 'n1', GENERATION - 1);
-    const links = {
-      connectedNodes: () => ['n1'],
-      call: async ({ node }: { node: string }) => (node === 'n1' ? { vms: [] } : Promise.reject(new Error('silent'))),
-    };
-    const deps = buildDeps({ links, nodes: async () => [{ name: 'n2' }] });
-    const request = {
-      name: 'hidden',
-      kind: 'vm.delete',
-      plan: () => Promise.reject(new Error('it was planned')),
-    } as const;
-    await expect(startTask(deps, request, { actor: { name: 'ada' }, signal })).rejects.toThrow(
-      'cannot locate VM hidden after the cluster was restored or recovered, because these nodes have not reported their VMs yet: n2',
-    );
+    expect(value).toMatchObject({ node: 'n2', spec: { cpus: 2 } });
+    expect(value?.unconfirmedAbove).toBeUndefined();
   });
 
   it('are undefined exactly once on a node that has a leftover copy', async () => {
     const spec = buildSpec('left');
-    await storeVm(spec, 'n1', GENERATION);
+    await storeVm(spec, 'n1');
     expect(await reconcileNode('n2', { n1: [spec], n2: [spec] }, 'stopped')).toEqual([`n2 ${spec.id}`]);
   });
 
@@ -175,7 +159,7 @@ describe('VMs that a node reports', () => {
     const calls: string[] = [];
     const call = async (to: { call: { name: string } }) => {
       calls.push(to.call.name);
-      await storeVm(spec, 'n1', GENERATION);
+      await storeVm(spec, 'n1');
       await store.read(signal);
       return { vms: [{ spec, status: { id: spec.id, state: 'stopped' }, fence: '1' }] };
     };
@@ -184,19 +168,8 @@ describe('VMs that a node reports', () => {
   });
 
   it('do not take over a restored record if their signed copy is older than the record', async () => {
-    const offsets = createFenceOffsetStore(server.client);
-    await offsets.replace(
-      await offsets.read(signal),
-      { generation: GENERATION - 1, offset: 2_000_000_000n, floor: 2_000_000_000n },
-      signal,
-    );
-    await offsets.replace(
-      await offsets.read(signal),
-      { generation: GENERATION, offset: 1n, floor: 3_000_000_000n },
-      signal,
-    );
     const spec = { ...buildSpec('left-before'), ha: true };
-    await storeVm(spec, 'n1', GENERATION - 1);
+    await storeVm(spec, 'n1', '2000000000');
     await reconcileNode('n2', { n2: [spec] }, 'stopped');
     expect(await readNodeName('left-before')).toBe('n1');
   });

@@ -1,7 +1,7 @@
 /**
- * Updates VM records to match what nodes report. A signed VM without a record is adopted, and a restored record follows
+ * Updates VM records to match what nodes report. A signed VM without a record is adopted, and an unconfirmed record follows
  * the VM's newest signed copy. Reconciliation never stops a process or deletes the disks of a VM that a node knows. It
- * runs when a node connects, after a job fails, and when a restored record leaves a node.
+ * runs when a node connects, after a job fails, and when an unconfirmed record leaves a node.
  */
 
 import type { UnmanagedReason, UnmanagedVm } from '@quorate/core/api/unmanaged-vms';
@@ -17,13 +17,9 @@ import { commit } from '../../../platform/store/txn';
 import type { StoredVm, VmRecord } from '../../resources/definitions/vm';
 import { adoptSignedVm } from './adopt-signed';
 import { getOpenChange } from './change-state';
-import { confirmRecord, isConfirmed, isNewerThanRecord, toDesiredState } from './confirm-restored-records';
 import type { VmsDeps } from './deps';
-import { followLateCopy } from './late-copies';
-import { requireNoLaterMove } from './move-marks';
-import { fetchCopies } from './node-copies';
+import { confirmRecord } from './follow-copies';
 import { fetchVmStatuses } from './queries';
-import { readKnownOrder, withLastFence } from './record-order';
 import { deliverRecords, readSigner } from './signed-records';
 import { getPendingJob, isJobActive } from './tasks';
 import { toUnmanagedVm } from './unmanaged-vms';
@@ -64,6 +60,7 @@ export const createReconciler = (deps: VmsDeps) => {
   /** Reconciles a node once. Returns the delay before the next try, or undefined if no further try is needed. */
   const tryReconcile = async (node: string): Promise<number | undefined> => {
     await deps.untilServing(signal);
+    await deps.restoreHold.untilNodesReported(signal);
     let isComplete = true;
     try {
       if (links.connectedNodes().includes(node)) isComplete = await reconcile(deps, node);
@@ -87,8 +84,7 @@ export const createReconciler = (deps: VmsDeps) => {
   // A record that follows another node's copy can leave a running process behind, which must be listed as unmanaged.
   deps.store.subscribe(({ before, after }) => {
     if (before === undefined || before.value.node === after?.value.node) return;
-    const isProvisional = (before.value.provisional ?? after?.value.provisional) !== undefined;
-    if (isProvisional || !isConfirmed(deps, before.value)) scheduleReconcile(before.value.node);
+    if (before.value.unconfirmedAbove !== undefined) scheduleReconcile(before.value.node);
   });
   /** Reconciles the task's node if the job fails. */
   const watch = ({ jobId, node }: VmTask): void => {
@@ -129,11 +125,10 @@ export const reconcile = async (deps: VmsDeps, node: string): Promise<boolean> =
     const isCurrent = found?.value.node === node && sign(found).digest === signed?.digest;
     const reported = { node, spec, status, isCurrent, order: BigInt(signed?.order ?? 0) };
     // The node requests the outcome of the migration on its own.
-    if (status.state === 'migrating') return found !== undefined && isConfirmed(deps, found.value) ? null : 'wait';
+    if (status.state === 'migrating') return found !== undefined && isConfirmed(found.value) ? null : 'wait';
     const step = found === undefined ? handleUnknownVm(deps, reported) : handleRecordedVm(deps, found, reported);
     // One VM must not delay the others.
-    const ifBusy: Step = found !== undefined && isConfirmed(deps, found.value) ? { reason: 'duplicate' } : 'wait';
-    return step.catch((error: unknown) => (isAppError(error, 'VM_BUSY') ? ifBusy : Promise.reject(error)));
+    return step.catch((error: unknown) => (isAppError(error, 'VM_BUSY') ? 'wait' : Promise.reject(error)));
   };
   const steps = new Set<Step>();
   const undeliveredIds: string[] = [];
@@ -161,6 +156,10 @@ export const reconcile = async (deps: VmsDeps, node: string): Promise<boolean> =
   return isComplete;
 };
 
+const isConfirmed = ({ unconfirmedAbove }: VmRecord): boolean => unconfirmedAbove === undefined;
+
+const toDesiredState = ({ state }: VmStatus): VmRecord['desired'] => (hasProcess(state) ? 'running' : 'stopped');
+
 const conflictError = (name: string): AppError =>
   new AppError('CONFLICT', { message: `VM ${name} was modified concurrently` });
 
@@ -176,35 +175,16 @@ const handleRecordedVm = async (deps: VmsDeps, found: StoredVm, reported: Report
   const { signal } = deps;
   const { node, spec, status } = reported;
   const { value: record } = found;
-  if (await followIfNewer(deps, found, reported)) return 'changed';
+  if (await confirmRecord(deps, found, signal)) return 'changed';
   const isRunning = hasProcess(status.state);
   // A stopped copy is removed once the record is confirmed.
-  if (!isConfirmed(deps, record)) return isRunning ? { reason: 'duplicate' } : null;
+  if (!isConfirmed(record)) return isRunning ? { reason: 'duplicate' } : null;
   if (record.node === node) return updateFromOwnNode(deps, found, reported);
-  // The outcome of a job can change whether a late copy counts, so the node is compared again.
-  if (isJobActive(await getPendingJob(deps, record, signal))) return record.confirmedOn === undefined ? null : 'wait';
-  if (await followLateCopy(deps, { stored: found, node }, signal)) return 'changed';
+  if (isJobActive(await getPendingJob(deps, record, signal))) return null;
   if (isRunning) return { reason: 'duplicate' };
   return record.spec.ha || (await fetchVmStatuses(deps, [record.node], signal)).get(record.node)?.has(spec.id)
     ? 'forget'
     : { reason: 'duplicate' };
-};
-
-/** Confirms a restored record that names this node, and any record that is older than this node's signed copy. */
-const followIfNewer = async (deps: VmsDeps, found: StoredVm, reported: ReportedVm): Promise<boolean> => {
-  const { signal } = deps;
-  const { value: record } = found;
-  const { node, spec } = reported;
-  const isOwnRestored = !isConfirmed(deps, record) && record.node === node;
-  if (!isOwnRestored && reported.isCurrent) return false;
-  const knownOrder = await readKnownOrder(deps, found, signal);
-  // The copy of another node can show that the VM has left the record's node, whatever its order is.
-  if (knownOrder === null || (!isOwnRestored && record.node === node && reported.order <= knownOrder)) return false;
-  const [seen] = (await fetchCopies(deps, { id: spec.id, nodes: [node] }, signal)).copies;
-  if (seen === undefined) throw conflictError(spec.name);
-  if (!isOwnRestored && !isNewerThanRecord(deps, { record, knownOrder }, seen)) return false;
-  await confirmRecord(deps, { ...found, seen }, signal);
-  return true;
 };
 
 const updateFromOwnNode = async (deps: VmsDeps, found: StoredVm, { status, isCurrent }: ReportedVm): Promise<Step> => {
@@ -218,10 +198,8 @@ const updateFromOwnNode = async (deps: VmsDeps, found: StoredVm, { status, isCur
     return 'changed';
   };
   // A node that was declared lost has returned before its VM was restored elsewhere.
-  if (record.lost !== undefined && record.task === null) {
-    await requireNoLaterMove(deps, found, signal);
-    return write({ lost: undefined, laterMove: undefined, desired: toDesiredState(status) });
-  }
+  if (record.lost !== undefined && record.task === null)
+    return write({ lost: undefined, desired: toDesiredState(status) });
   // If the VM failed to start, mark it as stopped to release its memory allocation.
   const mayHaveFailed =
     !hasProcess(status.state) && record.desired === 'running' && record.task?.isDone === false && !record.spec.ha;
@@ -259,7 +237,7 @@ export const handleStatusReport = async (
     const desiredState = isBusy || (ha && status.state === 'crashed') ? record.desired : toDesiredState(status);
     const detail = `VM ${name} on node ${node} ${message}${status.detail === null ? '' : `: ${status.detail.slice(0, 300)}`}`;
     const then = [
-      store.put({ ...(await withLastFence(deps, found, signal)), desired: desiredState, reportedSince: status.since }),
+      store.put({ ...record, desired: desiredState, reportedSince: status.since }),
       await events.toPut({ type, ...toVmSubject(record.spec), detail }, signal),
     ];
     if ((await commit(deps, { compares: [store.unchanged(name, modRevision)], then }, { signal })).ok) break;

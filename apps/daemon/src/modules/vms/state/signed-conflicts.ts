@@ -1,6 +1,6 @@
 /**
  * Resolves the conflicts between a signed copy and the other records. After a restore, a record can hold a name, an
- * address or a port that was later given to another VM. The VM with the more recent evidence keeps it.
+ * address or a port that was later given to another VM. A confirmed record keeps it, and an unconfirmed one loses it.
  */
 
 import { AppError } from '@quorate/core/errors/app-error';
@@ -11,16 +11,15 @@ import { getLocalName, toFullName } from '@quorate/core/resources/names';
 import { getSlot, type VmNic, type VmSpec } from '@quorate/core/vms/vm';
 import type { VmRecord, VmResource } from '../../resources/definitions/vm';
 import type { VmsDeps } from './deps';
-import { readKnownOrder, withLastFence } from './record-order';
 import type { VerifiedVm } from './vm-signature';
 
 type PlacedSpec = Pick<VmRecord, 'node' | 'spec'>;
 
 /**
- * Takes what the signed VM needs from older records, each in its own transaction.
+ * Takes what the signed VM needs from unconfirmed records, each in its own transaction.
  *
  * @param current - The VM's own record, if it has one.
- * @returns The spec to record, without what more recent records hold, and the guard for its transaction. `notes` has
+ * @returns The spec to record, without what confirmed records hold, and the guard for its transaction. `notes` has
  *   one sentence for each difference from the signed spec.
  * @throws AppError `CONFLICT` if no name is free, and the errors of etcd.
  */
@@ -32,8 +31,7 @@ export const resolveConflicts = async (
   for (;;) {
     const { allocationGuard: guard } = await deps.store.inventory(signal);
     const rivals = findRivals(deps, signed, current);
-    const orders = await Promise.all(rivals.map((rival) => readKnownOrder(deps, rival, signal)));
-    const older = rivals.find((_, index) => (orders[index] ?? signed.order) < signed.order);
+    const older = rivals.find(({ value }) => value.unconfirmedAbove !== undefined);
     if (older !== undefined) {
       await displace(deps, { older, signed }, signal);
       continue;
@@ -116,7 +114,7 @@ const displace = async (
   const plan = async (found: VmResource | null) => {
     if (found?.modRevision !== older.modRevision) return null;
     const { compares, then } = (await deps.store.inventory(signal)).allocationGuard;
-    const record = await withLastFence(deps, found, signal);
+    const record = found.value;
     const kept = withoutConflicts(record, signed);
     const isRenamed = found.name === signed.spec.name;
     const spec = isRenamed ? { ...kept, name: findFreeName(deps, kept) } : kept;

@@ -4,7 +4,6 @@ import { projectKind } from '@quorate/core/api/projects';
 import { vmKind } from '@quorate/core/api/vms';
 import { getDefaultNetwork } from '@quorate/core/networks/network';
 import type { VmSpec } from '@quorate/core/vms/vm';
-import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { clusterKeyFromBytes } from '@quorate/pki/secret-cipher';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
@@ -22,11 +21,10 @@ import {
 } from '../testing/fake-nodes';
 import { isMissing } from './status';
 import { trimTombstones } from './trim-tombstones';
-import { signVm, verifyPlacement, verifyVm, withPlacementSignature } from './vm-signature';
+import { signVm, verifyVm } from './vm-signature';
 
 const { signal } = new AbortController();
 const POLL = { timeout: 45_000, interval: 20 };
-const PLACEMENT_KEY = FAKE_CLUSTER_KEY.deriveKey('vm placement');
 type Replica = ReturnType<typeof startReplica>;
 
 let server: ServiceEtcd;
@@ -50,8 +48,13 @@ const request = (key: string = randomUUID()) => {
 const resources = () => createResources({ etcd: server.client });
 const readVms = () => createVmsStore(resources()).read(signal);
 const readRecord = async (name: string) => (await readVms()).get(name)?.value;
-const start = (generation = 1) =>
-  startReplica(server.client, { nodes: [n1, n2], generation, fenceOffset: generation === 1 ? 0n : 10n ** 9n });
+const start = (generation = 1, confirmedOff: readonly string[] = []) =>
+  startReplica(server.client, {
+    nodes: [n1, n2],
+    generation,
+    confirmedOff,
+    fenceOffset: generation === 1 ? 0n : 10n ** 9n,
+  });
 const readCopy = (node: FakeNode, id: string) =>
   verifyVm(FAKE_CLUSTER_KEY, { id, node: node.name, signed: node.vms.get(id)?.signed });
 const listUnmanaged = async ({ vms }: Replica) =>
@@ -70,7 +73,7 @@ const buildNic = (mac: string, project = 'default') => {
 const buildDisk = (name: string) =>
   ({ volume: { pool: SHARED_POOL, name, format: 'qcow2' }, sizeBytes: 2 ** 20, image: null }) as const;
 const recordVm = async (spec: VmSpec, fields: Partial<VmRecord> = {}) => {
-  const record: VmRecord = { v: 1, spec, node: 'n1', desired: 'running', task: null, generation: 1, ...fields };
+  const record: VmRecord = { v: 1, spec, node: 'n1', desired: 'running', task: null, ...fields };
   await server.client.txn({ compares: [], then: [createVmsStore(resources()).put(record)] });
   return spec;
 };
@@ -90,7 +93,6 @@ describe("a node's signed copy", () => {
     await waitForJob(replica, await replica.vms.create(input, request()));
     const { id } = (await replica.vms.get('db.shop', signal)).metadata;
     expect(readCopy(n1, id)).toMatchObject({ projectId, metadata: { labels: { tier: 'db' } } });
-    expect(verifyPlacement(PLACEMENT_KEY, { id, node: 'n1', signed: n1.vms.get(id)?.signed })).toBeDefined();
 
     await replica.vms.setMetadata({ name: 'db.shop', labels: { env: 'prod' }, description: 'Orders' }, request());
     await waitForJob(replica, await replica.vms.resize({ name: 'db.shop', disk: 0, sizeBytes: 2 ** 40 }, request()));
@@ -126,7 +128,6 @@ describe("a node's signed copy", () => {
     runSignedVm(n1, { ...older, cpus: 2 }, { labels: { from: 'node' }, order: 1n });
     start(2);
     const expected = (from: string, cpus: number) => ({
-      generation: 2,
       metadata: { labels: { from } },
       spec: { cpus },
     });
@@ -135,20 +136,18 @@ describe("a node's signed copy", () => {
     await expect.poll(() => readCopy(n1, older.id), POLL).toMatchObject({ spec: { cpus: 1 } });
   });
 
-  it('takes the VM from a former node that was faster to report, and keeps a label set in between', async () => {
+  it('is not adopted from the first node that reports, while another node may have a newer copy', async () => {
     const spec = buildSpec();
     runSignedVm(n1, spec, { order: 1_000n });
     runSignedVm(n2, { ...spec, cpus: 2 }, { order: 2_000n });
     n2.isAlive = false;
     const replica = start(2);
-    await expect.poll(() => readRecord('web'), POLL).toMatchObject({ node: 'n1' });
-    await replica.vms.setMetadata({ name: 'web', labels: { quarantine: 'yes' } }, request());
+    await expect.poll(replica.restoreHold.awaitedNodes.get, POLL).toEqual(['n2']);
+    expect(await readRecord('web')).toBeUndefined();
     n2.isAlive = true;
     replica.reconnect(n2);
-    await expect
-      .poll(() => readRecord('web'), POLL)
-      .toMatchObject({ node: 'n2', spec: { cpus: 2 }, metadata: { labels: { quarantine: 'yes' } } });
-    replica.reconnect(n1);
+    await replica.restoreHold.untilEnded(signal);
+    expect(await readRecord('web')).toMatchObject({ node: 'n2', spec: { cpus: 2 } });
     await expect.poll(() => listUnmanaged(replica), POLL).toEqual(['n1 web duplicate']);
   });
 
@@ -195,7 +194,6 @@ describe('after a restore', () => {
     const replica = start(2);
     const crash = { state: 'crashed', since: 'now', pid: null, detail: null, isRestartNeeded: false } as const;
     await replica.reportState('n1', { id: spec.id, ...crash });
-    expect(await readRecord('web')).toMatchObject({ generation: 1, reportedSince: 'now' });
     n1.isAlive = true;
     replica.reconnect(n1);
     await expect.poll(() => readRecord('web'), POLL).toMatchObject({ metadata: { labels: { tier: 'db' } } });
@@ -210,23 +208,14 @@ describe('after a restore', () => {
     await expect.poll(() => readRecord('web'), POLL).toMatchObject({ spec: { disks: [{ sizeBytes: 2 ** 21 }] } });
   });
 
-  it('a signed HA VM keeps its lease before it is adopted, and an unsigned VM gets none', async () => {
-    const signed = buildSpec({ ha: true });
-    const unsigned = buildSpec({ name: 'planted', ha: true });
-    runSignedVm(n1, signed);
-    n1.vms.set(unsigned.id, { spec: unsigned, fence: '1', state: 'running' });
-    // Reconciliation requests all VMs, so it finds none.
-    n1.registerHandlers = ({ handle }) =>
-      handle(vmCalls.specs, async ({ id = '' }) => {
-        const vm = n1.vms.get(id);
-        const status = { id, state: 'running', since: '', pid: null, detail: null, isRestartNeeded: false } as const;
-        return { vms: vm === undefined ? [] : [{ ...vm, status }] };
-      });
+  it('a running HA guest gets its lease without a record, but no guest can start', async () => {
+    const spec = buildSpec({ ha: true });
+    runSignedVm(n1, spec);
+    n2.isAlive = false;
     const replica = start(2);
-    const hold = ({ id }: VmSpec, isHeld: boolean) => replica.hold('n1', { id, run: 'a', isHeld });
-    await expect(hold(unsigned, true)).rejects.toThrow('not assigned');
-    await expect(hold(signed, false)).rejects.toThrow('not assigned');
-    await expect(hold(signed, true)).resolves.toBeDefined();
+    await expect.poll(replica.restoreHold.awaitedNodes.get, POLL).toEqual(['n2']);
+    await expect(replica.hold('n1', { id: spec.id, run: 'a', isHeld: false })).rejects.toThrow('not assigned');
+    await expect(replica.hold('n1', { id: spec.id, run: 'a', isHeld: true })).resolves.toBeDefined();
     expect((await readVms()).all()).toEqual([]);
   });
 
@@ -235,32 +224,10 @@ describe('after a restore', () => {
     const metadata = { labels: { tier: 'db' } };
     const record: VmRecord = { v: 1, spec, metadata, node: 'n1', desired: 'running', task: null };
     const rotatedKey = clusterKeyFromBytes(Buffer.alloc(32, 2), [FAKE_CLUSTER_KEY]);
-    runSignedVm(n1, spec).signed = signVm(rotatedKey, record, { order: 5n, projectId: null, generation: 1 });
+    runSignedVm(n1, spec).signed = signVm(rotatedKey, record, { order: 5n, projectId: null });
     const replica = start(2);
     await expect.poll(() => readRecord('web'), POLL).toMatchObject({ metadata, spec: { ha: true } });
     await expect(replica.hold('n1', { id: spec.id, run: 'a', isHeld: true })).resolves.toBeDefined();
-  });
-
-  it('an HA VM with an unknown key keeps its lease, unless it is from another cluster', async () => {
-    const run = (name: string, node: FakeNode, { id = randomUUID() as string, key = PLACEMENT_KEY } = {}) => {
-      const spec = buildSpec({ id, name, ha: true });
-      const record: VmRecord = { v: 1, spec, node: node.name, desired: 'running', task: null };
-      const unknownKey = clusterKeyFromBytes(Buffer.alloc(32, 3));
-      const signed = signVm(unknownKey, record, { order: 5n, projectId: null, generation: 1 });
-      runSignedVm(node, spec).signed = withPlacementSignature(key, signed);
-      return id;
-    };
-    const own = run('own', n1);
-    const foreign = run('foreign', n1, { key: Buffer.alloc(32) });
-    const twice = run('twice', n1, { id: run('twice', n2) });
-    const replica = start(2);
-    await expect.poll(() => listUnmanaged(replica), POLL).toHaveLength(4);
-    const hold = (id: string, isHeld: boolean) => replica.hold('n1', { id, run: 'a', isHeld });
-    await expect(hold(foreign, true)).rejects.toThrow('not assigned');
-    // The report of n2 may be outdated.
-    await expect(hold(twice, true)).resolves.toBeDefined();
-    await expect(hold(own, false)).rejects.toThrow('not assigned');
-    await expect(hold(own, true)).resolves.toBeDefined();
   });
 
   it('neither project gets a VM whose move was signed with an unknown key', async () => {
@@ -268,7 +235,7 @@ describe('after a restore', () => {
     const spec = { ...(await recordVm(buildSpec())), name: 'web.shop', project: 'shop' };
     const record: VmRecord = { v: 1, spec, node: 'n1', desired: 'stopped', task: null };
     const unknownKey = clusterKeyFromBytes(Buffer.alloc(32, 3));
-    const signed = signVm(unknownKey, record, { order: 2n ** 30n, projectId, generation: 1 });
+    const signed = signVm(unknownKey, record, { order: 2n ** 30n, projectId });
     Object.assign(runSignedVm(n1, spec), { state: 'stopped', signed });
     const replica = start(2);
     await expect.poll(() => listUnmanaged(replica), POLL).toEqual(['n1 web.shop invalid-signature']);
@@ -291,10 +258,14 @@ describe('after a restore', () => {
   });
 
   it('a late VM does not take the name or the address of a VM that was created since', async () => {
-    const current = await recordVm(buildSpec({ nics: [buildNic('52:54:00:00:00:01')] }), { generation: 2 });
     const late = buildSpec({ nics: [buildNic('52:54:00:00:00:02')] });
     runSignedVm(n2, late);
-    start(2);
+    n2.isAlive = false;
+    const replica = start(2, ['n2']);
+    await replica.restoreHold.untilEnded(signal);
+    const current = await recordVm(buildSpec({ nics: [buildNic('52:54:00:00:00:01')] }));
+    n2.isAlive = true;
+    replica.reconnect(n2);
     await expect.poll(() => readRecord(`web-${late.id.slice(0, 8)}`), POLL).toMatchObject({ spec: { nics: [] } });
     expect(await readRecord('web')).toMatchObject({ spec: current });
   });
@@ -316,7 +287,6 @@ describe('after a restore', () => {
     const replica = start(2);
     await expect.poll(() => listUnmanaged(replica), POLL).toEqual(['n1 web.shop project-replaced']);
     expect((await readVms()).all()).toEqual([]);
-    await expect(replica.hold('n2', { id: spec.id, run: 'b', isHeld: true })).rejects.toThrow('not assigned');
     await expect(replica.hold('n1', { id: spec.id, run: 'a', isHeld: true })).resolves.toBeDefined();
   });
 });

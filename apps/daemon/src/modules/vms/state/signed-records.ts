@@ -13,8 +13,7 @@ import { startReconciler } from '../../../platform/resources/reconciler';
 import { createProjectsStore } from '../../resources/definitions/project';
 import type { StoredVm } from '../../resources/definitions/vm';
 import type { VmsDeps } from './deps';
-import { readPlacementKey } from './placement-key';
-import { getSignedFields, signVm, withPlacementSignature } from './vm-signature';
+import { getSignedFields, signVm } from './vm-signature';
 
 type VmOnNode = { readonly id: string; readonly node: string };
 
@@ -38,20 +37,18 @@ export const requireClusterKey = ({ clusterKey }: Pick<VmsDeps, 'clusterKey'>): 
  * because a new offset would give an older record a higher order than a later one. It throws `CLUSTER_KEY_MISSING`.
  */
 export const readSigner = async (deps: VmsDeps, signal: AbortSignal) => {
-  const [offset, placementKey] = await Promise.all([deps.fencing.raiseAbove(0n), readPlacementKey(deps, signal)]);
+  const offset = await deps.fencing.raiseAbove(0n);
   const [projects] = await Promise.all([createProjectsStore(deps.resources).read(signal), deps.store.read(signal)]);
   const sign = ({ value, modRevision }: StoredVm, spec: VmSpec = value.spec): SignedVm => {
     const projectId = projects.get(spec.project)?.metadata.id ?? null;
-    const fields = { order: modRevision + offset, projectId, generation: deps.generation };
-    const signed = signVm(requireClusterKey(deps), { ...value, spec }, fields);
-    return placementKey === undefined ? signed : withPlacementSignature(placementKey, signed);
+    return signVm(requireClusterKey(deps), { ...value, spec }, { order: modRevision + offset, projectId });
   };
   return { offset, sign };
 };
 
 /** An unconfirmed record is never signed, because the node's copy may be newer than the record. */
-const findSignable = ({ generation, store }: VmsDeps, { id, node }: VmOnNode): StoredVm | undefined =>
-  store.cache.find('id', id).find(({ value }) => value.node === node && value.generation === generation);
+const findSignable = ({ store }: VmsDeps, { id, node }: VmOnNode): StoredVm | undefined =>
+  store.cache.find('id', id).find(({ value }) => value.node === node && value.unconfirmedAbove === undefined);
 
 /** Signs a VM's current record, optionally with the spec of its job. Undefined unless the record names the node. */
 export const signCurrentRecord = async (
@@ -128,6 +125,7 @@ export const startRecordDelivery = (deps: VmsDeps): void => {
     name: 'vm-signed-records',
     concurrency: MAX_CONCURRENT_NODES,
     reconcile: async (node, signal) => {
+      await deps.restoreHold.untilNodesReported(signal);
       const batch = pending.get(node) ?? new Map<string, number>();
       pending.delete(node);
       if (!deps.links.connectedNodes().includes(node)) return undefined;

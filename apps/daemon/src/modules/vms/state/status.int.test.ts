@@ -291,17 +291,17 @@ describe('a restored VM that its recorded node does not have', { timeout: 60_000
     ...{ startOrder: 100, snapshots: [], createdAt: SILENT_SINCE, createdBy: 'ada' },
     disks: [{ volume: { pool: SHARED_POOL, name: 'web.qcow2', format: 'qcow2' }, sizeBytes: 2 ** 20, image: null }],
   });
-  /** Restores a record that names n1 and a canceled job. The node n2 is connected, but does not respond yet. */
+  /** Restores a record that names n1 and a canceled job. The node n2 was wrongly confirmed as off, and then returns. */
   const restore = async () => {
     const task = { jobId: '000000000001', kind: 'vm.snapshot', isDone: false, requestId: '', generation: 1 };
-    const put = openStore().put({ v: 1, spec, node: 'n1', desired: 'running', task, generation: 1 });
+    const put = openStore().put({ v: 1, spec, node: 'n1', desired: 'running', task });
     await server.client.txn({ compares: [], then: [put] }, { signal });
     await Promise.all([storeNode('n1', true), storeNode('n2', true)]);
     const other: FakeNode = { ...fakeNode('n2'), isAlive: false };
     const nodes = [fakeNode('n1'), other];
-    const replica = startReplica(server.client, { nodes, generation: 2 });
+    const replica = startReplica(server.client, { nodes, generation: 2, confirmedOff: ['n2'] });
+    await replica.restoreHold.untilEnded(signal);
     const remove = () => replica.vms.delete({ name: 'web', confirm: 'web' }, BY_ADA);
-    await expect(remove()).rejects.toMatchObject({ code: 'NODE_UNREACHABLE' });
     const getState = async () => (await replica.vms.get('web', signal)).status.state;
     expect(await getState()).toBe('unknown');
     other.isAlive = true;
@@ -317,10 +317,11 @@ describe('a restored VM that its recorded node does not have', { timeout: 60_000
   });
 
   it('is not deleted if the deletion finds it on another node', async () => {
-    const { remove, getState, runOnOther } = await restore();
+    const { replica, remove, runOnOther } = await restore();
     runOnOther();
-    await expect(remove()).rejects.toMatchObject({ code: 'VM_STATE' });
-    expect(await getState()).toBe('running');
+    const { jobId } = await remove();
+    const failed = { phase: 'failed', error: { message: expect.stringContaining('is running on node n2') } };
+    await expect.poll(() => replica.jobs.show(jobId, signal), POLL).toMatchObject(failed);
   });
 
   it('is missing once every node has responded, and can then be deleted', async () => {
@@ -337,7 +338,7 @@ describe('a restored VM that its recorded node does not have', { timeout: 60_000
     const { nodes, remove } = await restore();
     for (const node of nodes) Object.assign(node, storage);
     await expect(remove()).rejects.toMatchObject({ code: 'IN_USE' });
-    expect((await openStore().get('web', signal))?.value).toMatchObject({ desired: 'running', generation: 1 });
+    expect((await openStore().get('web', signal))?.value).toMatchObject({ desired: 'running' });
   });
 
   it('is no longer missing when a node reports it later', { tags: ['extended'] }, async () => {

@@ -16,7 +16,7 @@ import type { ResourceStatus, StatusUpdate } from '../../../platform/resources/r
 import type { VmRecord, VmReport, VmResource, VmsStore } from '../../resources/definitions/vm';
 import { getOpenChange } from './change-state';
 
-type StatusDeps = Pick<ServiceContext, 'clock' | 'logger' | 'signal' | 'untilServing'> & {
+type StatusDeps = Pick<ServiceContext, 'clock' | 'generation' | 'logger' | 'signal' | 'untilServing'> & {
   readonly links: NodeLinks;
   readonly store: VmsStore;
 };
@@ -118,11 +118,9 @@ export const startVmStatuses = (deps: StatusDeps) => {
   // A record can change without a change on the node, for example when a VM is adopted.
   store.subscribe(({ name, before, after }) => {
     if (after === undefined || before === after) return;
-    // A task or a change stores the status when it finishes, but the task of a restored record never finishes.
-    const isNewlyConfirmed = before !== undefined && before.value.generation !== after.value.generation;
-    const { task, generation } = after.value;
-    const isBusy = (task?.isDone === false && task.generation === generation) || getOpenChange(after.value) !== null;
-    if (isBusy && !isNewlyConfirmed) return;
+    // A task or a change stores the status when it finishes, but a task from before a recovery never finishes.
+    const { task } = after.value;
+    if ((task?.isDone === false && task.generation === deps.generation) || getOpenChange(after.value) !== null) return;
     const { report, observedGeneration } = store.cache.status(name);
     if (report?.node !== after.value.node || observedGeneration !== after.metadata.generation)
       scheduleRefresh(after.value.node);

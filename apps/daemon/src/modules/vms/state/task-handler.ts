@@ -12,8 +12,6 @@ import type { VmRecord, VmResource } from '../../resources/definitions/vm';
 import type { TaskPayload } from '../../resources/vm-job';
 import { getOpenChange, withoutOpenChange } from './change-state';
 import type { VmsDeps } from './deps';
-import { withLastFence } from './record-order';
-import { interruptedError } from './restored-tasks';
 import {
   createTaskContext,
   markTaskDone,
@@ -85,12 +83,6 @@ export const defineTaskHandler = <Shape extends z.ZodRawShape>(
     if (kind === 'vm.delete' && record?.spec.id !== payload.vmId) return;
     if (record?.task?.jobId !== run.id) return endSupersededJob(name, run);
     if (record.task.isDone) return;
-    // The VM may have kept running since the cluster backup was taken, so a restored task such as a revert or a stop
-    // must not run again.
-    if (record.task.generation !== deps.generation) {
-      run.allowFailure('keep');
-      throw interruptedError();
-    }
     // A user has retried a job that failed after its commit point.
     if (record.task.isCommitted) await run.commit();
     if (record.spec.ha && !hasTaskTrait(kind, 'opensNoDisk'))
@@ -136,9 +128,7 @@ const readTaskRecord = async (deps: VmsDeps, name: string, run: JobRun): Promise
     });
   // Failover has given up, so no restart returns the VM to this job.
   const takeOver = async (found: VmResource | null) =>
-    found?.value.task?.jobId === restartId
-      ? { record: markTaskDone(await withLastFence(deps, found, run.signal)) }
-      : null;
+    found?.value.task?.jobId === restartId ? { record: markTaskDone(found.value) } : null;
   return (await deps.store.modify(name, takeOver, { signal: run.signal }))?.value;
 };
 

@@ -29,13 +29,10 @@ import {
 } from '../../resources/definitions/vm';
 import type { Progress } from '../../resources/definitions/vm-operation';
 import { buildTaskJob } from '../../resources/vm-job';
-import { admitVm } from './admission';
+import { admitVm, requireAllowedOnHold } from './admission';
 import { getOpenChange } from './change-state';
-import { confirmRecord, isConfirmed } from './confirm-restored-records';
 import type { VmsDeps } from './deps';
 import { toAuditedVm, toAuditSubject } from './describe';
-import { renewPlacement } from './former-nodes';
-import { requireNoLaterMove } from './move-marks';
 import { withSignedRecord } from './signed-records';
 import { requireNoShutdown } from './start-order';
 
@@ -226,15 +223,13 @@ const writeTask = async (
   const earlier = await receipt.find();
   if (earlier !== undefined) return earlier;
   await requireNoShutdown(deps, kind, signal);
-  if (found !== null && !isConfirmed(deps, found.value)) {
-    await confirmRecord(deps, found, signal);
-    return 'retry';
-  }
-  if (found?.value.lost !== undefined) await requireAllowedOnLostVm(deps, { found, kind }, signal);
+  await requireAllowedOnHold(deps, null, signal);
+  if (found !== null && kind !== 'vm.recover' && kind !== 'vm.delete') requireHostNotReplaced(found.value);
   if (found !== null && hasTaskTrait(kind, 'needsCompleteDisks')) requireRestoreComplete(found.value.spec);
   const planned = await plan(found);
   const { records, payload, secrets, warnings, allocationGuard, plannedSpec, targetNode, progress } = planned;
   const [{ value: after }, ...locked] = records;
+  await requireAllowedOnHold(deps, { before: found?.value, after, targetNode }, signal);
   // A site restore recreates a VM that the project already has, in whichever pool is left.
   const before = kind === 'vm.recover' ? after : found?.value;
   const reservedPoolUse = planned.reservedPoolUse ?? (plannedSpec && listPlannedUse(after, plannedSpec));
@@ -253,7 +248,7 @@ const writeTask = async (
     ops: (id) => {
       const task = { jobId: id, kind, isDone: false, requestId, generation, ...reserved, targetNode };
       const puts = [record, ...locked.map(({ value }) => value)].map((value) =>
-        store.put({ ...value, ...renewPlacement(deps, value), generation, task: { ...task, before: previous } }),
+        store.put({ ...value, unconfirmedAbove: undefined, task: { ...task, before: previous } }),
       );
       const firstStep = progress ? [store.operations.write({ vmId: record.spec.id, jobId: id }, progress)] : [];
       return [...puts, ...firstStep, ...guard.then, ...receipt.put({ name, node: after.node, jobId: id })];
@@ -385,14 +380,3 @@ export const createTaskContext = (deps: VmsDeps, record: VmRecord, run: JobRun):
 /** Builds the error of a job whose VM now belongs to another job. */
 export const supersededError = (name: string): AppError =>
   new AppError('JOB_LEASE_LOST', { message: `another job has taken over VM ${name}`, data: { isFinal: true } });
-
-const requireAllowedOnLostVm = async (
-  deps: VmsDeps,
-  { found, kind }: Pick<TaskRequest, 'kind'> & { readonly found: VmResource },
-  signal: AbortSignal,
-): Promise<void> => {
-  // A recovery checks the marks only if it uses the existing disks.
-  if (kind === 'vm.recover') return;
-  if (kind !== 'vm.delete') requireHostNotReplaced(found.value);
-  await requireNoLaterMove(deps, found, signal);
-};

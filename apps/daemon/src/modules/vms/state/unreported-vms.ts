@@ -8,17 +8,16 @@ import { withCondition } from '@quorate/core/resources/metadata';
 import { isProcessState } from '@quorate/core/vms/vm';
 import type { StatusUpdate } from '../../../platform/resources/resource-status';
 import type { StoredVm, VmRecord, VmReport, VmResource } from '../../resources/definitions/vm';
-import { confirmRecord, isConfirmed, notLocatedError } from './confirm-restored-records';
 import type { VmsDeps } from './deps';
 import { requireClosedDisks } from './disk-use';
 import { locateOnAllNodes } from './node-copies';
 import { fetchVmStatuses, getVmState } from './queries';
 import { isMissing, MISSING_CONDITION } from './status';
-import { findVm, getPendingJob, isJobActive, storeStatus } from './tasks';
+import { getPendingJob, isJobActive, storeStatus } from './tasks';
 
-/** A job may be creating or deleting the VM. The job of a restored record does nothing. */
+/** A job may be creating or deleting the VM. */
 const hasActiveJob = async (deps: VmsDeps, record: VmRecord, signal: AbortSignal): Promise<boolean> =>
-  isConfirmed(deps, record) && isJobActive(await getPendingJob(deps, record, signal));
+  isJobActive(await getPendingJob(deps, record, signal));
 
 /**
  * Gives a VM that its own node does not have the state `missing`, if no other node has the VM either. A restored record
@@ -44,10 +43,10 @@ export const markIfMissing = async (deps: VmsDeps, { value: record, modRevision 
 };
 
 /**
- * Checks, before a deletion, that a VM that its node has not reported does not exist on a node after all.
+ * Checks, before a deletion, that a VM that its node has not reported does not exist there after all.
  *
- * @throws AppError `VM_STATE` if a node has the VM, whose status is then updated. `NODE_UNREACHABLE` if the record was
- *   restored and a node that may have the VM does not respond. `IN_USE` if an unknown host may be using its disks.
+ * @throws AppError `VM_STATE` if its node has the VM, whose status is then updated. `IN_USE` if an unknown host may be
+ *   using its disks.
  */
 export const requireAbsentIfUnreported = async (deps: VmsDeps, name: string, signal: AbortSignal): Promise<void> => {
   const vm = (await deps.store.read(signal)).get(name);
@@ -55,18 +54,10 @@ export const requireAbsentIfUnreported = async (deps: VmsDeps, name: string, sig
   const listedState = getVmState(deps, vm);
   if (isProcessState(listedState)) return;
   if (await hasActiveJob(deps, vm.value, signal)) return;
-  const isRestored = !isConfirmed(deps, vm.value);
-  if (isRestored) {
-    const { holders, unreachable } = await locateOnAllNodes(deps, vm.value, signal);
-    if (holders.length === 0) return requireAbsentFromOtherHosts(deps, { record: vm.value, unreachable }, signal);
-    await confirmRecord(deps, vm, signal);
-  }
-  const { node, spec } = (await findVm(deps, name, signal)).value;
+  const { node, spec, unconfirmedAbove } = vm.value;
   const statuses = (await fetchVmStatuses(deps, [node], signal)).get(node);
-  if (statuses === undefined && isRestored) throw notLocatedError(name, [node]);
   const state = statuses?.get(spec.id)?.state;
-  // An earlier request may have confirmed a restored record without finding the VM.
-  if (state === undefined && statuses !== undefined && listedState === 'missing')
+  if (state === undefined && statuses !== undefined && (listedState === 'missing' || unconfirmedAbove !== undefined))
     await requireClosedDisks(deps, { record: vm.value, requiresLocks: !spec.ha && deps.generation > 1 }, signal);
   if (state === undefined) return;
   await storeStatus(deps, { name }, signal);
@@ -74,18 +65,4 @@ export const requireAbsentIfUnreported = async (deps: VmsDeps, name: string, sig
     message: `VM ${name} was not deleted, because it was listed as ${listedState} but exists on node ${node} (current state: ${state})`,
     hint: `Check the VM with "quorate vm show ${name}". To destroy the VM and its disks, delete the VM again.`,
   });
-};
-
-/** Checks a restored VM that no responding node has. The record stays unchanged, so that it can still follow the VM. */
-const requireAbsentFromOtherHosts = async (
-  deps: VmsDeps,
-  { record, unreachable }: { readonly record: VmRecord; readonly unreachable: readonly string[] },
-  signal: AbortSignal,
-): Promise<void> => {
-  const { name, ha } = record.spec;
-  const aliveNodes = (await deps.nodes(signal)).flatMap((node) => (node.isAlive ? [node.name] : []));
-  // A lost node stops its HA VMs before their claims expire, and the deletion requires that expiry.
-  const awaited = ha ? unreachable.filter((node) => aliveNodes.includes(node)) : unreachable;
-  if (awaited.length > 0) throw notLocatedError(name, awaited);
-  if (!unreachable.includes(record.node)) await requireClosedDisks(deps, { record, requiresLocks: !ha }, signal);
 };

@@ -18,7 +18,7 @@ const record: VmRecord = {
     ...{ nics: [], ha: false, startOrder: 100, snapshots: [], createdAt: '', createdBy: 'ada' },
   },
 };
-const sign = (order: bigint, key = createKey(1)) => signVm(key, record, { order, projectId: null, generation: 1 });
+const sign = (order: bigint, key = createKey(1)) => signVm(key, record, { order, projectId: null });
 const signed = sign(5n);
 const reported = { id, node: 'n1', signed };
 

@@ -7,8 +7,7 @@ import { memoizeByObject } from '@quorate/kit/memoize';
 import type { ClusterKey } from '@quorate/pki/secret-cipher';
 import { z } from 'zod';
 import { SeedDigestsSchema } from '../../resources/definitions/seed-digests';
-import { type VmRecord, VmRecordSchema } from '../../resources/definitions/vm';
-import type { Placement } from './former-nodes';
+import type { VmRecord } from '../../resources/definitions/vm';
 
 const ContentSchema = z.object({
   /** The only node that may report this copy. */
@@ -20,14 +19,8 @@ const ContentSchema = z.object({
     createdBySet: z.string().optional(),
   }),
   seedDigests: SeedDigestsSchema.optional(),
-  placedAtMs: VmRecordSchema.shape.placedAtMs,
-  placedIn: VmRecordSchema.shape.placedIn,
-  formerNodes: VmRecordSchema.shape.formerNodes,
-  isForeign: VmRecordSchema.shape.isForeign,
   /** Distinguishes the VM's project from another project with the same name. Null if the project has no record. */
   projectId: z.string().nullable(),
-  /** The cluster generation that signed the copy. */
-  generation: z.number().int(),
 });
 type SignedContent = z.infer<typeof ContentSchema>;
 /** The content of a copy with a valid signature. */
@@ -42,21 +35,21 @@ const computeSignature = (hmacKey: Buffer, { order, content }: Pick<SignedVm, 'o
   createHmac('sha256', hmacKey).update(`${order}\n${content}`).digest();
 
 /** Returns the part of a record that its node stores. */
-export const getSignedFields = ({ node, spec, metadata = {}, seedDigests, formerNodes, isForeign }: VmRecord) => {
+export const getSignedFields = ({ node, spec, metadata = {}, seedDigests }: VmRecord) => {
   const { labels = {}, description = '', createdBySet } = metadata;
-  return { node, spec, metadata: { labels, description, createdBySet }, seedDigests, formerNodes, isForeign };
+  return { node, spec, metadata: { labels, description, createdBySet }, seedDigests };
 };
 
 /** Signs a record with HMAC-SHA256 and the current cluster key, and also with the latest former keys. */
 export const signVm = (
   key: ClusterKey,
   record: VmRecord,
-  { order, projectId, generation }: Pick<VerifiedVm, 'order' | 'projectId' | 'generation'>,
+  { order, projectId }: Pick<VerifiedVm, 'order' | 'projectId'>,
 ): SignedVm => {
   const values = { ...getSignedFields(record), projectId };
-  const content = JSON.stringify({ ...values, generation, placedAtMs: record.placedAtMs, placedIn: record.placedIn });
+  const content = JSON.stringify(values);
   const signed = { order: String(order), content };
-  // The digest omits the order, the generation and the time, so that a restore or a task does not rewrite every copy.
+  // The digest omits the order, so that a restore or a task does not rewrite every copy.
   const digest = createHash('sha256').update(key.keyId).update(canonicalJson(values)).digest('hex');
   const signWith = (signer: ClusterKey): string => computeSignature(getHmacKey(signer), signed).toString('hex');
   const formerSignatures = (key.former ?? []).slice(0, MAX_FORMER_SIGNATURES).map(signWith);
@@ -74,20 +67,4 @@ export const verifyVm = (key: ClusterKey, { id, node, signed }: ReportedCopy): V
   const verified = isValid ? ContentSchema.safeParse(JSON.parse(content)).data : undefined;
   if (verified?.spec.id !== id) return 'invalid-signature';
   return verified.node === node ? { ...verified, order: BigInt(order) } : 'other-node';
-};
-
-/** Adds the signature of the placement key, which stays valid if a restore loses the cluster key. */
-export const withPlacementSignature = (placementKey: Buffer, signed: SignedVm): SignedVm => ({
-  ...signed,
-  placementSignature: computeSignature(placementKey, signed).toString('hex'),
-});
-
-/** Returns the placement in a copy that the placement key has signed for this VM and node, or undefined. */
-export const verifyPlacement = (placementKey: Buffer, { id, node, signed }: ReportedCopy): Placement | undefined => {
-  const { order, content, placementSignature } = signed ?? {};
-  if (order === undefined || content === undefined || placementSignature === undefined) return undefined;
-  const expected = computeSignature(placementKey, { order, content });
-  if (!timingSafeEqual(expected, Buffer.from(placementSignature, 'hex'))) return undefined;
-  const placement = ContentSchema.safeParse(JSON.parse(content)).data;
-  return placement?.spec.id === id && placement.node === node ? placement : undefined;
 };

@@ -5,8 +5,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { toChangeError } from '@quorate/core/vms/change-result';
 import { createAlarm } from '@quorate/kit/alarm';
 import type { VmRecord, VmResource } from '../../resources/definitions/vm';
-import { describeChange, failRestoredChange, getOpenChange } from './change-state';
-import { isConfirmed } from './confirm-restored-records';
+import { describeChange, getOpenChange } from './change-state';
 import type { VmsDeps } from './deps';
 import { getSilence, readCaches } from './queries';
 import { getPendingJob, isJobActive, throwVmNotFound } from './tasks';
@@ -64,8 +63,7 @@ const readProgress = async (
   signal: AbortSignal,
 ): Promise<VmChangeProgress> => {
   const { name, value: record, metadata } = vm;
-  const { task, node } = record;
-  const change = isConfirmed(deps, record) ? record.change : failRestoredChange(record);
+  const { change, task, node } = record;
   if (change !== undefined && change.generation > generation) return SUPERSEDED;
   if (generation > metadata.generation)
     throw new AppError('INVALID_INPUT', {

@@ -2,6 +2,7 @@
  * Test helpers that start replicas with the real VM service and job queue on real etcd, and connect fake nodes over the
  * real wire protocol. A fake node runs no QEMU: a VM counts as running once the cluster has granted its lease.
  */
+
 import { randomUUID } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import { createLinks } from '@quorate/agent/client/links';
@@ -9,7 +10,7 @@ import { linkInMemory } from '@quorate/agent/testing/link-in-memory';
 import { createStatusReporter } from '@quorate/agent/vms/status-reporter';
 import { AppError } from '@quorate/core/errors/app-error';
 import { X86_CAPABILITIES } from '@quorate/core/placement/testing/placement-cluster';
-import { type MoveMark, volumeCalls } from '@quorate/core/storage/pool-calls';
+import { volumeCalls } from '@quorate/core/storage/pool-calls';
 import { toChangeError } from '@quorate/core/vms/change-result';
 import { claimRequests, type ProcessRef } from '@quorate/core/vms/claims';
 import { chooseSignedVm, type SignedVm } from '@quorate/core/vms/signed-vm';
@@ -33,6 +34,7 @@ import type { KnownPool } from '../../storage/pools/deps';
 import { startVmsService } from '../service';
 import type { VmsContext, VmsServiceDeps } from '../state/deps';
 import { signVm } from '../state/vm-signature';
+import { type FakeRestore, startFakeHold } from './fake-hold';
 import { createFakeSettings, type FakeLease } from './fake-settings';
 
 export const FAKE_CLUSTER_KEY = clusterKeyFromBytes(Buffer.alloc(32, 1));
@@ -73,8 +75,6 @@ export type FakeNode = {
   hasLocalLocks?: boolean;
   isOutsideSharedPool?: boolean;
   readonly vms: Map<string, FakeVm>;
-  /** The marks by volume name. Nodes that share a pool need the same map. */
-  readonly moveMarks: Map<string, MoveMark>;
   /** Runs before the node applies a desired state. If it throws, the change fails. */
   beforeApply?: ((desired: DesiredVm) => unknown) | undefined;
   /** Runs before the node resizes a disk, with the fencing token of the job. */
@@ -90,33 +90,31 @@ export type FakeNode = {
 /** Creates a live fake node with 4 GiB of memory and no VMs. */
 export const fakeNode = (name: string): FakeNode => ({
   ...{ name, isAlive: true, memoryBytes: 2 ** 32 },
-  ...{ vms: new Map(), moveMarks: new Map() },
+  vms: new Map(),
 });
 
 type SignOptions = { readonly order?: bigint; readonly labels?: Record<string, string>; readonly projectId?: string };
 
-/** Gives a node a running VM that the first generation has signed. By default, the copy is newer than any record. */
+/** Gives a node a running, signed VM. By default, the copy is newer than any record. */
 export const runSignedVm = (
   node: FakeNode,
   spec: VmSpec,
   { order = 1_000_000n, labels, projectId }: SignOptions = {},
 ) => {
   const record = { v: 1, spec, metadata: { labels }, node: node.name, desired: 'running', task: null } as const;
-  const signed = signVm(FAKE_CLUSTER_KEY, record, { order, projectId: projectId ?? null, generation: 1 });
+  const signed = signVm(FAKE_CLUSTER_KEY, record, { order, projectId: projectId ?? null });
   const vm: FakeVm = { spec, fence: String(order), state: 'running', signed };
   node.vms.set(spec.id, vm);
   return vm;
 };
 
-type ReplicaOptions = {
+type ReplicaOptions = FakeRestore & {
   readonly replicatedPool?: Awaited<ReturnType<VmsServiceDeps['readReplicatedPool']>>;
   /** Is added to the revisions in fencing tokens and signed copies. Default: 0. */
   readonly fenceOffset?: bigint;
   readonly nodes: readonly FakeNode[];
   /** The storage pools in addition to the shared pool. */
   readonly pools?: readonly KnownPool[];
-  /** Above 1, the cluster has been restored or recovered. */
-  readonly generation?: number;
   readonly generationSinceMs?: number;
   /** Runs after a task has been planned and before its transaction. */
   readonly beforeCommit?: () => Promise<unknown>;
@@ -164,7 +162,7 @@ const createFakeContext = (etcd: EtcdClient, options: ReplicaOptions, stopping: 
     failpoint: createFailpoint(diesAt, stopping),
     logger: silentLogger,
     clusterKey: () => FAKE_CLUSTER_KEY,
-    untilServing: async () => undefined,
+    ...startFakeHold(etcd, options, signal),
   };
   const skipTime = (ms: number): void => {
     skippedMs += ms;
@@ -189,7 +187,7 @@ export const startReplica = (etcd: EtcdClient, options: ReplicaOptions) => {
   const prepare: typeof jobFactory.prepare = (job, by) => observeCommit(jobFactory.prepare(job, by));
   const prepareAll: typeof jobFactory.prepareAll = (all, by) => observeCommit(jobFactory.prepareAll(all, by));
   const engine = createJobsEngine(
-    { etcd, clock: systemClock, logger: silentLogger, random: Math.random, signal },
+    { etcd, clock: systemClock, logger: silentLogger, random: Math.random, generation: context.generation, signal },
     { replica: name, concurrency: 8, ttlSeconds: 60, kinds: [] },
   );
   const jobs = createJobsService({ etcd, clock: systemClock, engine, replica: name });
@@ -225,6 +223,7 @@ export const startReplica = (etcd: EtcdClient, options: ReplicaOptions) => {
     predictFailovers: service.predictFailovers,
     lostVms: service.lostVms,
     jobs,
+    restoreHold: context.restoreHold,
     /** Resolves when the replica has died. */
     stopped: working,
     projects: createProjectsService(context as unknown as VmsContext),
@@ -333,11 +332,6 @@ const linkNode = (node: FakeNode, replica: ReturnType<typeof createLinks>) => {
   });
   handle(volumeCalls.create, async () => ({}));
   handle(volumeCalls.checkUse, async ({ volume }) => ({ use: node.checkUse?.(volume.name) ?? 'closed' }));
-  handle(volumeCalls.readMoveMark, async ({ volume }) => ({ mark: node.moveMarks.get(volume.name) ?? null }));
-  handle(volumeCalls.writeMoveMark, async ({ volume, mark }) => {
-    node.moveMarks.set(volume.name, mark);
-    return {};
-  });
   handle(volumeCalls.remove, async ({ volume }) => {
     node.onRemoveVolume?.(volume.name);
     return {};
