@@ -102,7 +102,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The maintenance, reboot or update of a host has stopped"
-          description: 'Run "quorate host status" to see the error and the log. Then resume or cancel the operation.'
+          description: 'Run "quorate task list" to see the error. Then resume or cancel the operation.'
       - alert: QuorateHostDiskFailing
         expr: max(quorate_health_check_status{code="HOST_DISK_FAILING"}) == 1
         for: 5m
@@ -157,7 +157,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "The cluster is shutting down"
-          description: 'Run "quorate cluster shutdown --show" to see the progress and who requested the shutdown.'
+          description: 'Run "quorate task show cluster.shutdown" to see the progress and who requested the shutdown.'
       - alert: QuorateHostNetworkDegraded
         expr: max(quorate_health_check_status{code="HOST_NETWORK_DEGRADED"}) == 1
         for: 5m
@@ -171,7 +171,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The replacement of a host is not finished"
-          description: 'Run "quorate host replacement list" to see the hosts and the next steps.'
+          description: 'Run "quorate task list" to see the hosts and the next steps.'
       - alert: QuorateHostServiceFailed
         expr: max(quorate_health_check_status{code="HOST_SERVICE_FAILED"}) == 1
         for: 5m

@@ -37,6 +37,7 @@ const WORKSPACES = {
       'modules/hosts',
       'modules/site-recovery',
       'modules/manifests',
+      'modules/tasks',
       'api',
       'main',
       'cli',

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { root } from './paths.mjs';
 
 const VMS = 'apps/daemon/src/modules/vms';
+const OPERATIONS = 'apps/daemon/src/platform/operations';
 const DISKS = 'packages/host/src/service/disks';
 const FAILOVER_TEST = `${VMS}/ha/failover.int.test.ts`;
 const ceph = {
@@ -21,6 +22,24 @@ export const mutations = {
     original: 'ttlSeconds * 1_000 - Math.max(2_000, sixthMs)',
     replacement: 'ttlSeconds * 1_000 + 2_000',
     test: 'packages/core/src/vms/claims.test.ts',
+  },
+  'operations-ignore-the-table': {
+    file: `${OPERATIONS}/start.ts`,
+    original: 'excludes(contender, other)',
+    replacement: 'false',
+    test: `${OPERATIONS}/service.int.test.ts`,
+  },
+  'operations-start-without-compare': {
+    file: `${OPERATIONS}/start.ts`,
+    original: '[keys.lastOperationStart, keys.restored]',
+    replacement: '[]',
+    test: `${OPERATIONS}/service.int.test.ts`,
+  },
+  'restored-operations-run': {
+    file: `${OPERATIONS}/store.ts`,
+    original: 'value.generation !== generation',
+    replacement: 'false',
+    test: `${OPERATIONS}/service.int.test.ts`,
   },
   'deadline-from-reply': {
     file: 'apps/agent/src/claims.ts',

@@ -14,8 +14,7 @@ const connect = async (previews: Partial<Pick<Vms, 'planMigration' | 'planRebala
   const vms = { ...fakeVms(true), ...previews };
   const nodes = fakeNodes(true, vms);
   // The fake has already finished its jobs, and cannot show them.
-  const drain: typeof nodes.drain = async (...request) => ({ ...(await nodes.drain(...request)), tasks: [] });
-  const { url, close } = await servePublic({ fake: fakeServices({ vms, nodes: { ...nodes, drain } }) });
+  const { url, close } = await servePublic({ fake: fakeServices({ vms, nodes }) });
   onTestFinished(close);
   const quorate = (line: string, answer?: string) =>
     runCommand([...line.split(' '), '--endpoint', url], {

@@ -51,6 +51,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, CommandLoader>>>> 
   },
   'Cluster:': {
     cluster: async () => (await import('./commands/cluster')).clusterCommand,
+    task: async () => (await import('./commands/task')).taskCommand,
     host: async () => (await import('./commands/host')).hostCommand,
     settings: async () => (await import('./commands/settings')).settingsCommand,
     certificate: async () => (await import('./commands/certificate')).certificateCommand,

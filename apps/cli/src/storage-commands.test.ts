@@ -1,9 +1,9 @@
 // Tests `quorate storage` against the daemon's admin socket with fake services.
 
 import { EnableStorageInputSchema, StoragePlanSchema } from '@quorate/core/api/storage';
+import type { Task } from '@quorate/core/api/tasks';
 import { AppError } from '@quorate/core/errors/app-error';
 import { StorageStatusSchema } from '@quorate/core/storage/schemas';
-import { fakeJobs, job } from '@quorate/daemon/api/testing/fake-jobs';
 import { fakeReplicatedStorage } from '@quorate/daemon/api/testing/fake-replicated-storage';
 import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
 import { fakeImages } from '@quorate/daemon/api/testing/fake-storage';
@@ -16,8 +16,6 @@ type Storage = ReturnType<typeof fakeReplicatedStorage>;
 type Vms = ReturnType<typeof fakeVms>;
 
 const daemon = useFakeDaemon();
-const STORAGE_JOB = 'storage00001';
-const VM_JOB = '1k2j3h4g5f0a5m9x8c7v6b0001a';
 const FINGERPRINT = 'b'.repeat(32);
 const DISKS = [0, 1, 2].map((index) => ({
   host: `quorate-${index}`,
@@ -33,12 +31,11 @@ const WARNING = {
   detail: 'The link has 1 Gbit/s.',
   fix: null,
 } as const;
-const FINISHED_JOBS = [STORAGE_JOB, VM_JOB].map((id) => job({ id, phase: 'succeeded' }));
 
 const quorate = (line: string, options?: CommandOptions) => daemon.run(line.split(' '), options);
 
 /** `requests` collects the requests that would erase disks. */
-const serve = ({ jobs = FINISHED_JOBS, vms = fakeVms(true) } = {}) => {
+const serve = ({ vms = fakeVms(true) } = {}) => {
   const fake = fakeReplicatedStorage();
   const requests: unknown[] = [];
   const record =
@@ -52,7 +49,7 @@ const serve = ({ jobs = FINISHED_JOBS, vms = fakeVms(true) } = {}) => {
     enable: record(fake.enable),
     addDisks: record(fake.addDisks),
   };
-  daemon.fake = fakeServices({ storage, vms, jobs: fakeJobs({ jobs }) });
+  daemon.fake = fakeServices({ storage, vms });
   return { storage, requests };
 };
 
@@ -133,9 +130,13 @@ describe('quorate storage enable', () => {
     expect([StorageStatusSchema.parse(JSON.parse(out)).state, err]).toEqual(['enabled', '']);
   });
 
-  it('fails with the error of the job, and then resumes without a new selection', async () => {
-    const error = { code: 'HOST_COMMAND_FAILED', message: 'apt failed' };
-    const { storage, requests } = serve({ jobs: [job({ id: STORAGE_JOB, phase: 'failed', error })] });
+  it('fails with the error of the operation, and then resumes without a new selection', async () => {
+    const { storage, requests } = serve();
+    const failure = { code: 'HOST_COMMAND_FAILED', message: 'apt failed', hint: null, log: '' };
+    storage.enable = async (input) => {
+      requests.push(input);
+      return daemon.fake.operations.add({ kind: 'storage.add-disks', title: 'Set-up', state: 'failed', failure });
+    };
     const failed = await quorate(`storage enable ${SCRIPTED}`);
     expect([failed.out, failed.err]).toEqual(['', expect.stringContaining('HOST_COMMAND_FAILED: apt failed')]);
     storage.setStatus({ state: 'incomplete' });
@@ -144,10 +145,10 @@ describe('quorate storage enable', () => {
   });
 
   it('follows a set-up that is still running', async () => {
-    const running = job({ id: STORAGE_JOB, phase: 'running', progress: { percent: 50, message: 'adding disks' } });
-    const { storage, requests } = serve({ jobs: [running, ...FINISHED_JOBS] });
-    storage.setStatus({ state: 'incomplete', jobId: STORAGE_JOB });
-    expect(await quorate('storage enable')).toMatchObject({ status: 0, err: 'adding disks (50%)\n' });
+    const { storage, requests } = serve();
+    const task = daemon.fake.operations.add({ kind: 'storage.add-disks', title: 'Set-up', state: 'running' });
+    storage.setStatus({ state: 'incomplete', taskId: task.id });
+    expect((await quorate('storage enable --no-wait')).out).toContain(`quorate task wait ${task.id}`);
     expect(requests).toEqual([]);
   });
 
@@ -259,19 +260,18 @@ describe('changes of disks and hosts', () => {
 
 describe('quorate storage move-vms', () => {
   /** db1 has a snapshot, logs can be live-migrated, old is stopped, and web1 has pending changes. */
-  const serveVms = async (overrides: Partial<Vms> = {}) => {
+  const serveVms = async () => {
     const fake = fakeVms(true);
     const planMigration: Vms['planMigration'] = async (input, signal) => {
       if (input.name === 'db1') throw new AppError('VM_STATE', { message: 'snapshots cannot be copied' });
       return fake.planMigration(input, signal);
     };
-    const vms = { ...fake, planMigration, ...overrides };
+    const vms = { ...fake, planMigration };
     await serveEnabled({ vms });
     await quorate('vm set web1 --cpus 2 --no-wait');
-    return async (): Promise<string[]> => {
-      const { items } = await vms.list({ limit: 100 }, new AbortController().signal);
-      return items.flatMap(({ metadata, status }) => (status.disks[0]?.pool === 'replicated' ? metadata.name : []));
-    };
+    return async () =>
+      JSON.parse((await quorate('task list --json')).out).items.find(({ kind }: Task) => kind === 'storage.move-vms')
+        ?.result.vms ?? [];
   };
 
   it('shows a plan for each VM, and does not take --yes as consent to downtime', async () => {
@@ -292,41 +292,24 @@ describe('quorate storage move-vms', () => {
       ),
       err: expect.stringMatching(/were not moved: db1 \(snapshots.*web1 \(it requires a restart/),
     });
-    expect(await listMoved()).toEqual(['logs', 'old']);
-    expect(await quorate('storage move-vms logs web1', { answer: 'replicated' })).toMatchObject({
+    expect(await listMoved()).toEqual([
+      { name: 'logs', enablesHa: false },
+      { name: 'old', enablesHa: false },
+    ]);
+    expect(await quorate('storage move-vms web1', { answer: 'replicated' })).toMatchObject({
       status: 0,
       questions: [expect.stringContaining('move 1 VM to this pool, with downtime for 1 VM')],
     });
-    expect(await listMoved()).toEqual(['logs', 'old', 'web1']);
+    expect(await listMoved()).toMatchObject([{ name: 'web1', acceptedDowntime: 'restart' }]);
   });
 
   it('enables HA only on request, and only for a stopped VM', async () => {
-    await serveVms();
+    const listMoved = await serveVms();
     expect((await quorate('storage move-vms old --dry-run')).out).toMatch(/old +offline .* stays off/);
     const { status, out } = await quorate('storage move-vms logs old --ha --yes');
     expect(status).toBe(0);
     expect(out).toMatch(/logs +live .* stays off\nold +offline .* will be enabled\n.*fail over yet: logs\./s);
-    const hasHa = async (name: string) => JSON.parse((await quorate(`vm show ${name} --json`)).out).spec.ha;
-    expect([await hasHa('logs'), await hasHa('old')]).toEqual([false, true]);
-  });
-
-  it('fails if a VM was moved, but did not get HA', async () => {
-    await serveVms({ update: () => Promise.reject(new AppError('VM_STATE', { message: 'it was started' })) });
-    const { status, out } = await quorate('storage move-vms old --ha --yes --json');
-    expect(status).toBe(65);
-    expect(JSON.parse(out).vms).toMatchObject([{ isMoved: true, ha: 'off', problem: 'it was started' }]);
-  });
-
-  it('never restarts a VM that was planned as live, and continues with the next VM', async () => {
-    const live = { from: 'quorate-0', to: 'quorate-1', method: 'live', reason: null } as const;
-    const listMoved = await serveVms({ planMigration: async ({ name }) => ({ name, ...live }) });
-    const { status, out } = await quorate('storage move-vms web1 logs --allow-downtime --json');
-    expect(status).toBe(65);
-    expect(JSON.parse(out).vms).toMatchObject([
-      { name: 'web1', isMoved: false, problem: expect.stringContaining('requires a restart') },
-      { name: 'logs', isMoved: true, problem: null },
-    ]);
-    expect(await listMoved()).toEqual(['logs']);
+    expect(await listMoved()).toMatchObject([{ enablesHa: false }, { enablesHa: true }]);
   });
 });
 

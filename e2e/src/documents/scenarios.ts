@@ -297,18 +297,19 @@ const lostQuorum: readonly Step[] = [
 ];
 
 const ROTATE = 'quorate ca rotate';
-const waitForRotationPhase = (phase: string) =>
-  `soon '${ROTATE} status --json | jq -e ".rotation.phase == \\"${phase}\\""'; voters 3`;
+const waitForRotation = (state: string) =>
+  `soon 'quorate task show ca.rotate --json | jq -e ".state == \\"${state}\\""'; voters 3`;
 
 const keyRotation: readonly Step[] = [
   ...threeReplicas,
-  run(0, ['quorate cluster-key rotate', 'quorate cluster-key status']),
-  run(0, [`${ROTATE} start --yes`, `${ROTATE} abort`], { after: waitForRotationPhase('aborted') }),
-  run(0, [`${ROTATE} start --pause`, 'quorate ca bundle', `${ROTATE} status`], {
+  run(0, 'quorate cluster-key rotate'),
+  run(0, 'quorate task list', { expectedOutput: /cluster key/ }),
+  run(0, [`${ROTATE} start --yes`, 'quorate task cancel ca.rotate'], { after: waitForRotation('canceled') }),
+  run(0, [`${ROTATE} start --pause`, 'quorate ca bundle', 'quorate task show ca.rotate'], {
     after: '[ $(grep -c BEGIN cluster-cas.crt) = 2 ]',
   }),
-  run(0, `${ROTATE} resume`, { after: waitForRotationPhase('done') }),
-  run(0, `${ROTATE} start`, { after: `${waitForRotationPhase('done')}; [ $(quorated ca fingerprint) != $PIN ]` }),
+  run(0, 'quorate task resume ca.rotate', { after: waitForRotation('succeeded') }),
+  run(0, `${ROTATE} start`, { after: `${waitForRotation('succeeded')}; [ $(quorated ca fingerprint) != $PIN ]` }),
 ];
 
 const hostReplacement: readonly Step[] = [
@@ -319,18 +320,18 @@ const hostReplacement: readonly Step[] = [
     expectedOutput: /Waiting for the new host/,
     outcome: 'interrupted',
   }),
-  run(0, 'quorate host replacement show', {
+  run(0, 'quorate task show host.replace', {
     after: 'keep INVITATION "$(quorate host replace quorate-2 --yes --json | jq -r .invitation)"',
   }),
   joinReplica(2),
-  run(0, 'quorate host replacement finish', { before: 'voters 3', expectedOutput: /was replaced/ }),
+  run(0, 'quorate host replacement finish', { before: 'voters 3', expectedOutput: /succeeded/ }),
 ];
 
 const upgrades: readonly Step[] = [
   ...threeReplicas,
   ...[0, 1, 2].map((host) => setUp(host, 'dpkg -i /shared/quorate*.deb')),
   run(0, ['quorate host upgrade --dry-run', 'quorate host upgrade --yes'], {
-    expectedOutput: /is complete/,
+    expectedOutput: /succeeded/,
     after: 'voters 3',
   }),
   run(0, ['quorate cluster join-token create --standby', 'quorate cluster member demote'], {
@@ -347,11 +348,11 @@ const hostOperations: readonly Step[] = [
   ...[0, 1, 2].map((host) => setUp(host, ': > /etc/apt/sources.list')),
   run(0, 'quorate host maintenance start', { expectedOutput: /can be shut down/ }),
   run(0, ['quorate host maintenance end', 'quorate host check-updates', 'quorate host updates']),
-  run(0, ['quorate host reboot', 'quorate host install-updates --all', 'quorate host status'], {
+  run(0, ['quorate host reboot', 'quorate host install-updates --all', 'quorate task show host.update'], {
     expectedOutput: /up to date/,
   }),
-  run(0, 'quorate host resume', { outcome: 'refused', expectedOutput: /NOT_FOUND/ }),
-  run(0, 'quorate host cancel', { before: 'quorate host maintenance start quorate-2 --yes' }),
+  run(0, 'quorate task resume host.update', { expectedOutput: /succeeded/ }),
+  run(0, 'quorate task cancel host.update', { outcome: 'refused', expectedOutput: /CONFLICT/ }),
 ];
 
 /** All scenarios. Each one is a test in `installation/documents.e2e.ts`. */

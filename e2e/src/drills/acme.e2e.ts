@@ -207,7 +207,7 @@ describe.skipIf(!hasAcmePrograms)('ACME certificates', { timeout: 2 * TIMEOUT_MS
     const cluster = getCluster();
     const listKeyIds = async () => new Set((await dumpEtcd('/quorate/v1/acme/')).match(/qs1\.\w+/g));
     const [oldKey = ''] = await listKeyIds();
-    await cluster.replica(0).mutate('clusterKey.start', {});
+    await cluster.replica(0).mutate('tasks.start', { kind: 'cluster-key.rotate' });
     await until('the rotation', async () => !(await listKeyIds()).has(oldKey));
 
     const before = (await getStatus()).certificate?.fingerprint;

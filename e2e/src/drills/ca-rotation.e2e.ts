@@ -3,10 +3,10 @@
  * moment: with the new CA on disk but certificates from the old CA. No acknowledged write may be lost. Afterwards the
  * old CA must be gone.
  */
+
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import path from 'node:path';
-import { CaRotationOutputSchema, type CaRotationStatus } from '@quorate/core/api/ca-rotation';
-import { KeyRotationOutputSchema } from '@quorate/core/api/key-rotation';
+import { type Task, TaskSchema } from '@quorate/core/api/tasks';
 import { afterAll, describe, expect, it } from 'vitest';
 import type { Replica } from '../harness/replica';
 import { expectSuccess } from '../harness/run-command';
@@ -20,8 +20,8 @@ const dir = drillBackupDir('ca-rotation');
 const REPLICA_NAMES = ['quorate-0', 'quorate-1', 'quorate-2'];
 const FAILPOINT = 'ca-rotation:replaced';
 
-const getRotation = async (replica: Replica): Promise<CaRotationStatus | null> =>
-  CaRotationOutputSchema.parse(await replica.query('ca.rotation')).rotation;
+const getRotation = async (replica: Replica): Promise<Task> =>
+  TaskSchema.parse(await replica.query('tasks.get', { id: 'ca.rotate' }));
 const caFile = (replica: Replica, name: string): string => path.join(replica.dataDir, 'ca', name);
 
 describe('CA rotation on three replicas', () => {
@@ -60,13 +60,13 @@ describe('CA rotation on three replicas', () => {
       'quorate ca rotate start',
       await cluster.replica(1).quorate(['ca', 'rotate', 'start', '--yes', '--no-wait', '--json']),
     );
-    const { rotation } = CaRotationOutputSchema.parse(JSON.parse(started.stdout));
+    const { result: rotation } = TaskSchema.parse(JSON.parse(started.stdout));
     await waitFor(() => !victim.isRunning(), {
       timeoutMs: 90_000,
       description: `${victim.name} to crash at ${FAILPOINT}`,
     });
     await keepRestarting(victim);
-    await waitFor(async () => (await getRotation(cluster.replica(0)))?.phase === 'done', {
+    await waitFor(async () => (await getRotation(cluster.replica(0))).state === 'succeeded', {
       timeoutMs: 120_000,
       description: 'the CA rotation to finish',
     });
@@ -79,7 +79,7 @@ describe('CA rotation on three replicas', () => {
     );
     for (const replica of cluster.replicas) expect(writes.missingFrom(await cluster.tokens(replica))).toEqual([]);
     const { caFingerprint } = await cluster.status(cluster.replica(2));
-    expect([rotation?.to, rotation?.from === caFingerprint]).toEqual([caFingerprint, false]);
+    expect([rotation.to, rotation.from === caFingerprint]).toEqual([caFingerprint, false]);
   });
 
   it('removes the old CA, and all replicas restart with only the new CA', {
@@ -114,13 +114,13 @@ describe('CA rotation on three replicas', () => {
       'quorate cluster-key rotate',
       await cluster.replica(2).quorate(['cluster-key', 'rotate', '--yes', '--json'], { timeoutMs: 50_000 }),
     );
-    const { rotation } = KeyRotationOutputSchema.parse(JSON.parse(done.stdout));
-    expect(rotation).toMatchObject({ phase: 'done', now: null });
+    const { state, result: rotation } = TaskSchema.parse(JSON.parse(done.stdout));
+    expect(state).toBe('succeeded');
     const texts = cluster.replicas.map((replica) =>
       readFileSync(caFile(replica, 'cluster.key'), 'utf8').trim().split('\n'),
     );
     expect(texts.map((lines) => lines.map((line) => line.split('.').at(-1)))).toEqual(
-      REPLICA_NAMES.map(() => [rotation?.to, rotation?.from]),
+      REPLICA_NAMES.map(() => [rotation.to, rotation.from]),
     );
     expect(cluster.replicas.map((replica) => replica.pid())).toEqual(pids);
   });

@@ -104,7 +104,7 @@ describe.runIf(hasQemu())('the replacement of a host', { timeout: 400_000 }, () 
   it('admits a new node only with the latest invitation, and does not credit it with the old data', async () => {
     const cluster = getCluster();
     const canceled = await replace('worker');
-    await quorate('host', 'replacement', 'cancel', 'worker');
+    await quorate('task', 'cancel', 'host.replace');
     const superseded = await replace('worker');
     const { invitation } = await replace('worker');
     await expect
@@ -146,7 +146,7 @@ describe.runIf(hasQemu())('the replacement of a host', { timeout: 400_000 }, () 
     expect(await vmApi().vm('db')).toMatchObject({ metadata: { id }, status: { node: 'worker' } });
     await quorate('vm', 'backup', 'create', 'files', '--node', 'worker', '--no-verify');
     await quorate('vm', 'delete', 'scratch', '--yes');
-    expect((await quorate('host', 'replacement', 'list')).stdout).toContain('No host is being replaced');
+    expect(await first().query('hostReplacements.list')).toEqual({ items: [] });
   });
 
   it('rejects the agent of the old host', async () => {
@@ -164,21 +164,24 @@ describe.runIf(hasQemu())('the replacement of a host', { timeout: 400_000 }, () 
     const victim = cluster.replica(2);
     const { name } = victim;
     const oldId = (await getMember(name))?.id;
-    await first().mutate('cluster.setMember', { id: oldId, leadership: 'preferred' });
     await quorate('node', 'label', name, 'rack=9');
     await createVm('web', { node: name });
     await quorate('vm', 'backup', 'create', 'web', '--node', name, '--no-verify');
     await coordinator.killAll();
     coordinator.start({ env: { QUORATE_FAILPOINT: 'host-replacement.vacated' } });
     await coordinator.waitReady();
+    await first().mutate('cluster.setMember', { id: oldId, leadership: 'preferred' });
     await powerOff(victim);
     await waitForPlan(name);
+    // The leader removes the old host.
+    await first().quorate(['cluster', 'leader', 'transfer', coordinator.name]);
+    await expect.poll(async () => (await getMember(coordinator.name))?.isLeader, POLL_OPTIONS).toBe(true);
     await expect.poll(() => coordinator.query('hostReplacements.plan', { name }), POLL_OPTIONS).toBeDefined();
     await expect(coordinator.mutate('hostReplacements.start', { name, confirm: name })).rejects.toThrow();
     await coordinator.killAll();
     coordinator.start();
     await coordinator.waitReady();
-    await expectState(name).toBe('removing');
+    await expectState(name).toBe('waiting');
 
     const { invitation, joinCommand } = await replace(name);
     expect(joinCommand).toContain(`--name ${name} && sudo quorated node enable`);

@@ -2,12 +2,11 @@
  * Manages replicated storage through the CLI, on three replicas that are nodes. Ceph runs as child processes with files
  * as disks. The tiny guest's keys C, W and D count, write and read a number.
  */
+
 import { appendFileSync, rmSync, truncateSync } from 'node:fs';
 import path from 'node:path';
-import { JobSchema } from '@quorate/core/api/jobs';
 import { poolKind } from '@quorate/core/api/pools';
-import { StorageJobSchema } from '@quorate/core/api/storage';
-import { isJobSettled } from '@quorate/core/jobs/phase';
+import { isTaskOpen, TaskSchema } from '@quorate/core/api/tasks';
 import { StorageStatusSchema } from '@quorate/core/storage/schemas';
 import { type ProcessCephHost, startProcessCephHost } from '@quorate/host/service/ceph/process-host';
 import { hasCeph } from '@quorate/qemu/testing/ceph';
@@ -40,7 +39,7 @@ describe.runIf(hasCeph && hasQemu())('replicated storage', { timeout: 2 * TIMEOU
   const tryCli = (args: string) => first().quorate(args.split(' '), { timeoutMs: TIMEOUT_MS });
   const cli = async (args: string) => expectSuccess(args, await tryCli(args)).stdout;
   const readStatus = async () => StorageStatusSchema.parse(await first().query('storage.status'));
-  const readJob = async (id: string) => JobSchema.parse(await first().query('jobs.show', { id }));
+  const readTask = async (id: string) => TaskSchema.parse(await first().query('tasks.get', { id }));
   const listChecks = async () => (await getCluster().status(first())).healthChecks.map(({ code }) => code);
   const waitForNodes = () => expect.poll(api().countReadyNodes, POLL).toBe(3);
   const waitUntilHealthy = (disks: readonly string[]) =>
@@ -88,22 +87,20 @@ describe.runIf(hasCeph && hasQemu())('replicated storage', { timeout: 2 * TIMEOU
 
   it('resumes its set-up after the replica that runs it is killed', async () => {
     const options = toDiskOptions(await cli('storage enable --dry-run --json'), FIRST_DISKS);
-    const { jobId } = StorageJobSchema.parse(JSON.parse(await cli(`storage enable ${options} --no-wait --json`)));
+    const { id } = TaskSchema.parse(JSON.parse(await cli(`storage enable ${options} --no-wait --json`)));
     const hasMonitor = async () => (await readStatus()).hosts.some(({ monitor }) => monitor === 'up');
     await waitFor(hasMonitor, { ...WAIT, description: 'the first monitor' });
-    const attempt = (await readJob(jobId)).history.at(-1);
-    expect(attempt?.outcome).toBe('running');
-    const victim = getCluster().replicas.find(({ name }) => name === attempt?.replica);
-    if (victim === undefined) throw new Error(`the job runs on the unknown replica ${attempt?.replica}`);
+    expect((await readTask(id)).state).toBe('running');
+    const leader = (await getCluster().status(first())).members.find(({ isLeader }) => isLeader);
+    const victim = getCluster().replicas.find(({ name }) => name === leader?.name);
+    if (victim === undefined) throw new Error('the cluster has no leader');
     await victim.killAll();
     victim.start();
     await victim.waitReady();
     await waitForNodes();
 
-    await expect.poll(async () => isJobSettled((await readJob(jobId)).phase), POLL).toBe(true);
-    const { phase, attempts, error } = await readJob(jobId);
-    expect({ phase, error }).toEqual({ phase: 'succeeded', error: null });
-    expect(attempts).toBeGreaterThan(1);
+    await expect.poll(async () => isTaskOpen(await readTask(id)), POLL).toBe(false);
+    expect(await readTask(id)).toMatchObject({ state: 'succeeded', failure: null });
     await waitUntilHealthy(FIRST_DISKS);
   });
 

@@ -80,8 +80,8 @@ describe('a standby', () => {
         })
       ).status,
     ).toBe(202);
-    const state = () => standby.query('database.defragmentStatus');
-    await waitFor(async () => expect(await state()).toMatchObject({ phase: 'done' }) ?? true, {
+    const state = () => standby.query('tasks.get', { id: 'database.defragment' });
+    await waitFor(async () => expect(await state()).toMatchObject({ state: 'succeeded' }) ?? true, {
       ...WAIT,
       description: 'the defragmentation to finish',
     });

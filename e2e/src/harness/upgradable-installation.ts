@@ -1,10 +1,7 @@
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import {
-  type HostOperation,
-  HostOperationOutputSchema,
-  HostOperationPlanSchema,
-} from '@quorate/core/api/host-operations';
+import { HostOperationPlanSchema } from '@quorate/core/api/host-operations';
+import { type Task, TaskSchema } from '@quorate/core/api/tasks';
 import type { FeatureGate } from '@quorate/core/versions/features';
 import type { Binaries } from './binaries';
 import type { Cluster } from './cluster';
@@ -68,8 +65,8 @@ export const startUpgrade = async (replica: Replica): Promise<void> => {
   expectSuccess('quorate host upgrade', await replica.quorate(['host', 'upgrade', '--yes', '--no-wait']));
 };
 
-export const readUpgrade = async (replica: Replica): Promise<HostOperation | null> =>
-  HostOperationOutputSchema.parse(await replica.query('hostOperations.get')).operation;
+export const readUpgrade = async (replica: Replica): Promise<Task> =>
+  TaskSchema.parse(await replica.query('tasks.get', { id: 'host.upgrade' }));
 
 /** Waits until the cluster status shows this version of Quorate or etcd for every replica. */
 export const waitForVersion = (cluster: Cluster, field: 'quorateVersion' | 'etcdVersion', version: string) =>
@@ -89,7 +86,7 @@ export const waitForVersion = (cluster: Cluster, field: 'quorateVersion' | 'etcd
 export const superviseUpgrade = (
   cluster: Cluster,
   beforeRestart?: (replica: Replica) => Promise<void>,
-): Promise<HostOperation> =>
+): Promise<Task> =>
   waitFor(
     async () => {
       for (const replica of cluster.replicas) {
@@ -98,8 +95,8 @@ export const superviseUpgrade = (
         replica.start();
       }
       const upgrade = await readUpgrade(cluster.replica(0));
-      if (upgrade?.state === 'done') return upgrade;
-      if (upgrade?.state === 'running') return null;
+      if (upgrade.state === 'succeeded') return upgrade;
+      if (upgrade.state === 'running') return null;
       throw new StopWaitingError(`the upgrade stopped: ${JSON.stringify(upgrade)}`);
     },
     { timeoutMs: 300_000, everyMs: 200, description: 'the upgrade to finish' },

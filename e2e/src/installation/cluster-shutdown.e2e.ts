@@ -1,8 +1,9 @@
 /** Tests the cluster shutdown on three hosts with systemd, triggered by NUT as its guide describes. */
+
 import { mkdirSync, readFileSync, rmSync } from 'node:fs';
-import { GetShutdownOutputSchema } from '@quorate/core/api/cluster-shutdown';
 import { ListEventsOutputSchema } from '@quorate/core/api/events';
 import { ListVmsOutputSchema } from '@quorate/core/api/vms';
+import { ClusterShutdownSchema } from '@quorate/core/hosts/shutdown';
 import { expect, it } from 'vitest';
 import { repoRoot, testDir } from '../harness/paths';
 import { INSTALL, type SystemdHost } from '../harness/systemd-hosts';
@@ -27,7 +28,7 @@ const query = async (host: SystemdHost, procedure: string, input = ''): Promise<
   return JSON.parse(await host.runOrThrow(`curl -fsS --unix-socket /run/quorate/admin.sock '${url}'`)).result.data;
 };
 const getShutdown = async (host: SystemdHost) =>
-  GetShutdownOutputSchema.parse(await query(host, 'clusterShutdown.get')).shutdown;
+  ClusterShutdownSchema.parse(JSON.parse(await host.runOrThrow('quorate task show cluster.shutdown --json')).result);
 const waitUntilOff = (hosts: readonly SystemdHost[]) =>
   Promise.all(hosts.map((host) => expect.poll(() => host.isOn(), POLL).toBe(false)));
 const simulateLowBattery = (host: SystemdHost) => host.runOrThrow('upsrw -s "ups.status=OB LB" -u ups -p secret dummy');

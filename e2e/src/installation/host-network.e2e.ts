@@ -138,19 +138,19 @@ it('a single host keeps only a confirmed change, also after a crash or a power c
   const options = { suite: 'bookworm', areNodes: true, hasNetworkd: true, packages: getPackages() };
   const [host] = (await startHosts(1, options)) as [SystemdHost];
   await host.runOrThrow(`${SET_UP} && ip route add default via 10.0.0.1 && systemctl start quorated`, WAIT);
-  let jobId = '';
+  let taskId = '';
   const change = async (command: string) => {
-    jobId = (await host.runOrThrow(`quorate host network ${command} --yes --no-wait`, WAIT)).trim();
+    taskId = JSON.parse(await host.runOrThrow(`quorate host network ${command} --yes --no-wait --json`, WAIT)).id;
     await retry(host, 'test -e /etc/systemd/network/quorate-trial/pending.json');
   };
   const expectRevert = async (revertCause: string, state: string) => {
     await retry(
       host,
-      `quorate host network show quorate-0 -o json | jq -e '.trial | .id == "${jobId}" and .phase == "reverted"'`,
+      `quorate host network show quorate-0 -o json | jq -e '.trial | .id == "${taskId}" and .phase == "reverted"'`,
     );
     expect((await readNetwork(host, 'quorate-0')).trial).toMatchObject({ revertCause });
     await expect.poll(() => readState(host), { timeout: 30_000 }).toBe(state);
-    await retry(host, `quorate host list -o json | jq -e '.lock == null'`);
+    await retry(host, `quorate task show ${taskId} -o json | jq -e '.endedAt != null'`);
     return 'reverted';
   };
   const original = await readState(host);
@@ -170,7 +170,7 @@ it('a single host keeps only a confirmed change, also after a crash or a power c
   };
   await step('the job is canceled', async () => {
     await addAddress(400);
-    await host.runOrThrow(`quorate job cancel ${jobId}`, WAIT);
+    await host.runOrThrow(`quorate task cancel --no-wait ${taskId}`, WAIT);
     return expectRevert('requested', bridged);
   });
   await step('the host service is stopped', async () => {

@@ -44,7 +44,7 @@ it('a blank host takes over the name, the vote and the network of a dead host', 
     );
     await blank.runOrThrow(addNic('lan7'));
     await blank.runOrThrow(started.installCommand?.replace(/^sudo /, '') ?? 'false', WAIT);
-    return retry(first, `quorate host replacement show ${old.name} | grep 'has joined'`);
+    return retry(first, "quorate task show host.replace | grep 'has joined'");
   });
   await step('take over the network after the NICs are mapped', async () => {
     const finish = `host replacement finish ${old.name}`;

@@ -2,10 +2,11 @@
  * Updates and reboots three hosts from the dashboard, while one client writes to the API and another calls a VM. apt,
  * systemd and the reboots are real, and the updates come from a repository that the test builds.
  */
+
 import { chmodSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect as expectInPage } from '@playwright/test';
-import { HostOperationOutputSchema } from '@quorate/core/api/host-operations';
+import { TaskSchema } from '@quorate/core/api/tasks';
 import { expect, it, onTestFinished } from 'vitest';
 import { chromiumPath, launchBrowser, saveScreenshot } from '../harness/browser';
 import { repoRoot, testDir } from '../harness/paths';
@@ -105,10 +106,10 @@ const updateInDashboard = async (outside: SystemdHost): Promise<string> => {
   await expectInPage(dialog.getByText('Safety check passed')).toHaveCount(3, slowly);
   await saveScreenshot(page, 'host-updates-plan');
   await dialog.getByRole('button', { name: 'Update', exact: true }).click();
-  const status = page.getByRole('region', { name: 'Host update' }).getByRole('status');
-  await expectInPage(status).toHaveText(/is complete|has stopped/, { timeout: UPDATE_TIMEOUT_MS });
+  const status = page.getByRole('region', { name: 'Update of 3 hosts' });
+  await expectInPage(status).toHaveText(/Succeeded|Stopped/, { timeout: UPDATE_TIMEOUT_MS });
   await saveScreenshot(page, 'host-updates-done');
-  await expectInPage(status).toHaveText('The update of 3 hosts is complete.');
+  await expectInPage(status).toContainText('Succeeded');
   await expectInPage(updates.getByText('Up to date')).toHaveCount(3, slowly);
   return (await status.textContent()) ?? '';
 };
@@ -122,11 +123,11 @@ const checkFailedUpdate = async (hosts: Hosts, boots: readonly string[]): Promis
   });
   expect({ code, stdout }).toEqual({ code: 69, stdout: expect.stringContaining('this package is broken') });
   await retry(first, 'quorate status -o json | grep HOST_OPERATION_FAILED');
-  expect((await first.run('quorate host reboot host-1 --yes')).stderr).toContain('HOST_BUSY');
+  expect((await first.run('quorate host reboot host-1 --yes')).stderr).toContain('OPERATION_IN_PROGRESS');
   expect(boots).toHaveLength(bootCount);
   await first.runOrThrow('sh /repo/publish demo 4 true && quorate host check-updates host-2', WAIT);
-  const resumed = await first.runOrThrow('quorate host resume --json', { timeoutMs: UPDATE_TIMEOUT_MS });
-  expect(HostOperationOutputSchema.parse(JSON.parse(resumed)).operation?.state).toBe('done');
+  const resumed = await first.runOrThrow('quorate task resume host.update --json', { timeoutMs: UPDATE_TIMEOUT_MS });
+  expect(TaskSchema.parse(JSON.parse(resumed)).state).toBe('succeeded');
   expect(boots.slice(bootCount)).toEqual(['host-2']);
   expect(await onAll(hosts, 'dpkg-query -W demo | cut -f 2')).toEqual(['2', '2', '4']);
   return stdout;

@@ -3,9 +3,10 @@
  * Quorate installs Ceph, and the test never changes Ceph itself. Every test needs the first one and no other, so
  * `-t "enables|freeze"` runs a part. `npm run test:release` runs the faults and the changes as two parts.
  */
+
 import { execFileSync } from 'node:child_process';
-import { HostOperationOutputSchema } from '@quorate/core/api/host-operations';
 import { StartHostReplacementOutputSchema } from '@quorate/core/api/host-replacements';
+import { TaskSchema } from '@quorate/core/api/tasks';
 import { CEPH_MONITOR_PORT } from '@quorate/core/storage/ceph';
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
 import type { SystemdHost } from '../harness/systemd-hosts';
@@ -124,11 +125,11 @@ const updateAllHosts = async (): Promise<string> => {
   const hostBoots = bootAfterShutdown(members.map(({ host }) => host));
   await quorate('host install-updates --all --yes --no-wait');
   const readFinished = async () => {
-    const { operation } = HostOperationOutputSchema.parse(await api.query('hostOperations.get'));
-    return operation?.state === 'running' ? null : operation;
+    const operation = TaskSchema.parse(await api.query('tasks.get', { id: 'host.update' }));
+    return operation.state === 'running' ? null : operation;
   };
   const operation = await waitFor(readFinished, { ...WAIT, timeoutMs: 3 * WAIT.timeoutMs, description: 'the update' });
-  expect(operation, JSON.stringify(operation)).toMatchObject({ state: 'done' });
+  expect(operation, JSON.stringify(operation)).toMatchObject({ state: 'succeeded' });
   expect(hostBoots.toSorted()).toEqual(members.map(({ host }) => host.name).toSorted());
   expect(await onAll('dpkg-query -W demo | cut -f 2')).toEqual(['2', '2', '2']);
   await cluster.waitForWrites();
@@ -149,7 +150,9 @@ const restartCluster = async (whileOff = (): void => undefined): Promise<string>
   const sinceMs = performance.now();
   for (const host of hosts.toReversed()) await host.boot();
   const shutdown = { phase: 'finished', forcedVms: [], failedVms: [], failedHosts: [] };
-  await expect.poll(() => cluster.api.query('clusterShutdown.get'), POLL).toMatchObject({ shutdown });
+  await expect
+    .poll(() => cluster.api.query('tasks.get', { id: 'cluster.shutdown' }), POLL)
+    .toMatchObject({ result: shutdown });
   await cluster.waitForWrites();
   const durationMs = performance.now() - sinceMs;
   await cluster.waitUntilHealthy();

@@ -33,14 +33,14 @@ const checkFailedSource = async (hosts: Hosts): Promise<string> => {
   await node.runOrThrow('mv /etc/apt/sources.list /root');
   expectFailure(await replica.run(`quorate host install-updates ${node.name} --yes`, WAIT), 'No package source');
   await node.runOrThrow('mv /root/sources.list /etc/apt');
-  const stdout = await replica.runOrThrow('quorate host resume', WAIT);
+  const stdout = await replica.runOrThrow('quorate task resume host.update', WAIT);
   expect(stdout).toMatch(/Updates may be missing.*127\.0\.0\.1:9/);
   await replica.runOrThrow('sh /repo/publish demo 2 true');
   await replica.runOrThrow(`quorate host install-updates ${node.name} --yes --no-wait`, WAIT);
   await expect.poll(() => node.isOn(), { timeout: WAIT.timeoutMs, interval: 2_000 }).toBe(false);
   await node.boot();
-  const readStatus = () => replica.runOrThrow('quorate host status');
-  await expect.poll(readStatus, { timeout: WAIT.timeoutMs, interval: 2_000 }).toMatch(/is complete.*may be missing/s);
+  const readStatus = () => replica.runOrThrow('quorate task show host.update');
+  await expect.poll(readStatus, { timeout: WAIT.timeoutMs, interval: 2_000 }).toMatch(/succeeded.*may be missing/s);
   expect(await node.runOrThrow('dpkg-query -W demo | cut -f 2')).toBe('2\n');
   expect(await onAll(hosts, LIST_VERSIONS)).toEqual([QUORATE_VERSION, QUORATE_VERSION]);
   await node.runOrThrow('rm /etc/apt/sources.list.d/down.list');
@@ -58,12 +58,15 @@ const checkUpgrade = async (hosts: Hosts): Promise<string> => {
 
   expectFailure(await replica.run('quorate host upgrade --yes', WAIT), 'would upgrade or remove other packages: demo.');
   await node.runOrThrow('dpkg -i /repo/demo.deb && touch /broken');
-  expectFailure(await replica.run('quorate host resume', WAIT), 'error processing package quorate-appliance');
+  expectFailure(
+    await replica.run('quorate task resume host.upgrade', WAIT),
+    'error processing package quorate-appliance',
+  );
   await node.runOrThrow('dpkg --unpack /repo/demo.deb');
-  expectFailure(await replica.run('quorate host resume', WAIT), 'other packages has not finished: demo.');
+  expectFailure(await replica.run('quorate task resume host.upgrade', WAIT), 'other packages has not finished: demo.');
   expect((await replica.runOrThrow(LIST_VERSIONS)).trim()).toBe(QUORATE_VERSION);
   await node.runOrThrow('dpkg --configure demo && rm /broken');
-  await replica.runOrThrow('quorate host cancel', WAIT);
+  await replica.runOrThrow('quorate task cancel host.upgrade', WAIT);
   const output = await replica.runOrThrow('quorate host upgrade --yes', WAIT);
 
   expect(await onAll(hosts, `dpkg --audit; ${LIST_VERSIONS}`)).toEqual([NEXT_VERSION, NEXT_VERSION]);
@@ -136,7 +139,7 @@ it('upgrades three replicas while their HA VMs keep running', INSTALLATION, asyn
   await quorate('host check-updates');
 
   await step('upgrade', () => quorate('host upgrade --yes'));
-  expect(await quorate('host status')).toMatch(/The cluster backup \S+ was created first/);
+  expect(await quorate('task show host.upgrade')).toMatch(/The cluster backup \S+ was created first/);
   await expect.poll(() => listMembers(first), { timeout: 60_000 }).toMatchObject(Array(3).fill(UPGRADED));
   expect(await onAll(hosts, VM_PID)).toEqual(pids);
   for (const { name } of members) expect((await readVm(`on-${name}`)).status.state).toBe('running');

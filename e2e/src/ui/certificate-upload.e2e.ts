@@ -103,7 +103,7 @@ test('all replicas serve an uploaded certificate until it is deleted', async ({ 
   await test.step('rotate the cluster key, and restart without quorum', async () => {
     const readCopy = () => readFileSync(path.join(first.dataDir, 'pki/acme.json'), 'utf8');
     const before = readCopy();
-    await first.mutate('clusterKey.start', {});
+    await first.mutate('tasks.start', { kind: 'cluster-key.rotate' });
     await until('the re-encrypted key', () => readCopy() !== before);
     await Promise.all(cluster.replicas.map((replica) => replica.killAll()));
     first.start();

@@ -36,11 +36,11 @@ test('an administrator sees the plan, shuts the cluster down and cancels the shu
   await openAndConfirm();
   await expectAccessibleAndResponsive(page, 'cluster-shutdown-plan');
   await button('Shut down cluster').click();
-  const messages = page.getByRole('region', { name: 'Status messages' });
-  await expect(messages).toContainText('Shutting down the guests with start order 100');
+  const task = page.getByRole('region', { name: 'Cluster shutdown' });
+  await expect(task).toContainText('Shutting down the guests with start order 100');
   await expectAccessibleAndResponsive(page, 'cluster-shutdown-progress');
 
-  await button('Cancel shutdown…').click();
-  await button('Start VMs again').click();
-  await expect(messages).toContainText('The cluster is starting its VMs.');
+  await button('Cancel operation').click();
+  await button('Confirm cancellation').click();
+  await expect(task).toContainText('Canceled');
 });

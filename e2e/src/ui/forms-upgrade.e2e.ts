@@ -37,10 +37,10 @@ test('the upgrade dialog upgrades a real replica', async ({ page, cluster }) => 
   expect(response.ok(), await response.text()).toBe(true);
 
   expect(await superviseUpgrade(cluster)).toMatchObject({
-    state: 'done',
+    state: 'succeeded',
     startedBy: expect.stringContaining(ADMINISTRATOR),
   });
   await waitForVersion(cluster, 'quorateVersion', NEXT_VERSION);
   await expect(dialog).toBeHidden(uiWait);
-  await expect(page.getByRole('region', { name: 'Host upgrade' })).toContainText('is complete', uiWait);
+  await expect(page.getByRole('region', { name: /^Upgrade of/ })).toContainText('Succeeded', uiWait);
 });

@@ -57,7 +57,7 @@ test.describe('host networking in the dashboard', () => {
     await expect(page.getByRole('alertdialog')).toContainText('HA is suspended');
     await expectAccessibleAndResponsive(page, 'host-network-preview');
     await press(page, 'Apply');
-    await expect(page.getByText('The network is being changed')).toBeVisible();
+    await expect(page.getByRole('region', { name: /^Network change of/ })).toBeVisible();
     const bond = expect.objectContaining({ name: 'bond0', ports: ['eno1', 'eno2'], addresses: ['10.0.0.11/24'] });
     expect(requests.at(-1)).toMatchObject({
       baseRevision: 'empty',
@@ -101,7 +101,7 @@ test.describe('host networking in the dashboard', () => {
     await expect(page.getByRole('list', { name: 'Changes on quorate-2' })).toContainText('Create br0');
     await expectAccessibleAndResponsive(page, 'connect-lan');
     await press(page, 'Connect');
-    await expect(page.getByText('The network is being changed')).toBeVisible();
+    await expect(page.getByRole('region', { name: 'Connection of VMs to the LAN' })).toBeVisible();
     expect(requests.at(-1)).toMatchObject({ bridge: 'br0', network: 'lan' });
   });
 });

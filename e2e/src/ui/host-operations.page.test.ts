@@ -15,7 +15,7 @@ test.describe('host operations', () => {
     await expect(dialog).toContainText('Safety check passed');
     await saveScreenshot(page, 'host-upgrade-plan');
     await dialog.getByRole('button', { name: 'Upgrade', exact: true }).click();
-    await expect(page.getByRole('region', { name: 'Host upgrade' })).toContainText('Unpacking quorate (0.6.0)');
+    await expect(page.getByRole('region', { name: 'Upgrade of 3 hosts' })).toContainText('Unpacking quorate (0.6.0)');
     await saveScreenshot(page, 'host-upgrade-running');
   });
 
@@ -29,12 +29,12 @@ test.describe('host operations', () => {
     await dialog.getByLabel('Accept the downtime of 1 VM').check();
     await saveScreenshot(page, 'host-update-plan');
     await dialog.getByRole('button', { name: 'Update', exact: true }).click();
-    const panel = page.getByRole('region', { name: 'Host update' });
-    await expect(panel.getByRole('listitem')).toHaveText([/Moving VMs away/, /Pending/, /Pending/]);
+    const panel = page.getByRole('region', { name: 'Update of 3 hosts' });
+    await expect(panel.getByRole('listitem')).toHaveText([/Moving VMs away/]);
     await saveScreenshot(page, 'host-update-running');
-    await panel.getByRole('button', { name: 'Cancel…' }).click();
-    await dialog.getByRole('button', { name: 'Cancel operation' }).click();
-    await expect(panel).toContainText('The update of 3 hosts was canceled.');
+    await panel.getByRole('button', { name: 'Cancel operation' }).click();
+    await panel.getByRole('button', { name: 'Confirm cancellation' }).click();
+    await expect(panel).toContainText('Canceled');
   });
 
   test('show the log of a failure, and resume', async ({ page, replica }) => {
@@ -43,13 +43,12 @@ test.describe('host operations', () => {
     const failed = await replica.quorate(['host', 'install-updates', 'quorate-1', '--allow-downtime']);
     expect(failed).toMatchObject({ code: 69, stdout: expect.stringContaining('No space left on device') });
     await page.goto(`${replica.url}/hosts?name=quorate-1&tab=system`);
-    const panel = page.getByRole('region', { name: 'Host update' });
+    const panel = page.getByRole('region', { name: 'Update of quorate-1' });
     await expect(panel.getByRole('group', { name: 'End of the log' })).toContainText('No space left on device');
     await expect(page.getByRole('table', { name: 'Pending updates' })).toContainText('linux-image-amd64');
     await saveScreenshot(page, 'host-update-failed');
-    await panel.getByRole('button', { name: 'Resume…' }).click();
-    await page.getByRole('alertdialog').getByRole('button', { name: 'Resume', exact: true }).click();
-    await expect(panel).toContainText('The update of quorate-1 is complete.');
+    await panel.getByRole('button', { name: 'Resume' }).click();
+    await expect(panel).toContainText('Succeeded');
   });
 
   test('put a host into maintenance, and end it', async ({ page }) => {
@@ -57,9 +56,9 @@ test.describe('host operations', () => {
     await selectAction(page, 'quorate-2', 'Start host maintenance…');
     await expect(page.getByRole('alertdialog')).toContainText('Safety check passed');
     await page.getByRole('alertdialog').getByRole('button', { name: 'Start maintenance' }).click();
-    const panel = page.getByRole('region', { name: 'Host maintenance' });
-    await expect(panel).toContainText('quorate-2 is in maintenance, and can be shut down.');
+    const panel = page.getByRole('region', { name: 'Maintenance of quorate-2' });
+    await expect(panel).toContainText('the host can be shut down');
     await panel.getByRole('button', { name: 'End maintenance' }).click();
-    await expect(panel).toContainText('The maintenance of quorate-2 is complete.');
+    await expect(panel).toContainText('Succeeded');
   });
 });

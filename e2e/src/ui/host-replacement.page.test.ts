@@ -18,7 +18,7 @@ test('a host is replaced after a confirmation, and a VM without a backup stays l
   await expect(page.getByRole('group', { name: 'Join command' })).toContainText('--name quorate-2');
   await page.getByRole('button', { name: 'Done' }).click();
 
-  const panel = page.getByRole('region', { name: 'Replacement of quorate-2' });
+  const panel = page.getByRole('region', { name: 'New host quorate-2' });
   await panel.getByRole('button', { name: 'Finish…' }).click();
   await dialog.getByLabel('New NIC for eno1').selectOption('');
   await expect(dialog.getByRole('button', { name: 'Finish replacement' })).toBeDisabled();

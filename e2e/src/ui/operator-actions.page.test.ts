@@ -151,9 +151,9 @@ test.describe('an operator', () => {
 
   test('defragments the database', async ({ page }) => {
     await resetAndGoTo(page, '/diagnostics?tab=database');
-    await expect(page.getByRole('list', { name: 'Steps' })).toContainText(/Defragment n1.*from 1\.\d+ GiB to/);
     await button(page, 'Defragment…').click();
     await button(page, 'Defragment').click();
+    await expect(page.getByRole('region', { name: 'Defragmentation of the database' })).toContainText('n1: 1.8 GiB');
     await expect(page.getByRole('alertdialog')).toBeHidden();
     expect(inputs).toHaveLength(1);
   });

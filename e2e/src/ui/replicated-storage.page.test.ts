@@ -1,7 +1,7 @@
 /** Tests the "Replicated storage" section of the Storage page, against a fake replica. */
 
 import { expect, type Page } from '@playwright/test';
-import type { Job } from '@quorate/core/api/jobs';
+import type { Task } from '@quorate/core/api/tasks';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Check } from '@quorate/core/plans/check';
 import { selectAction } from '../pages/action-menu';
@@ -10,8 +10,6 @@ import { expectAccessibleAndResponsive } from '../pages/page-assertions';
 import { createSignInPage } from '../pages/sign-in-page';
 import { type TestStorage, test } from './testing/page-fixtures';
 
-const JOB_ID = 'storage00001';
-const SAMPLE_RUNNING_JOB = '01jobofphase2runn';
 const GIB = 2 ** 30;
 const check = (verdict: Check['verdict'], detail: string): Check => ({ id: 'hosts', verdict, detail, fix: null });
 
@@ -34,36 +32,28 @@ const typeConfirmation = (page: Page, text: string) => page.getByLabel(/to confi
 test.describe('replicated storage', () => {
   test.describe.configure({ mode: 'serial' });
   let storage: TestStorage;
-  let jobFields: Partial<Job> = {};
+  /** The fake reports this object itself, so a test can change it. */
+  let task: Task;
   let hasNewKit = false;
   let isStatusFailing = false;
-  const migrations: unknown[] = [];
   test.use({
     replicaOptions: {
-      services: ({ storage: fake, jobs, recoveryKit, vms }) => {
+      services: ({ storage: fake, recoveryKit, vms }) => {
         storage = fake as typeof storage;
-        const showJob = async (signal: AbortSignal) => ({
-          ...(await jobs.show(SAMPLE_RUNNING_JOB, signal)),
-          ...{ id: JOB_ID, kind: 'host.storage', ...jobFields },
-        });
         return {
           storage: {
             ...storage,
             status: (signal) =>
               isStatusFailing ? Promise.reject(new AppError('CONFLICT', { message: 'busy' })) : storage.status(signal),
             enable: async (...request) => {
-              const started = await storage.enable(...request);
+              task = await storage.enable(...request);
               storage.setStatus({ state: 'incomplete' });
-              jobFields = { progress: { percent: 20, message: 'installing Ceph on quorate-1' } };
-              return started;
-            },
-          },
-          jobs: {
-            ...jobs,
-            show: (id, signal) => (id === JOB_ID ? showJob(signal) : jobs.show(id, signal)),
-            cancel: () => {
-              jobFields = { phase: 'cancelled' };
-              return showJob(new AbortController().signal);
+              return Object.assign(task, {
+                state: 'running',
+                detail: 'installing Ceph on quorate-1',
+                canCancel: true,
+                endedAt: null,
+              });
             },
           },
           recoveryKit: {
@@ -79,10 +69,6 @@ test.describe('replicated storage', () => {
               if (input.name === 'logs') throw new AppError('VM_BUSY', { message: 'a backup is running' });
               const plan = await vms.planMigration(input, signal);
               return input.name === 'db1' ? { ...plan, method: 'restart', reason: 'the CPUs differ' } : plan;
-            },
-            migrate: (input, context) => {
-              migrations.push(input);
-              return vms.migrate(input, context);
             },
           },
         };
@@ -133,7 +119,7 @@ test.describe('replicated storage', () => {
     storage.setPlan({});
   });
 
-  test('shows the job after a reload, and resumes after a cancellation or a failure', async ({ page }) => {
+  test('shows the operation after a reload, and resumes after a cancellation or a failure', async ({ page }) => {
     const section = getSection(page);
     const resume = async () => {
       await section.getByRole('button', { name: 'Resume setup…' }).click();
@@ -142,16 +128,18 @@ test.describe('replicated storage', () => {
     await page.reload();
     await expect(section).toContainText('Installing Ceph on quorate-1');
     await expectAccessibleAndResponsive(page, 'replicated-progress');
-    await section.getByRole('button', { name: /^Cancel/ }).click();
+    await section.getByRole('button', { name: 'Cancel operation' }).click();
+    await section.getByRole('button', { name: 'Confirm cancellation' }).click();
     await resume();
-    jobFields = { phase: 'failed', error: { code: 'HOST_BUSY', message: 'apt is locked' } };
+    const failure = { code: 'HOST_COMMAND_FAILED', message: 'apt is locked', hint: null, log: '' };
+    Object.assign(task, { state: 'failed', failure, canCancel: false, endedAt: new Date().toISOString() });
     await resetAndGoTo(page, '/storage');
     await expect(section).toContainText('is locked');
     await resume();
   });
 
   test('ends with a new recovery kit and a plan for each existing VM', async ({ page, replica }) => {
-    jobFields = { phase: 'succeeded', endedAt: new Date().toISOString() };
+    Object.assign(task, { state: 'succeeded', endedAt: new Date().toISOString() });
     storage.setStatus({ state: 'enabled' });
     await resetAndGoTo(page, '/storage');
     await expect(getSection(page)).toContainText('Save the recovery kit again');
@@ -173,20 +161,15 @@ test.describe('replicated storage', () => {
     await expect(getButton(page, 'Migrate 2 VMs')).toBeDisabled();
     await expectAccessibleAndResponsive(page, 'replicated-migrate');
     await typeConfirmation(page, 'accept downtime');
+    const sent = page.waitForRequest(/tasks\.start/);
     await getButton(page, 'Migrate 2 VMs').click();
-    await expect(getDialog(page)).toContainText('2 of 2 VMs migrating');
-    expect(migrations).toContainEqual({
-      name: 'db1',
-      pool: 'replicated',
-      node: 'quorate-1',
-      acceptedDowntime: 'restart',
-    });
-    expect(migrations).toContainEqual({ name: 'web1', pool: 'replicated' });
+    const vms = expect.arrayContaining([{ name: 'db1', acceptedDowntime: 'restart' }, { name: 'web1' }]);
+    expect((await sent).postDataJSON()).toEqual({ kind: 'storage.move-vms', input: { pool: 'replicated', vms } });
   });
 
   test('shows what is at risk, and never an outdated health', async ({ page }) => {
     storage.setStatus({
-      jobId: null,
+      taskId: null,
       health: 'degraded',
       problems: [{ severity: 'warning', message: 'Some data has only two copies.', remedy: 'Replace the disk.' }],
       capacity: { usedBytes: 500 * GIB, safeBytes: 400 * GIB, usableBytes: 900 * GIB, isReserveReleased: false },

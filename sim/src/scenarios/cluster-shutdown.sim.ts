@@ -1,13 +1,14 @@
 import assert from 'node:assert/strict';
 import { type Api, hasCode, listEventTypes } from '../cluster/api';
 import type { Cluster } from '../cluster/cluster';
+import { untilTask } from '../cluster/tasks';
 import { createVm, requestVm, startVmCluster, untilRunning } from '../cluster/vms';
 import { cutPower } from '../faults';
 import { sleep, world } from '../kernel/world';
 import { installHostService } from '../models/host-service/install';
 import { findGuest, type Guest } from '../models/qemu/guests';
 import { MINUTE, SECOND, scenario, until, untilEqual } from '../scenario';
-import { isShutdownFinished } from '../workloads/cluster-shutdown';
+import { getShutdown, isShutdownFinished } from '../workloads/cluster-shutdown';
 import { watchHostSafety } from '../workloads/host-safety';
 import { untilInService } from '../workloads/host-updates';
 import { createBackup } from '../workloads/restore';
@@ -21,7 +22,6 @@ const VMS = {
 const NAMES = Object.keys(VMS);
 
 const getGuest = (name: string) => findGuest(name) as Guest;
-const getShutdown = async ({ api }: Cluster) => (await api.clusterShutdown.get.query()).shutdown;
 const untilOff = ({ hosts }: Cluster) => until('all hosts are off', () => hosts.every(({ isOn }) => !isOn));
 
 /** Starts a cluster with the VMs. The run fails if a host is powered off while a guest runs on it. */
@@ -45,7 +45,7 @@ const startStuckShutdown = async (cluster: Cluster, api: Api = cluster.api): Pro
 };
 
 /** Waits until the shutdown has finished and the VMs run. Returns them as `VM HOST`, by the time of their start. */
-const untilVmsRun = async (cluster: Cluster, outcome: string | undefined): Promise<string[]> => {
+const untilVmsRun = async (cluster: Cluster, outcome: string | null): Promise<string[]> => {
   await until('the shutdown has finished', () => isShutdownFinished(cluster), 7 * MINUTE);
   assert.equal((await getShutdown(cluster))?.outcome, outcome);
   for (const name of NAMES) await untilRunning(cluster, name);
@@ -62,8 +62,7 @@ scenario('a cluster shutdown powers nothing off after a cancellation, a power fa
   await requestVm(cluster, 'idle', { powerState: 'stopped' });
   const id = await startStuckShutdown(cluster);
   await assert.rejects(api.vms.start.mutate({ name: 'idle' }), hasCode('CLUSTER_SHUTTING_DOWN'));
-  assert.equal((await api.hosts.list.query()).lock?.purpose, 'cluster shutdown');
-  await cluster.host(1).admin.clusterShutdown.cancel.mutate({ id });
+  await cluster.host(1).admin.tasks.cancel.mutate({ id });
   await untilVmsRun(cluster, 'canceled');
   assert.deepEqual(
     NAMES.map((name) => getGuest(name).bootCount),
@@ -74,13 +73,17 @@ scenario('a cluster shutdown powers nothing off after a cancellation, a power fa
   await startStuckShutdown(cluster);
   cutPower(...hosts)();
   assert.deepEqual(await untilVmsRun(cluster, 'interrupted'), IN_ORDER);
+  await untilInService(cluster);
+  assert.ok(hosts.every(({ isOn, bootCount }) => isOn && bootCount === 2));
 
-  await startStuckShutdown(cluster);
+  const stuckId = await startStuckShutdown(cluster);
   const name = await createBackup(cluster);
+  await api.tasks.cancel.mutate({ id: stuckId });
+  await untilVmsRun(cluster, 'canceled');
   cluster.beginRollback();
   await api.restore.start.mutate({ name, confirm: name });
-  await untilEqual(() => getShutdown(cluster), null);
-  await untilVmsRun(cluster, undefined);
+  await untilTask(cluster, { id: stuckId, state: 'interrupted' });
+  await untilVmsRun(cluster, null);
   await untilInService(cluster);
   assert.ok(hosts.every(({ isOn, bootCount }) => isOn && bootCount === 2));
 });
@@ -113,7 +116,7 @@ scenario(
     cutPower(cluster.host(1));
     const startEmergency = () => admin.clusterShutdown.start.mutate({ timeout: '30s', isEmergency: true });
     assert.equal((await until('the shutdown is an emergency', startEmergency)).id, id);
-    await assert.rejects(admin.clusterShutdown.cancel.mutate({ id }), /cannot be canceled/);
+    await assert.rejects(admin.tasks.cancel.mutate({ id }), /cannot be canceled/);
     await untilOff(cluster);
     const poweredOnAtMs = world.nowMs;
     for (const index of [0, 1, 3]) cluster.host(index).powerOn();

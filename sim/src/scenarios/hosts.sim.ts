@@ -1,12 +1,13 @@
 import assert from 'node:assert/strict';
+import { untilTask } from '../cluster/tasks';
 import { createVm, startVmCluster, untilRunning } from '../cluster/vms';
 import { cutPower } from '../faults';
 import { sleep } from '../kernel/world';
 import { getOperatingSystem, installHostService } from '../models/host-service/install';
 import { MINUTE, SECOND, scenario, until } from '../scenario';
-import { isShutdownFinished } from '../workloads/cluster-shutdown';
+import { getShutdown, isShutdownFinished } from '../workloads/cluster-shutdown';
 import { watchHostSafety } from '../workloads/host-safety';
-import { publishKernel, startUpdate, untilInService, untilOperation } from '../workloads/host-updates';
+import { publishKernel, startUpdate, untilInService } from '../workloads/host-updates';
 
 const install = [installHostService];
 
@@ -19,15 +20,15 @@ scenario('a host update waits for a voter that is down, and resumes after a powe
   const isInstalling = ({ argv }: { readonly argv: readonly string[] }) => argv.includes('install');
   const first = await until('apt runs', () => cluster.hosts.find((h) => h.findProcesses('sh').some(isInstalling)));
   cutPower(first)();
-  const { id, failure } = await untilOperation(cluster, 'failed', MINUTE);
+  const { id, failure } = await untilTask(cluster, { id: 'host.update', state: 'stopped' }, MINUTE);
   assert.match(failure?.log ?? '', /interrupted/);
-  await cluster.api.hostOperations.resume.mutate({ id });
+  await cluster.api.tasks.resume.mutate({ id });
   await until('apt runs again', () => first.findProcesses('sh').some(isInstalling));
   const repair = cutPower(cluster.hosts.find((host) => host !== first && host !== guest.process?.host) ?? first);
   await sleep(MINUTE);
   assert.equal(getOperatingSystem(first).apt.isUpToDate, false);
   repair();
-  await untilOperation(cluster, 'done', 5 * MINUTE);
+  await untilTask(cluster, { id, state: 'succeeded' }, 5 * MINUTE);
   assert.ok(cluster.hosts.every((host) => getOperatingSystem(host).apt.isUpToDate));
   assert.equal(guest.bootCount, 1);
   await untilInService(cluster);
@@ -45,7 +46,7 @@ scenario('a cluster shutdown powers all hosts off, and its VMs start 20 seconds 
     await cluster.untilHealthy();
     assert.equal(await untilRunning(cluster, 'web', 25 * SECOND), host);
     await until('the shutdown has finished', () => isShutdownFinished(cluster), 5 * SECOND);
-    assert.equal((await cluster.api.clusterShutdown.get.query()).shutdown?.outcome, 'powered-on');
+    assert.equal((await getShutdown(cluster))?.outcome, 'powered-on');
     await untilInService(cluster);
   }
 });

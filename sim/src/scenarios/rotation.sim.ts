@@ -11,12 +11,11 @@ scenario('a CA rotation finishes after a daemon and etcd crash, and all replicas
   const etcdCrash = atFailpoint([cluster.host(1)], 'ca-rotation:drop-old', () =>
     killProcess(cluster.host(1).etcdProcess ?? assert.fail('etcd is not running')),
   );
-  const { rotation } = await startCaRotation(cluster);
+  const { result } = await startCaRotation(cluster);
   await until('a replica has crashed', hasFired);
   await until('etcd has crashed', etcdCrash.hasFired);
   await until('the rotation has finished', () => areRotationsDone(cluster));
   cutPower(...cluster.hosts)();
   await cluster.untilHealthy();
-  for (const { admin } of cluster.replicas)
-    assert.equal((await admin.cluster.status.query()).caFingerprint, rotation?.to);
+  for (const { admin } of cluster.replicas) assert.equal((await admin.cluster.status.query()).caFingerprint, result.to);
 });

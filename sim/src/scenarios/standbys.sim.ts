@@ -60,7 +60,7 @@ scenario('a standby follows both key rotations, and returns as a standby after a
   await startCaRotation(cluster);
   await until('the CA is rotated', () => areRotationsDone(cluster));
   await untilStandby(cluster, standby);
-  await standby.admin.clusterKey.start.mutate();
+  await standby.admin.tasks.start.mutate({ kind: 'cluster-key.rotate' });
   await until('the cluster key is rotated', () => areRotationsDone(cluster));
   const keys = await readKeys(cluster.host(0));
   assert.ok(keys.every((key) => !oldKeys.includes(key)));

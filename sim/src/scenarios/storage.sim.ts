@@ -1,12 +1,13 @@
 import assert from 'node:assert/strict';
 import { startCluster } from '../cluster/cluster';
+import { untilTask } from '../cluster/tasks';
 import { installVms } from '../cluster/vms';
 import { cephClusters } from '../models/ceph/cluster';
 import { installHostService } from '../models/host-service/install';
 import { MINUTE, scenario, until } from '../scenario';
 import { violate } from '../timeline';
 import { watch, watchHostSafety } from '../workloads/host-safety';
-import { publishKernel, startUpdate, untilInService, untilOperation } from '../workloads/host-updates';
+import { publishKernel, startUpdate, untilInService } from '../workloads/host-updates';
 import { enableStorage, listSpareDisks, untilStorageIsHealthy } from '../workloads/storage';
 
 scenario('replicated storage stays available while a disk is replaced and all hosts are updated', async () => {
@@ -21,6 +22,6 @@ scenario('replicated storage stays available while a disk is replaced and all ho
   await untilStorageIsHealthy(cluster);
   publishKernel(cluster);
   await startUpdate(cluster);
-  await untilOperation(cluster, 'done', 10 * MINUTE);
+  await untilTask(cluster, { id: 'host.update', state: 'succeeded' }, 10 * MINUTE);
   await untilInService(cluster);
 });

@@ -1,6 +1,9 @@
 /** Shuts the cluster down, and powers its hosts on again in any order. */
+
+import { type ClusterShutdown, ClusterShutdownSchema } from '@quorate/core/hosts/shutdown';
 import type { Cluster } from '../cluster/cluster';
 import type { Server } from '../cluster/server';
+import { findOperation } from '../cluster/tasks';
 import { sleep, world } from '../kernel/world';
 import { getOperatingSystem, installHostService } from '../models/host-service/install';
 import { MINUTE, SECOND, until } from '../scenario';
@@ -16,9 +19,15 @@ const WAIT_MS = MINUTE;
 const isShutDown = (server: Server): boolean =>
   !server.isOn && getOperatingSystem(server).systemd.action === 'poweroff';
 
+/** Returns the latest shutdown, or null. */
+export const getShutdown = async (cluster: Cluster): Promise<ClusterShutdown | null> => {
+  const task = await findOperation(cluster, 'cluster.shutdown');
+  return task === undefined ? null : ClusterShutdownSchema.parse(task.result);
+};
+
 /** Returns true if no shutdown is in progress, which includes the start of the VMs. */
-export const isShutdownFinished = async ({ api }: Cluster): Promise<boolean> =>
-  ((await api.clusterShutdown.get.query()).shutdown?.phase ?? 'finished') === 'finished';
+export const isShutdownFinished = async (cluster: Cluster): Promise<boolean> =>
+  ((await getShutdown(cluster))?.phase ?? 'finished') === 'finished';
 
 export const clusterShutdown: Workload = {
   name: 'cluster shutdown',

@@ -1,6 +1,9 @@
 /** Publishes a kernel, and lets Quorate install it and reboot one host after another. */
-import { type HostOperation, isHostOperationOpen } from '@quorate/core/api/host-operations';
+
+import { HostOperationResultSchema } from '@quorate/core/api/host-operations';
+import { isTaskOpen } from '@quorate/core/api/tasks';
 import type { Cluster } from '../cluster/cluster';
+import { findOperation } from '../cluster/tasks';
 import { getOperatingSystem, installHostService } from '../models/host-service/install';
 import { MINUTE, SECOND, until } from '../scenario';
 import { note, violate } from '../timeline';
@@ -18,15 +21,6 @@ export const publishKernel = ({ hosts }: Cluster): void => {
   for (const server of hosts) getOperatingSystem(server).apt.published += 1;
 };
 
-/** Waits until the latest host operation is in a state, and returns it. */
-export const untilOperation = ({ api }: Cluster, state: HostOperation['state'], withinMs: number) => {
-  const find = async () => {
-    const { operation } = await api.hostOperations.get.query();
-    return operation?.state === state && operation;
-  };
-  return until(`the host operation is ${state}`, find, withinMs);
-};
-
 /** Returns the steps of an administrator who keeps the hosts up to date. */
 export const createUpdater = (cluster: Cluster) => {
   const isUpToDate = (name: string): boolean =>
@@ -34,14 +28,15 @@ export const createUpdater = (cluster: Cluster) => {
   let checkedId: string | undefined;
   /** Resumes an operation that has stopped. Returns true if none is open. */
   const attend = async (): Promise<boolean> => {
-    const response = await attempt(null, () => cluster.api.hostOperations.get.query());
-    if (!response?.operation) return response !== null;
-    const { id, hosts, failure } = response.operation;
+    const task = await attempt(null, () => findOperation(cluster, 'host.update'));
+    if (!task) return task === undefined;
+    const { id, failure } = task;
+    const { hosts } = HostOperationResultSchema.parse(task.result);
     if (failure !== null) {
       note(`the update has stopped: ${failure.message}`, 'admin');
-      await attempt('resume the update', () => cluster.api.hostOperations.resume.mutate({ id }));
+      await attempt('resume the update', () => cluster.api.tasks.resume.mutate({ id }));
     }
-    if (isHostOperationOpen(response.operation)) return false;
+    if (isTaskOpen(task)) return false;
     const outdated = hosts.find(({ name, state }) => state === 'done' && !isUpToDate(name));
     if (outdated && id !== checkedId) violate(`${outdated.name} runs the old kernel after its update`);
     checkedId = id;
@@ -58,9 +53,13 @@ export const createUpdater = (cluster: Cluster) => {
   };
 };
 
-/** Waits until the host lock is free, and no replica or node is left in maintenance. */
+/** Waits until no operation changes a host, and no replica or node is left in maintenance. */
 export const untilInService = async ({ api }: Cluster): Promise<void> => {
-  await until('the host lock is free', async () => (await api.hosts.list.query()).lock === null);
+  await until('no operation changes a host', async () =>
+    (await api.tasks.list.query({})).items.every(
+      (task) => !isTaskOpen(task) || (task.group !== 'hosts' && task.group !== 'shutdown'),
+    ),
+  );
   await until('no replica is in maintenance', async () =>
     (await api.cluster.status.query()).members.every(({ maintenance }) => !maintenance),
   );

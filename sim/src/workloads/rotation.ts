@@ -1,5 +1,8 @@
 /** Rotates the CA and the cluster key. A rotation that a fault interrupts must finish without a command. */
+
+import { isTaskOpen } from '@quorate/core/api/tasks';
 import type { Cluster } from '../cluster/cluster';
+import { findOperation } from '../cluster/tasks';
 import { MINUTE, SECOND, until } from '../scenario';
 import { attempt, type Workload } from './workload';
 
@@ -7,9 +10,9 @@ export const startCaRotation = async ({ api }: Cluster) =>
   api.ca.start.mutate({ confirm: (await api.cluster.status.query()).caFingerprint });
 
 /** Returns true if no rotation of the CA or of the cluster key is in progress. */
-export const areRotationsDone = async ({ api }: Cluster): Promise<boolean> =>
-  [await api.ca.rotation.query(), await api.clusterKey.rotation.query()].every(
-    ({ rotation }) => rotation === null || rotation.phase === 'done',
+export const areRotationsDone = async (cluster: Cluster): Promise<boolean> =>
+  [await findOperation(cluster, 'ca.rotate'), await findOperation(cluster, 'cluster-key.rotate')].every(
+    (task) => task === undefined || !isTaskOpen(task),
   );
 
 export const rotation: Workload = {
@@ -19,7 +22,8 @@ export const rotation: Workload = {
     step: async () => {
       if (!(await attempt(null, () => areRotationsDone(cluster)))) return;
       if (random.next() < 0.5) await attempt('rotates the CA', () => startCaRotation(cluster));
-      else await attempt('rotates the cluster key', () => cluster.api.clusterKey.start.mutate());
+      else
+        await attempt('rotates the cluster key', () => cluster.api.tasks.start.mutate({ kind: 'cluster-key.rotate' }));
     },
     finish: async () => void (await until('the rotations have finished', () => areRotationsDone(cluster), 10 * MINUTE)),
     verify: async () => {

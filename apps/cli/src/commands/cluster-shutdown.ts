@@ -1,8 +1,9 @@
 // Implements `quorate cluster shutdown`, which is also available as `quorate host shutdown --all`.
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { GetShutdownOutputSchema, StartShutdownInputSchema } from '@quorate/core/api/cluster-shutdown';
-import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { StartShutdownInputSchema } from '@quorate/core/api/cluster-shutdown';
+import { TaskSchema } from '@quorate/core/api/tasks';
+import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import {
   type ClusterShutdown,
   ClusterShutdownSchema,
@@ -14,11 +15,8 @@ import { describeShutdown, listShutdownProblems, listShutdownSteps } from '@quor
 import { formatDuration } from '@quorate/core/text/duration';
 import { withTimeout } from '@quorate/kit/abort';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
-import { Option } from 'commander';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
-import { formatTimestamp } from '../view/format';
-import { formatKeyValues } from '../view/table';
 import {
   type CommandFactory,
   confirm,
@@ -27,14 +25,13 @@ import {
   printResult,
   validateInput,
 } from './command';
+import { requestTask } from './follow-operation';
 
 type Options = {
   readonly yes?: boolean;
   readonly timeout?: string;
   readonly emergency?: boolean;
   readonly dryRun?: boolean;
-  readonly show?: boolean;
-  readonly cancel?: boolean;
   readonly wait: boolean;
 };
 
@@ -59,29 +56,17 @@ const formatPlan = (plan: ShutdownPlan): string =>
     'Quorate cannot power the hosts on again. Use their power buttons, BMCs or firmware settings.',
   ]);
 
-const formatShutdown = (shutdown: ClusterShutdown | null): string =>
-  shutdown === null
-    ? 'The cluster has not been shut down.\n'
-    : formatKeyValues([
-        ['State', describeShutdown(shutdown)],
-        ['Requested', `${formatTimestamp(shutdown.requestedAt, Date.now())} by ${shutdown.requestedBy}`],
-        ['Emergency', shutdown.isEmergency ? 'yes' : 'no'],
-      ]) + toLines(listShutdownProblems(shutdown));
+type Read<T> = (signal: AbortSignal) => Promise<T>;
 
-const getLatest = (client: QuorateClient, signal?: AbortSignal) =>
-  client.request(GetShutdownOutputSchema, (api, call) =>
-    api.clusterShutdown.get.query(undefined, { ...call, signal: signal ?? call.signal }),
-  );
-
-/** Retries `getLatest` for at most `limitMs`, for example during an election. Throws the last error or `NO_QUORUM`. */
-const waitForLatest = async (session: Session, client: QuorateClient, limitMs: number) => {
+/** Retries a read for at most `limitMs`, for example during an election. Throws the last error or `NO_QUORUM`. */
+const readWithin = async <T>(session: Session, limitMs: number, read: Read<T>): Promise<T> => {
   const limit = withTimeout(session.signal, limitMs);
   let failure = new AppError('NO_QUORUM', {
     message: `the cluster has not responded for ${formatDuration(limitMs)}, and has probably lost its quorum`,
   });
   while (!limit.aborted) {
     try {
-      return await getLatest(client, limit);
+      return await read(limit);
     } catch (caught) {
       if (limit.aborted) break;
       failure = toAppError(caught);
@@ -92,15 +77,11 @@ const waitForLatest = async (session: Session, client: QuorateClient, limitMs: n
   throw failure;
 };
 
-const cancel = async (session: Session, client: QuorateClient): Promise<void> => {
-  const { shutdown } = await getLatest(client);
-  if (shutdown === null || !isShuttingDown(shutdown))
-    throw new AppError('NOT_FOUND', { message: 'no cluster shutdown is in progress', hint: 'Nothing has to be done.' });
-  const canceled = await client.request(ClusterShutdownSchema, (api, call) =>
-    api.clusterShutdown.cancel.mutate({ id: shutdown.id }, call),
+/** Returns a shutdown by its ID or kind. Throws `NOT_FOUND` if there is none. */
+const readShutdown = async (client: QuorateClient, id: string, signal: AbortSignal): Promise<ClusterShutdown> =>
+  ClusterShutdownSchema.parse(
+    (await client.request(TaskSchema, (api, call) => api.tasks.get.query({ id }, { ...call, signal }))).result,
   );
-  printResult(session, canceled, () => toLines([describeShutdown(canceled)]));
-};
 
 /** Prints the progress, and returns the shutdown once the replicas are being powered off or the shutdown has ended. */
 const follow = async (
@@ -119,9 +100,7 @@ const follow = async (
     if (performance.now() - startedAt > allowedMs)
       throw new AppError('TIMEOUT', { message: 'the cluster shutdown has not finished in time' });
     await sleep(POLL_MS, undefined, { signal: session.signal });
-    const latest = (await waitForLatest(session, client, maxSilenceMs)).shutdown;
-    if (latest === null) throw new AppError('CONFLICT', { message: 'a cluster restore has ended the shutdown' });
-    shutdown = latest;
+    shutdown = await readWithin(session, maxSilenceMs, (signal) => readShutdown(client, started.id, signal));
   }
   return shutdown;
 };
@@ -129,11 +108,6 @@ const follow = async (
 const shutDown = async (session: Session, options: Options): Promise<void> => {
   const input = validateInput(StartShutdownInputSchema, { timeout: options.timeout, isEmergency: options.emergency });
   const client = await session.connect();
-  if (options.cancel) return cancel(session, client);
-  if (options.show) {
-    const latest = await getLatest(client);
-    return printResult(session, latest, () => formatShutdown(latest.shutdown));
-  }
   if (options.dryRun || !options.yes) {
     const plan = await client.request(ShutdownPlanSchema, (api, call) =>
       api.clusterShutdown.plan.query(undefined, call),
@@ -148,10 +122,13 @@ const shutDown = async (session: Session, options: Options): Promise<void> => {
     });
   }
   // Without quorum, the write would fail only after a minute of battery time.
-  await waitForLatest(session, client, options.emergency ? MAX_EMERGENCY_SILENCE_MS : MAX_ELECTION_MS);
-  const started = await client.request(ClusterShutdownSchema, (api, call) =>
-    api.clusterShutdown.start.mutate(input, call),
+  await readWithin(session, options.emergency ? MAX_EMERGENCY_SILENCE_MS : MAX_ELECTION_MS, (signal) =>
+    readShutdown(client, 'cluster.shutdown', signal).catch((error: unknown) =>
+      isAppError(toAppError(error), 'NOT_FOUND') ? null : Promise.reject(error),
+    ),
   );
+  const task = await requestTask(session, (api, call) => api.clusterShutdown.start.mutate(input, call));
+  const started = ClusterShutdownSchema.parse(task.result);
   const maxSilenceMs = options.emergency ? MAX_EMERGENCY_SILENCE_MS : MAX_SILENCE_MS;
   const shutdown = options.wait ? await follow(session, client, { started, maxSilenceMs }) : started;
   const lines = [describeShutdown(shutdown), ...listShutdownProblems(shutdown)];
@@ -164,16 +141,14 @@ const defineShutdown = (prefix: string) =>
   defineCommand(
     'shutdown',
     'Shut down all guests in reverse start order, and then power off all hosts. The VMs start again after the power-on.',
-    [`${prefix} --dry-run`, prefix, `${prefix} --cancel`, `${prefix} --emergency --timeout 3m --yes`],
+    [`${prefix} --dry-run`, prefix, `${prefix} --emergency --timeout 3m --yes`],
   )
     .option('--timeout <duration>', 'time for all guests together, after which they are powered off (default: 5m)')
     .option(
       '--emergency',
-      'for a UPS: continue after any failure and during other host operations, and reject --cancel',
+      'for a UPS: continue after any failure and during other operations, and reject a cancellation',
     )
-    .addOption(new Option('--dry-run', 'show the plan, and change nothing').conflicts(['show', 'cancel']))
-    .addOption(new Option('--show', 'show the current or the last shutdown').conflicts('cancel'))
-    .option('--cancel', 'cancel the shutdown while the guests stop, and start them again')
+    .option('--dry-run', 'show the plan, and change nothing')
     .option('--no-wait', 'return when the shutdown has started')
     .option('--yes', 'skip the confirmation prompt');
 

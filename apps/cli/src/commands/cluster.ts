@@ -1,31 +1,21 @@
 // Implements `quorate cluster`. This file defines the status, virtual IP, simulation and database subcommands, and
 // imports the others.
 
-import { setTimeout as sleep } from 'node:timers/promises';
 import { DatabaseUsageSchema } from '@quorate/core/api/database';
 import type { SimulateNodeFailureInput } from '@quorate/core/api/placement';
-import { type DefragmentStatus, DefragmentStatusSchema } from '@quorate/core/cluster/defragmentation';
 import { SimulateOutputSchema } from '@quorate/core/cluster/reports';
-import { AppError, toAppError } from '@quorate/core/errors/app-error';
-import { isErrorCode } from '@quorate/core/errors/codes';
+import { AppError } from '@quorate/core/errors/app-error';
 import { NodeFailureSchema } from '@quorate/core/placement/placement-reports';
 import { Command } from 'commander';
-import type { QuorateClient } from '../client';
 import type { Session } from '../session';
-import { formatDatabaseUsage, formatDefragmentStep, formatDefragmentSummary } from '../view/database';
+import { formatDatabaseUsage } from '../view/database';
 import { formatNodeFailure } from '../view/placement';
 import { formatSimulation } from '../view/quorum-change';
 import { formatClusterStatus } from '../view/status';
 import { clusterShutdownCommand } from './cluster-shutdown';
-import {
-  type CommandFactory,
-  confirm,
-  defineCommand,
-  defineCommandGroup,
-  isRetryableQueryError,
-  printResult,
-} from './command';
+import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult } from './command';
 import { eventsCommand } from './events';
+import { followOperation, requestTask } from './follow-operation';
 import { joinTokenCommand } from './join-token';
 import { leaderCommand } from './leader';
 import { memberCommand } from './member';
@@ -144,12 +134,10 @@ const databaseCommand: CommandFactory = (run) =>
     }),
   );
 
-const POLL_INTERVAL_MS = 500;
 /**
  * How long status requests may fail before the command gives up. The coordinating replica also defragments its own etcd
  * member, and cannot answer database requests during that time.
  */
-const UNRESPONSIVE_TIMEOUT_MS = 120_000;
 
 const defragCommand: CommandFactory = (run) =>
   new Command('defrag')
@@ -184,45 +172,10 @@ const defragment = async (session: Session, { yes }: { yes?: boolean }): Promise
       action,
       pastParticiple: 'changed',
     });
-  const initial = await client.request(DefragmentStatusSchema, (api, callOptions) =>
-    api.database.defragment.mutate(undefined, callOptions),
+  await followOperation(
+    session,
+    await requestTask(session, (api, call) => api.database.defragment.mutate(undefined, call)),
   );
-  const finalStatus = await followDefragmentation(session, { client, initial });
-  if (finalStatus.error !== null) {
-    const { code, message, hint } = finalStatus.error;
-    throw new AppError(isErrorCode(code) ? code : 'INTERNAL', { message, hint });
-  }
-  if (session.isJson) session.terminal.out(session.serialize(finalStatus));
-  else printText(formatDefragmentSummary(finalStatus));
-};
-
-/** Prints each step of a defragmentation when the step changes, and returns the final status. */
-const followDefragmentation = async (
-  { terminal, isJson, signal }: Session,
-  { client, initial }: { client: QuorateClient; initial: DefragmentStatus },
-): Promise<DefragmentStatus> => {
-  const printedLines = new Map<number, string>();
-  let lastResponseAt = performance.now();
-  for (let state = initial; ; ) {
-    for (const [callOptions, step] of state.steps.entries()) {
-      const line = formatDefragmentStep(step);
-      if (step.phase !== 'waiting' && printedLines.get(callOptions) !== line && !isJson) terminal.out(`${line}\n`);
-      printedLines.set(callOptions, line);
-    }
-    if (state.phase === 'done' || state.phase === 'failed') return state;
-    await sleep(POLL_INTERVAL_MS, undefined, { signal });
-    try {
-      const next = await client.request(DefragmentStatusSchema, (api, callOptions) =>
-        api.database.defragmentStatus.query(undefined, callOptions),
-      );
-      // Ignore an older status, which can come from a replica that does not know about this run yet.
-      if ((next.startedAt ?? '') >= (state.startedAt ?? '')) state = next;
-      lastResponseAt = performance.now();
-    } catch (thrown) {
-      const error = toAppError(thrown);
-      if (!isRetryableQueryError(error) || performance.now() - lastResponseAt > UNRESPONSIVE_TIMEOUT_MS) throw error;
-    }
-  }
 };
 
 export const clusterCommand = defineCommandGroup(

@@ -5,7 +5,6 @@ import {
   ApplyHostNetworkInputSchema,
   ConnectLanInputSchema,
   DEFAULT_TRIAL_SECONDS,
-  HostNetworkJobSchema,
   LanPlanSchema,
 } from '@quorate/core/api/host-networks';
 import { type Host, HostSchema, NamedHostSchema } from '@quorate/core/api/hosts';
@@ -30,8 +29,16 @@ import {
   printResult,
   validateInput,
 } from './command';
+import {
+  followOperation,
+  NO_WAIT_OPERATION,
+  readTask,
+  requestTask,
+  requireSuccess,
+  waitForTask,
+} from './follow-operation';
 import { applyInterfaceOptions, type InterfaceOptions, withInterfaceOptions } from './host-network-options';
-import { followTask, NO_WAIT_OPTION, type TaskOptions, YES_OPTION } from './vm-task';
+import { type TaskOptions, YES_OPTION } from './vm-task';
 
 type ChangeOptions = TaskOptions & { readonly dryRun?: boolean; readonly yes?: boolean; readonly revertAfter: string };
 
@@ -43,7 +50,7 @@ const withChangeOptions = (command: Command): Command =>
     .option('--dry-run', 'show the changes and the files of systemd-networkd, and change nothing')
     .option('--revert-after <seconds>', 'time until an unverified change is reverted', String(DEFAULT_TRIAL_SECONDS))
     .option(...YES_OPTION)
-    .option(...NO_WAIT_OPTION);
+    .option(...NO_WAIT_OPERATION);
 
 /** With `allowsOutdated`, the last report of a host that does not respond is returned after a warning. */
 const readNetwork = async (session: Session, name: string, allowsOutdated = false): Promise<HostNetworkReport> => {
@@ -66,7 +73,6 @@ type Start = {
   /** The text that the user types to confirm. */
   readonly expected: string;
   readonly request: (api: Api, call: CallOptions) => Promise<unknown>;
-  readonly success: string;
 };
 
 const formatPreview = ({ plans, timeoutSeconds }: Pick<Start, 'plans' | 'timeoutSeconds'>, showsFiles: boolean) =>
@@ -75,25 +81,17 @@ const formatPreview = ({ plans, timeoutSeconds }: Pick<Start, 'plans' | 'timeout
     ...describeSafety(plans, timeoutSeconds).map((line) => `${line}\n`),
   ].join('');
 
-/** Shows the preview, asks for confirmation, starts the job and follows it. */
+/** Shows the preview, asks for confirmation, starts the change and follows it. */
 const startChange = async (session: Session, start: Start, { yes, wait }: ChangeOptions): Promise<void> => {
   const { plans, expected } = start;
-  const client = await session.connect();
   if (!session.isJson && plans.length > 0) session.terminal.err(formatPreview(start, false));
   if (!yes)
     await confirm(session, { expected, operation: 'a network change', action: 'apply it', pastParticiple: 'changed' });
-  const job = await client.request(HostNetworkJobSchema, start.request);
-  if (!wait) return printResult(session, job, () => `${job.jobId}\n`);
   // The terminal must be free for the confirmation.
   const unverified = plans.find(({ needsConfirmation }) => needsConfirmation);
-  if (unverified !== undefined)
-    return printResult(
-      session,
-      job,
-      () => `Started job ${job.jobId}. To keep the change, run "quorate host network confirm ${unverified.host}".\n`,
-    );
-  await followTask(session, client, job.jobId);
-  printResult(session, job, () => `${start.success}\n`);
+  await followOperation(session, await requestTask(session, start.request), { wait: wait && unverified === undefined });
+  if (unverified !== undefined && !session.isJson)
+    session.terminal.out(`To keep the change, run "quorate host network confirm ${unverified.host}".\n`);
 };
 
 const changeNetwork = async (
@@ -111,8 +109,7 @@ const changeNetwork = async (
   const plans = [plan];
   if (options.dryRun) return printResult(session, plan, () => formatPreview({ plans, timeoutSeconds }, true));
   const request: Start['request'] = (api, call) => api.hostNetworks.change.mutate({ ...input, timeoutSeconds }, call);
-  const success = `Changed the network of ${name}.`;
-  await startChange(session, { plans, timeoutSeconds, expected: name, request, success }, options);
+  await startChange(session, { plans, timeoutSeconds, expected: name, request }, options);
 };
 
 const showCommand: CommandFactory = (run) =>
@@ -243,7 +240,7 @@ const defineTrialCommand =
           const trial = await client.request(NetworkTrialSchema, (api, call) =>
             api.hostNetworks[verb].mutate(input, call),
           );
-          if (verb === 'confirm') await followTask(session, client, trial.id);
+          if (verb === 'confirm') requireSuccess(await waitForTask(session, await readTask(session, trial.id)));
           printResult(
             session,
             trial,
@@ -277,13 +274,12 @@ const connectLanCommand: CommandFactory = (run) =>
       if (options.dryRun)
         return printResult(session, plan, () => formatPreview({ plans, timeoutSeconds }, false) + notes.join(''));
       const request: Start['request'] = (api, call) => api.hostNetworks.connectLan.mutate(input, call);
-      const success = `VMs can now use the network ${lan.network}.`;
       if (!session.isJson) session.terminal.err(notes.join(''));
       if (blocked.length > 0)
         throw new AppError('HOST_NETWORK_INVALID', {
           message: `${blocked.map(({ host }) => host).join(', ')} cannot get the bridge: ${blocked[0]?.reason}`,
         });
-      await startChange(session, { plans, timeoutSeconds, expected: lan.network, request, success }, options);
+      await startChange(session, { plans, timeoutSeconds, expected: lan.network, request }, options);
     }),
   );
 

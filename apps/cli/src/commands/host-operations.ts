@@ -3,59 +3,32 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
   CheckHostUpdatesOutputSchema,
-  HOST_STEPS,
-  type HostOperation,
   type HostOperationKind,
-  HostOperationOutputSchema,
   type HostOperationPlan,
   HostOperationPlanSchema,
-  isHostOperationOpen,
   nameHostOperation,
   PlanHostOperationInputSchema,
 } from '@quorate/core/api/host-operations';
 import { ListHostsOutputSchema, ListHostUpdatesOutputSchema, NamedHostSchema } from '@quorate/core/api/hosts';
-import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { AppError } from '@quorate/core/errors/app-error';
 import { describeUpdates, type PackageUpdate } from '@quorate/core/hosts/updates';
 import { listDowntime } from '@quorate/core/vms/downtime';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { Command } from 'commander';
-import type { Api, CallOptions } from '../client';
 import type { Session } from '../session';
-import { formatHostOperation, formatHostPlan } from '../view/host-operations';
+import { formatHostPlan } from '../view/host-operations';
 import { formatTable } from '../view/table';
-import {
-  type CommandFactory,
-  confirm,
-  defineCommand,
-  defineCommandGroup,
-  isRetryableQueryError,
-  printResult,
-  validateInput,
-} from './command';
-import { defineQueryCommand, WATCH_OPTION } from './declared-commands';
+import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
+import { defineQueryCommand } from './declared-commands';
+import { followOperation, NO_WAIT_OPERATION, readTask, requestTask } from './follow-operation';
 
 type Options = Partial<Record<'yes' | 'allowDowntime' | 'dryRun' | 'all' | 'wait', boolean>> & { reason?: string };
 
 const POLL_MS = 1_000;
-const NO_WAIT = ['--no-wait', 'exit without waiting for the operation'] as const;
 const ALLOW_DOWNTIME = [
   '--allow-downtime',
   'accept the plan without a prompt, including its downtime of VMs and of a cluster with fewer than three voters',
 ] as const;
-
-const request = async (session: Session, call: (api: Api, options: CallOptions) => Promise<unknown>) =>
-  (await (await session.connect()).request(HostOperationOutputSchema, call)).operation;
-const readOperation = (session: Session) =>
-  request(session, (api, call) => api.hostOperations.get.query(undefined, call));
-
-const requireOpenOperation = async (session: Session): Promise<HostOperation> => {
-  const operation = await readOperation(session);
-  if (operation !== null && isHostOperationOpen(operation)) return operation;
-  throw new AppError('NOT_FOUND', {
-    message: 'no host is in maintenance, rebooting or being updated',
-    hint: 'Run "quorate host status" to see the latest operation.',
-  });
-};
 
 const readPlan = async (session: Session, input: { kind: HostOperationKind; name?: string | undefined }) =>
   (await session.connect()).request(HostOperationPlanSchema, (api, call) => api.hostOperations.plan.query(input, call));
@@ -64,40 +37,6 @@ const toConsent = ({ hosts }: HostOperationPlan) => ({
   confirmed: listDowntime(hosts.flatMap(({ vms }) => vms)),
   allowQuorumLoss: hosts.some(({ losesQuorum }) => losesQuorum),
 });
-
-/**
- * Prints the progress until the operation holds, fails or ends. The replicas reboot in the meantime, so retryable errors
- * are ignored.
- *
- * @throws AppError `HOST_OPERATION_FAILED`.
- */
-const follow = async (session: Session, first: HostOperation | null, { wait }: Options): Promise<void> => {
-  let operation = first;
-  let lastLine = '';
-  while (
-    wait &&
-    operation !== null &&
-    (operation.state === 'running' || (operation.isCanceling && !operation.failure))
-  ) {
-    const { id, hosts, step, detail } = operation;
-    const index = hosts.findIndex(({ state }) => state === 'current');
-    const line = `[${index + 1}/${hosts.length}] ${hosts[index]?.name}: ${step && HOST_STEPS[step]}${detail ? ` (${detail})` : ''}`;
-    if (!session.isJson && line !== lastLine) session.terminal.err(`${sanitizeLine(line)}\n`);
-    lastLine = line;
-    await sleep(POLL_MS, undefined, { signal: session.signal });
-    const latest: HostOperation | null | undefined = await readOperation(session).catch((error: unknown) =>
-      isRetryableQueryError(toAppError(error)) ? undefined : Promise.reject(error),
-    );
-    if (latest !== undefined && latest?.id !== id)
-      throw new AppError('NOT_FOUND', { message: 'the operation was replaced by another one, or ended by a restore' });
-    operation = latest ?? operation;
-  }
-  printResult(session, { operation }, () => formatHostOperation(operation, session.terminal));
-  if (operation?.failure)
-    throw new AppError('HOST_OPERATION_FAILED', {
-      message: sanitizeLine(`the ${nameHostOperation(operation)} stopped: ${operation.failure.message}`),
-    });
-};
 
 const start =
   (kind: HostOperationKind) =>
@@ -128,7 +67,11 @@ const start =
       version: plan.version,
       reason: options.reason,
     };
-    await follow(session, await request(session, (api, call) => api.hostOperations.start.mutate(input, call)), options);
+    await followOperation(
+      session,
+      await requestTask(session, (api, call) => api.hostOperations.start.mutate(input, call)),
+      options,
+    );
   };
 
 const withStartOptions = (command: Command): Command =>
@@ -136,7 +79,7 @@ const withStartOptions = (command: Command): Command =>
     .option('--dry-run', 'show the safety check and the plan without changing anything')
     .option('--reason <text>', 'reason that other administrators see')
     .option(...ALLOW_DOWNTIME)
-    .option(...NO_WAIT)
+    .option(...NO_WAIT_OPERATION)
     .option('--yes', 'skip the confirmation prompt, without accepting downtime');
 
 const startMaintenanceCommand: CommandFactory = (run) =>
@@ -152,13 +95,18 @@ const endMaintenanceCommand: CommandFactory = (run) =>
   defineCommand('end', 'Wait until the host in maintenance is healthy, and return its VMs.', [
     'quorate host maintenance end',
   ])
-    .option(...NO_WAIT)
+    .option(...NO_WAIT_OPERATION)
     .action(
       run(async (session, options: Options) => {
-        const { id } = await requireOpenOperation(session);
-        await follow(
+        const { id, state } = await readTask(session, 'host.maintenance');
+        if (state !== 'paused')
+          throw new AppError('CONFLICT', {
+            message: 'no host is in maintenance',
+            hint: `Run "quorate task show ${id}" to see the latest maintenance.`,
+          });
+        await followOperation(
           session,
-          await request(session, (api, call) => api.hostOperations.end.mutate({ id }, call)),
+          await requestTask(session, (api, call) => api.tasks.resume.mutate({ id }, call)),
           options,
         );
       }),
@@ -193,53 +141,9 @@ const upgradeCommand: CommandFactory = (run) =>
     ['quorate host upgrade --dry-run', 'quorate host upgrade'],
   )
     .option('--dry-run', 'show the version and the checks without changing anything')
-    .option(...NO_WAIT)
+    .option(...NO_WAIT_OPERATION)
     .option('--yes', 'skip the confirmation prompt')
     .action(run(start('upgrade')));
-
-const resumeCommand: CommandFactory = (run) =>
-  defineCommand(
-    'resume',
-    'Repeat the step at which a maintenance, reboot, update or upgrade has failed, and continue.',
-    ['quorate host resume'],
-  )
-    .option('--allow-downtime', 'also accept the downtime that the current host requires now')
-    .option(...NO_WAIT)
-    .action(
-      run(async (session, options: Options) => {
-        const { id, hosts } = await requireOpenOperation(session);
-        const name = hosts.find(({ state }) => state === 'current')?.name;
-        const consent = options.allowDowntime ? toConsent(await readPlan(session, { kind: 'maintenance', name })) : {};
-        const resumed = await request(session, (api, call) =>
-          api.hostOperations.resume.mutate({ id, ...consent }, call),
-        );
-        await follow(session, resumed, options);
-      }),
-    );
-
-const cancelCommand: CommandFactory = (run) =>
-  defineCommand(
-    'cancel',
-    'Cancel a maintenance, reboot, update or upgrade, and return the current host to service. A host that is installing updates or rebooting finishes first.',
-    ['quorate host cancel'],
-  )
-    .option(...NO_WAIT)
-    .action(
-      run(async (session, options: Options) => {
-        const { id } = await requireOpenOperation(session);
-        const canceled = await request(session, (api, call) => api.hostOperations.cancel.mutate({ id }, call));
-        await follow(session, canceled, options);
-      }),
-    );
-
-const statusCommand = defineQueryCommand('status')({
-  description: 'Show the latest maintenance, reboot, update or upgrade, with the log of a failure.',
-  examples: ['quorate host status --watch'],
-  options: [WATCH_OPTION],
-  output: HostOperationOutputSchema,
-  call: (api, _, call) => api.hostOperations.get.query(undefined, call),
-  format: ({ operation }, { terminal }) => formatHostOperation(operation, terminal),
-});
 
 const updatesCommand = defineQueryCommand('updates')({
   description: 'List the pending updates of a host.',
@@ -307,7 +211,4 @@ export const hostOperationCommands: readonly CommandFactory[] = [
     startMaintenanceCommand,
     endMaintenanceCommand,
   ]),
-  statusCommand,
-  resumeCommand,
-  cancelCommand,
 ];

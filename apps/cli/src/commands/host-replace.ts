@@ -5,20 +5,16 @@ import {
   describeReplacedRoles,
   describeUnrecoverableVms,
   FinishHostReplacementInputSchema,
-  HOST_REPLACEMENT_STATES,
   type HostReplacement,
   type HostReplacementPlan,
   HostReplacementPlanSchema,
-  HostReplacementResultSchema,
   HostReplacementSchema,
-  ListHostReplacementsOutputSchema,
   type ReplacedVm,
   type StartHostReplacementOutput,
   StartHostReplacementOutputSchema,
   VM_RECOVERY_TEXTS,
 } from '@quorate/core/api/host-replacements';
 import { NamedHostSchema } from '@quorate/core/api/hosts';
-import { SiteTaskSchema } from '@quorate/core/api/site';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { describeInterfaces, type NetworkTakeover } from '@quorate/core/hosts/network/takeover';
 import { splitList } from '@quorate/core/text/address';
@@ -26,7 +22,7 @@ import { pluralize } from '@quorate/core/text/format';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { Session } from '../session';
 import { formatTimeAgo, formatTimestamp } from '../view/format';
-import { formatKeyValues, formatTable } from '../view/table';
+import { formatTable } from '../view/table';
 import {
   type CommandFactory,
   confirm,
@@ -36,8 +32,7 @@ import {
   printResult,
   validateInput,
 } from './command';
-import { defineListCommand, defineShowCommand, WATCH_OPTION } from './declared-commands';
-import { followTask, NO_WAIT_OPTION } from './vm-task';
+import { followOperation, NO_WAIT_OPERATION, printTask, readTask, requestTask } from './follow-operation';
 
 type ReplaceOptions = { readonly yes?: boolean; readonly dryRun?: boolean; readonly wait: boolean };
 type FinishOptions = {
@@ -82,26 +77,6 @@ const formatInvitation = (started: StartHostReplacementOutput, { terminal }: Ses
     `If Quorate is already installed on the new host, run:\n\n  ${started.joinCommand}\n\n`,
     `The invitation is secret, and is shown only once. It expires at ${formatTimestamp(started.expiresAt, terminal.now())}.\n`,
   ].join('');
-
-const getNextStep = ({ name, state, jobId, vms }: HostReplacement): string | null => {
-  if (state === 'removing') return `quorate host replace ${name}`;
-  if (state === 'waiting') return `run the invitation's command, or get a new one with "quorate host replace ${name}"`;
-  if (state === 'finishing') return `quorate job wait ${jobId}`;
-  const canRestore = state === 'finished' && vms.some(({ recovery }) => recovery !== 'none');
-  return state === 'joined' || canRestore ? `quorate host replacement finish ${name}` : null;
-};
-
-const formatReplacement = (replacement: HostReplacement, session: Session): string =>
-  formatKeyValues([
-    ['Host', replacement.name],
-    ['Role', describeReplacedRoles(replacement)],
-    ['State', HOST_REPLACEMENT_STATES[replacement.state]],
-    ['Started', `${formatTimestamp(replacement.startedAt, session.terminal.now())} by ${replacement.startedBy}`],
-    ['Failure', replacement.failure],
-    ['Next step', getNextStep(replacement)],
-  ]) +
-  formatVms(replacement.vms, session) +
-  formatWarnings(replacement.warnings);
 
 const readReplacement = async (session: Session, name: string): Promise<HostReplacement> =>
   (await session.connect()).request(HostReplacementSchema, (api, call) =>
@@ -155,7 +130,6 @@ const askForNics = async ({ terminal, signal }: Session, network: NetworkTakeove
 
 const finish = async (session: Session, options: FinishOptions, [argument = '']: readonly string[]): Promise<void> => {
   const { name } = validateInput(NamedHostSchema, { name: argument }, 'host replacement finish');
-  const client = await session.connect();
   const replacement = await readReplacement(session, name);
   // The server rejects a replacement that is not ready, and names the reason.
   const isReady = !['removing', 'waiting', 'finishing'].includes(replacement.state);
@@ -171,12 +145,10 @@ const finish = async (session: Session, options: FinishOptions, [argument = '']:
     fallbackPool: options.fallbackPool,
     ...network,
   });
-  const task = await client.request(SiteTaskSchema, (api, call) => api.hostReplacements.finish.mutate(input, call));
-  if (!options.wait) return printResult(session, task, () => `${task.jobId}\n`);
-  const { restoredVms } = HostReplacementResultSchema.parse((await followTask(session, client, task.jobId)).result);
-  const after = await readReplacement(session, name);
-  const summary = `Host ${name} was replaced${after.isNode ? `, and ${pluralize(restoredVms, 'VM')} restored` : ''}.\n`;
-  printResult(session, after, () => summary + formatVms(after.vms, session) + formatWarnings(after.warnings));
+  const started = await requestTask(session, (api, call) => api.hostReplacements.finish.mutate(input, call));
+  await followOperation(session, started, options);
+  if (options.wait && !session.isJson)
+    session.terminal.out(formatVms((await readReplacement(session, name)).vms, session));
 };
 
 /** The replicas can be unavailable for a moment while the new host joins. */
@@ -220,7 +192,7 @@ const replace = async (
   terminal.err(`\nWaiting for the new host. You can press Ctrl-C, and run ${command} later.\n`);
   const replacement = await waitForNewHost(session, name);
   if (replacement.state === 'joined') await finish(session, { wait: true }, [name]);
-  else terminal.out(formatReplacement(replacement, session));
+  else printTask(session, await readTask(session, replacement.taskId));
 };
 
 const replaceCommand: CommandFactory = (run) =>
@@ -247,61 +219,10 @@ const finishCommand: CommandFactory = (run) =>
     .option('--restore-vms', 'restore the VMs without a prompt')
     .option('--no-restore-vms', 'leave the VMs missing, so that they can be restored later')
     .option('--fallback-pool <pool>', 'storage pool for the disks whose own pool the new host lacks')
-    .option(...NO_WAIT_OPTION)
+    .option(...NO_WAIT_OPERATION)
     .action(run(finish));
-
-const cancelCommand: CommandFactory = (run) =>
-  defineCommand('cancel', 'Cancel a replacement and revoke its invitation. The old host stays removed.', [
-    'quorate host replacement cancel host-4',
-  ])
-    .argument(...HOST_ARGUMENT)
-    .action(
-      run(async (session, _options: object, [name = '']: readonly string[]) => {
-        const input = validateInput(NamedHostSchema, { name }, 'host replacement cancel');
-        const client = await session.connect();
-        const result = await client.request(HostReplacementSchema, (api, call) =>
-          api.hostReplacements.cancel.mutate(input, call),
-        );
-        printResult(session, result, () => formatReplacement(result, session));
-      }),
-    );
-
-const listCommand = defineListCommand({
-  description: 'List the replacements that are in progress, or that have left VMs to restore.',
-  examples: ['quorate host replacement list'],
-  output: ListHostReplacementsOutputSchema,
-  call: (api, _input, call) => api.hostReplacements.list.query(undefined, call),
-  format: ({ items }) =>
-    items.length === 0
-      ? 'No host is being replaced.\n'
-      : formatTable<HostReplacement>(
-          [
-            { title: 'HOST', cell: ({ name }) => name },
-            { title: 'ROLE', cell: describeReplacedRoles },
-            { title: 'STATE', cell: ({ state }) => state },
-            { title: 'MISSING VMS', cell: ({ vms }) => String(vms.length) },
-          ],
-          items,
-        ),
-});
-
-const showCommand = defineShowCommand({
-  description: 'Show the latest replacement of a host, with its next step.',
-  examples: ['quorate host replacement show host-4'],
-  argument: HOST_ARGUMENT,
-  nameSchema: NamedHostSchema,
-  options: [WATCH_OPTION],
-  output: HostReplacementSchema,
-  call: (api, { name }, call) => api.hostReplacements.get.query({ name }, call),
-  format: formatReplacement,
-});
 
 export const hostReplaceCommands: readonly CommandFactory[] = [
   replaceCommand,
-  defineCommandGroup('replacement', 'Follow, finish or cancel the replacement of a dead host.', [
-    listCommand,
-    showCommand,
-    finishCommand,
-    cancelCommand,
-  ]),
+  defineCommandGroup('replacement', 'Finish the replacement of a dead host.', [finishCommand]),
 ];

@@ -2,7 +2,6 @@
 
 import { type Host, HostSchema, ListHostsOutputSchema, NamedHostSchema } from '@quorate/core/api/hosts';
 import { describeUpdates } from '@quorate/core/hosts/updates';
-import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { formatTimestamp } from '../view/format';
 import { formatKeyValues, formatTable } from '../view/table';
 import { hostShutdownCommand } from './cluster-shutdown';
@@ -28,8 +27,8 @@ const listCommand = defineListCommand({
   options: [WATCH_OPTION],
   output: ListHostsOutputSchema,
   call: (api, _, call) => api.hosts.list.query(undefined, call),
-  format: ({ items, lock }, { terminal }) => {
-    const table = formatTable<Host>(
+  format: ({ items }, { terminal }) =>
+    formatTable<Host>(
       [
         { title: 'NAME', cell: ({ name }) => name },
         { title: 'ROLES', cell: formatRoles },
@@ -43,15 +42,7 @@ const listCommand = defineListCommand({
       ],
       items,
       terminal,
-    );
-    if (!lock) return table;
-    // A failed operation keeps the lock, but a failed job does not.
-    const advice = lock.isJob
-      ? `To see its progress, run "quorate job show ${lock.id}".`
-      : 'If an update has failed, "quorate host status" shows why.';
-    const notice = `The ${lock.purpose}, started by ${lock.by}, has not ended. ${advice}`;
-    return `${table}\n${sanitizeLine(notice)}\n`;
-  },
+    ),
 });
 
 const showCommand = defineShowCommand({

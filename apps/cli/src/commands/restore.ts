@@ -15,12 +15,14 @@ import type { QuorateClient } from '../client';
 import type { Session } from '../session';
 import { formatRestorePlan, formatRestoreReport, formatRestoreStatus, formatUndoPlan } from '../view/restore';
 import { type CommandFactory, confirm, defineCommand, isRetryableQueryError, printResult } from './command';
+import { offerToCancelOperations } from './follow-operation';
 import { restoreAcceptCommand, restoreChangesCommand } from './restore-review';
 
 const POLL_MS = 200;
+const CANCEL_HELP = 'cancel the operations that are in the way, without a prompt';
 const ACCEPT_HELP = 'accept the defaults of the review in advance: keep the newer rules, and confirm no node as off';
 
-type StartOptions = { readonly yes?: boolean; readonly accept?: boolean };
+type StartOptions = { readonly cancelOperations?: boolean; readonly yes?: boolean; readonly accept?: boolean };
 type Progress = { readonly restore: RestoreStatus; readonly review: RestoreStatusOutput['review'] };
 
 /**
@@ -112,9 +114,11 @@ const restoreApplyCommand: CommandFactory = (run) =>
     .argument('<backup>', 'backup name, as shown by "quorate backup list"')
     .option('--yes', 'skip the confirmation prompt')
     .option('--accept', ACCEPT_HELP)
+    .option('--cancel-operations', CANCEL_HELP)
     .action(
       run(async (session, options: StartOptions, [name = '']) => {
         const client = await session.connect();
+        await offerToCancelOperations(session, options);
         const plan = await client.request(RestorePlanSchema, (api, callOptions) =>
           api.restore.plan.query({ name }, callOptions),
         );
@@ -181,6 +185,7 @@ const restoreUndoCommand: CommandFactory = (run) =>
     .option('--dry-run', 'show the plan without undoing the restore')
     .option('--yes', 'skip the confirmation prompt')
     .option('--accept', ACCEPT_HELP)
+    .option('--cancel-operations', CANCEL_HELP)
     .action(
       run(async (session, options: StartOptions & { readonly dryRun?: boolean }, [id = '']) => {
         const client = await session.connect();
@@ -205,6 +210,7 @@ const restoreUndoCommand: CommandFactory = (run) =>
             action: 'undo this restore',
             pastParticiple: 'changed',
           });
+        await offerToCancelOperations(session, options);
         const started = await client.request(RestoreStartedOutputSchema, (api, callOptions) =>
           api.restore.undo.mutate({ id, confirm: id, ...(options.accept && { accept: true }) }, callOptions),
         );

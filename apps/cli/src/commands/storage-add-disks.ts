@@ -1,30 +1,28 @@
 /** The commands of `quorate storage` that erase disks and give them to Ceph: `enable`, `add-disk` and `replace-disk`. */
 
-import { JobSchema } from '@quorate/core/api/jobs';
 import {
   AddStorageDisksInputSchema,
   DEFAULT_STORAGE_POOL,
   EnableStorageInputSchema,
   type PlanStorageInput,
   PlanStorageInputSchema,
-  StorageJobSchema,
   type StoragePlan,
   StoragePlanSchema,
 } from '@quorate/core/api/storage';
+import { isTaskOpen, type Task } from '@quorate/core/api/tasks';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
-import { isJobSettled } from '@quorate/core/jobs/phase';
 import { listBlockingChecks } from '@quorate/core/plans/check';
 import { COPIES } from '@quorate/core/storage/ceph';
 import type { CandidateDisk, StorageStatus } from '@quorate/core/storage/schemas';
 import { pluralize } from '@quorate/core/text/format';
 import { formatChecks } from '@quorate/kit/terminal/check-text';
 import type { Command } from 'commander';
-import type { Api, CallOptions } from '../client';
 import type { Session } from '../session';
 import { formatCandidates, formatLines, formatStoragePlan, formatStorageStatus } from '../view/storage';
 import { type CommandFactory, confirm, defineCommand, printResult, validateInput } from './command';
+import { NO_WAIT_OPERATION, printTask, readTask, requestTask, requireSuccess, waitForTask } from './follow-operation';
 import { DISK_ARGUMENT, findDisk, nameDisk, readEnabledStatus, readStatus } from './storage-requests';
-import { followTask, NO_WAIT_OPTION, type TaskOptions, YES_OPTION } from './vm-task';
+import { type TaskOptions, YES_OPTION } from './vm-task';
 
 type Options = TaskOptions &
   Partial<Record<'yes' | 'dryRun' | 'acceptWarnings', boolean>> &
@@ -50,7 +48,7 @@ const withDiskOptions = (command: Command): Command =>
     )
     .option('--dry-run', 'show the plan, or without --disk the available disks, and fail if a check fails')
     .option('--accept-warnings', 'continue although a check has a warning')
-    .option(...NO_WAIT_OPTION)
+    .option(...NO_WAIT_OPERATION)
     .option(YES_OPTION[0], `${YES_OPTION[1]}, without accepting warnings`);
 
 const parseDisk = (value: string): NamedDisk => {
@@ -161,29 +159,25 @@ const confirmDisks = async (session: Session, selection: Selection) => {
   return { disks, acceptWarnings };
 };
 
-const startJob = async (session: Session, call: (api: Api, options: CallOptions) => Promise<unknown>) =>
-  (await (await session.connect()).request(StorageJobSchema, call)).jobId;
-
-/** Follows the job, and then prints the status and the lines. */
-const finish = async (session: Session, job: TaskOptions & { readonly jobId: string }, lines: readonly string[]) => {
-  const { jobId, wait } = job;
-  if (!wait) return printResult(session, { jobId }, () => `${jobId}\n`);
-  await followTask(session, await session.connect(), jobId);
+/** Follows the operation, and then prints the status and the lines. */
+const finish = async (
+  session: Session,
+  { task, wait }: TaskOptions & { readonly task: Task },
+  lines: readonly string[],
+) => {
+  if (!wait) return printTask(session, task);
+  requireSuccess(await waitForTask(session, task));
   const status = await readStatus(session);
   printResult(session, status, () => `${formatStorageStatus(status, session.terminal)}\n${formatLines(lines)}`);
 };
 
-/** Returns the ID of the job that is still setting up the storage, or null. */
-const findRunningJob = async (session: Session, { jobId: id }: StorageStatus): Promise<string | null> => {
-  if (id === null) return null;
-  const client = await session.connect();
-  try {
-    const { phase } = await client.request(JobSchema, (api, call) => api.jobs.show.query({ id }, call));
-    return isJobSettled(phase) ? null : id;
-  } catch (error) {
-    if (isAppError(error, 'NOT_FOUND') || isAppError(error, 'JOB_EVICTED')) return null;
-    throw error;
-  }
+/** Returns the operation that is still setting up the storage, or null. */
+const findRunningTask = async (session: Session, { taskId }: StorageStatus): Promise<Task | null> => {
+  if (taskId === null) return null;
+  const task = await readTask(session, taskId).catch((error: unknown) =>
+    isAppError(error, 'NOT_FOUND') ? null : Promise.reject(error),
+  );
+  return task !== null && isTaskOpen(task) ? task : null;
 };
 
 const enable = async (session: Session, options: Options): Promise<void> => {
@@ -196,15 +190,17 @@ const enable = async (session: Session, options: Options): Promise<void> => {
       hint: `Run "quorate storage ${status.state === 'enabled' ? 'add-disk" to add disks' : 'attach" to use it'}.`,
     });
   const isResuming = status.state === 'incomplete' && options.disk === undefined && !options.dryRun;
-  const runningJobId = isResuming ? await findRunningJob(session, status) : null;
-  if (runningJobId !== null) return finish(session, { ...options, jobId: runningJobId }, NEXT_STEPS);
+  const running = isResuming ? await findRunningTask(session, status) : null;
+  if (running !== null) return finish(session, { ...options, task: running }, NEXT_STEPS);
   if (isResuming && !session.isJson) session.terminal.err('Resuming the set-up with the disks that were confirmed.\n');
   const request = isResuming
     ? { disks: [] }
     : await confirmDisks(session, { ...options, minHosts: status.state === 'incomplete' ? 1 : COPIES });
   if (request === null) return;
-  const jobId = await startJob(session, (api, call) => api.storage.enable.mutate({ ...request, pool, network }, call));
-  await finish(session, { ...options, jobId }, NEXT_STEPS);
+  const task = await requestTask(session, (api, call) =>
+    api.storage.enable.mutate({ ...request, pool, network }, call),
+  );
+  await finish(session, { ...options, task }, NEXT_STEPS);
 };
 
 export const enableCommand: CommandFactory = (run) =>
@@ -229,8 +225,8 @@ const addDisks = async (session: Session, options: Options, [old]: readonly stri
   const request = await confirmDisks(session, { ...options, ...(note && { note }) });
   if (request === null) return;
   const input = validateInput(AddStorageDisksInputSchema, { ...request, replaces: replaced?.osd }, 'storage');
-  const jobId = await startJob(session, (api, call) => api.storage.addDisks.mutate(input, call));
-  await finish(session, { ...options, jobId }, [
+  const task = await requestTask(session, (api, call) => api.storage.addDisks.mutate(input, call));
+  await finish(session, { ...options, task }, [
     `Added ${pluralize(request.disks.length, 'disk')}. To follow the copying of data, run "quorate storage status --watch".`,
     ...(note ? [note] : []),
   ]);

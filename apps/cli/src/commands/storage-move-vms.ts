@@ -1,13 +1,7 @@
-/** `quorate storage move-vms`, which plans the migration of each VM to replicated storage, and runs one at a time. */
+/** `quorate storage move-vms`, which plans the migration of each VM to replicated storage, and starts the move. */
 
-import {
-  type ListVmsOutput,
-  ListVmsOutputSchema,
-  type Vm,
-  VmChangeSchema,
-  VmTaskSchema,
-  vmKind,
-} from '@quorate/core/api/vms';
+import type { MoveVmsInput } from '@quorate/core/api/tasks';
+import { type ListVmsOutput, ListVmsOutputSchema, type Vm, vmKind } from '@quorate/core/api/vms';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import type { StorageStatus } from '@quorate/core/storage/schemas';
 import { formatBytes, pluralize } from '@quorate/core/text/format';
@@ -24,12 +18,13 @@ import type { Session } from '../session';
 import { formatLines } from '../view/storage';
 import { formatTable } from '../view/table';
 import { type CommandFactory, confirm, defineCommand, printResult } from './command';
+import { followOperation, NO_WAIT_OPERATION, requestTask } from './follow-operation';
 import { MAX_PAGE_SIZE } from './paging';
 import { getResource } from './resource-requests';
 import { readEnabledStatus } from './storage-requests';
-import { followTask, parseSize, printWarnings, YES_OPTION } from './vm-task';
+import { parseSize, YES_OPTION } from './vm-task';
 
-type MoveOptions = Partial<Record<'yes' | 'allowDowntime' | 'liveOnly' | 'dryRun' | 'ha', boolean>> & {
+type MoveOptions = Partial<Record<'yes' | 'allowDowntime' | 'liveOnly' | 'dryRun' | 'ha' | 'wait', boolean>> & {
   readonly bandwidth?: string;
 };
 /**
@@ -60,6 +55,7 @@ export const moveVmsCommand: CommandFactory = (run) =>
     .option('--allow-downtime', 'accept the plan without a prompt, including its restarts and pauses')
     .addOption(new Option('--live-only', 'skip the VMs that would have downtime').conflicts('allowDowntime'))
     .option('--bandwidth <size>', 'bandwidth limit per second for a live migration, such as 100M')
+    .option(...NO_WAIT_OPERATION)
     .option(YES_OPTION[0], `${YES_OPTION[1]}, without accepting downtime`)
     .action(run(moveVms));
 
@@ -75,7 +71,7 @@ const moveVms = async (session: Session, options: MoveOptions, names: readonly s
   const moves = vms.filter(({ method }) => method !== 'stay' && !(liveOnly && isDowntime(method)));
   const text =
     vms.length === 0 ? `No VM needs to be moved to ${pool}.\n` : formatPlan(session, { vms, moves, capacity });
-  if (options.dryRun) return printResult(session, { pool, vms }, () => text);
+  if (options.dryRun || vms.length === 0) return printResult(session, { pool, vms }, () => text);
 
   const asks = moves.length > 0 && !yes && !allowDowntime;
   if (!session.isJson) session.terminal.out(text);
@@ -92,19 +88,27 @@ const moveVms = async (session: Session, options: MoveOptions, names: readonly s
     });
   else if (interrupted.length > 0 && !allowDowntime) throw downtimeError(interrupted);
 
-  const { failures, haFailures } = await runMoves(session, moves, { pool, bytesPerSecond });
-  const results = vms.map((vm) => {
-    const skipped = vm.method === 'stay' ? vm.reason : `it requires a ${vm.method}`;
-    const problem = moves.includes(vm) ? (failures.get(vm.name) ?? null) : skipped;
-    const ha = vm.ha === 'enable' && (problem !== null || haFailures.has(vm.name)) ? 'off' : vm.ha;
-    return { ...vm, ha, isMoved: problem === null, problem: problem ?? haFailures.get(vm.name) ?? null };
-  });
-  const moved = results.filter(({ isMoved }) => isMoved);
-  printResult(session, { pool, vms: results }, () => formatMoved(moved, pool));
-  const remaining = results.filter(({ problem }) => problem !== null);
+  if (moves.length > 0) {
+    // Only the downtime that was shown is accepted, so a VM that was planned as live is never restarted.
+    const accepted = moves.map(({ name, method, ha }) => ({
+      name,
+      acceptedDowntime: toDowntime(method),
+      enablesHa: ha === 'enable',
+    }));
+    const request = { kind: 'storage.move-vms', input: { pool, bytesPerSecond, vms: accepted } satisfies MoveVmsInput };
+    await followOperation(
+      session,
+      await requestTask(session, (api, call) => api.tasks.start.mutate(request, call)),
+      options,
+    );
+    if (options.wait && !session.isJson) session.terminal.out(formatHaAdvice(moves));
+  }
+  const remaining = vms.filter((vm) => !moves.includes(vm));
   if (remaining.length === 0) return;
+  const describe = ({ name, method, reason }: Move) =>
+    `${name} (${method === 'stay' ? reason : `it requires a ${method}`})`;
   throw new AppError('VM_STATE', {
-    message: `these VMs were not moved${haFailures.size > 0 ? ', or did not get HA' : ''}: ${remaining.map(({ name, problem }) => `${name} (${problem})`).join('; ')}`,
+    message: `these VMs were not moved: ${remaining.map(describe).join('; ')}`,
     hint: 'Fix the causes, and run the command again. It skips the VMs that have been moved.',
     data: { vms: remaining.map(({ name }) => name) },
   });
@@ -152,44 +156,6 @@ const planMove = async (session: Session, vm: Vm, { pool, enablesHa }: MoveTarge
   }
 };
 
-/** Runs the migrations in order, also after a failure. Returns the error messages by VM name. */
-const runMoves = async (
-  session: Session,
-  moves: readonly Move[],
-  target: { readonly pool: string; readonly bytesPerSecond: number | undefined },
-): Promise<Record<'failures' | 'haFailures', ReadonlyMap<string, string>>> => {
-  const client = await session.connect();
-  const failures = new Map<string, string>();
-  const haFailures = new Map<string, string>();
-  const report = (line: string): void => session.terminal.err(session.isJson ? '' : formatLines([line]));
-  for (const [index, { name, method, ha }] of moves.entries()) {
-    const label = `[${index + 1}/${moves.length}] ${name}`;
-    report(`${label}: moving`);
-    // Only the downtime that was shown is accepted, so a VM that was planned as live is never restarted.
-    const input = { name, ...target, acceptedDowntime: toDowntime(method) };
-    let isMoved = false;
-    try {
-      const task = await client.request(VmTaskSchema, (api, call) =>
-        api.vms.migrate.mutate(input, withFullNames(call)),
-      );
-      printWarnings(session, task);
-      await followTask(session, client, task.jobId);
-      isMoved = true;
-      if (ha === 'enable')
-        await client.request(VmChangeSchema, (api, call) =>
-          api.vms.update.mutate({ name, spec: { ha: true } }, withFullNames(call)),
-        );
-      report(`${label}: done`);
-    } catch (error) {
-      session.signal.throwIfAborted();
-      const { message } = toAppError(error);
-      (isMoved ? haFailures : failures).set(name, message);
-      report(`${label}: ${isMoved ? 'moved, but enabling HA failed' : 'failed'}: ${message}`);
-    }
-  }
-  return { failures, haFailures };
-};
-
 type Plan = Pick<StorageStatus, 'capacity'> & Record<'vms' | 'moves', readonly Move[]>;
 
 const formatPlan = ({ terminal }: Session, { vms, moves, capacity }: Plan): string => {
@@ -216,8 +182,7 @@ const formatPlan = ({ terminal }: Session, { vms, moves, capacity }: Plan): stri
   return notes.length === 0 ? table : `${table}\n${formatLines(notes)}`;
 };
 
-const formatMoved = (moved: readonly Move[], pool: string): string => {
-  if (moved.length === 0) return '';
+const formatHaAdvice = (moved: readonly Move[]): string => {
   const withoutHa = moved.filter(({ ha }) => ha === 'off');
   const advice = [
     `These VMs do not fail over yet: ${withoutHa.map(({ name }) => name).join(', ')}.`,
@@ -229,5 +194,5 @@ const formatMoved = (moved: readonly Move[], pool: string): string => {
         : `  quorate vm shutdown ${name} && ${enable} && quorate vm start ${name}`;
     }),
   ];
-  return formatLines([`Moved ${pluralize(moved.length, 'VM')} to ${pool}.`, ...(withoutHa.length > 0 ? advice : [])]);
+  return withoutHa.length === 0 ? '' : formatLines(advice);
 };

@@ -1,7 +1,6 @@
 import type { DatabaseUsage } from '@quorate/core/api/database';
-import type { DefragmentStep } from '@quorate/core/cluster/defragmentation';
 import { describe, expect, it } from 'vitest';
-import { formatDatabaseUsage, formatDefragmentStep, formatDefragmentSummary } from './database';
+import { formatDatabaseUsage } from './database';
 
 const MiB = 1_048_576;
 const usage = (overrides: Partial<DatabaseUsage> = {}): DatabaseUsage => ({
@@ -23,15 +22,6 @@ const usage = (overrides: Partial<DatabaseUsage> = {}): DatabaseUsage => ({
   families: [{ name: 'jobs/log', keys: 12, bytes: 300 * MiB }],
   isComplete: true,
   countedAgoMs: 0,
-  ...overrides,
-});
-const step = (overrides: Partial<DefragmentStep> = {}): DefragmentStep => ({
-  action: 'defragment',
-  member: 'n0',
-  phase: 'done',
-  message: 'took 9 ms',
-  bytesBefore: 16 * MiB,
-  bytesAfter: MiB,
   ...overrides,
 });
 
@@ -67,26 +57,5 @@ describe('formatDatabaseUsage', () => {
     const text = formatDatabaseUsage(usage({ isComplete: false, inUseBytes: null, fullInMs: null }));
     expect(text).toContain('record counts are incomplete');
     expect(text.split('\n')[0]).toBe('quota 2.0 GiB');
-  });
-});
-
-describe('formatting a defragmentation', () => {
-  it('formats each step as one line', () => {
-    expect(formatDefragmentStep(step())).toBe('defragment n0            done 16.0 MiB → 1.0 MiB (took 9 ms)');
-    expect(
-      formatDefragmentStep(
-        step({ action: 'disarm', member: null, phase: 'running', message: '', bytesBefore: null, bytesAfter: null }),
-      ),
-    ).toBe('disarm                   running');
-  });
-
-  it('summarizes the defragmented and skipped members', () => {
-    const state = { phase: 'done' as const, replica: 'n0', startedAt: '', endedAt: '', error: null };
-    expect(formatDefragmentSummary({ ...state, steps: [step(), step({ phase: 'skipped' })] })).toBe(
-      '1 member defragmented, 1 skipped (coordinated by n0)\n',
-    );
-    expect(formatDefragmentSummary({ ...state, steps: [step(), step()] })).toBe(
-      '2 members defragmented (coordinated by n0)\n',
-    );
   });
 });

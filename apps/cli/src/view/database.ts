@@ -1,9 +1,8 @@
 // Formats the text output of `quorate cluster database` and `quorate cluster defrag`.
 
 import { BUDGET_TITLES, type DatabaseUsage } from '@quorate/core/api/database';
-import type { DefragmentStatus, DefragmentStep } from '@quorate/core/cluster/defragmentation';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
-import { count, formatBytes, formatSeconds } from './format';
+import { formatBytes, formatSeconds } from './format';
 import { formatTable } from './table';
 
 /** The age from which the output mentions when the records were counted. */
@@ -73,24 +72,3 @@ const formatBudgets = ({ budgets }: DatabaseUsage): string =>
     ],
     budgets,
   );
-
-/** Formats one step of a defragmentation as one line. */
-export const formatDefragmentStep = ({
-  action,
-  member,
-  phase,
-  message,
-  bytesBefore,
-  bytesAfter,
-}: DefragmentStep): string => {
-  const sizes =
-    bytesBefore === null || bytesAfter === null ? '' : ` ${formatBytes(bytesBefore)} → ${formatBytes(bytesAfter)}`;
-  const head = `${action}${member === null ? '' : ` ${sanitizeLine(member)}`}`;
-  return `${head.padEnd(24)} ${phase}${sizes}${message === '' ? '' : ` (${sanitizeLine(message)})`}`;
-};
-
-export const formatDefragmentSummary = ({ replica, steps }: DefragmentStatus): string => {
-  const done = steps.filter(({ action, phase }) => action === 'defragment' && phase === 'done').length;
-  const skipped = steps.filter(({ phase }) => phase === 'skipped').length;
-  return `${count(done, 'member')} defragmented${skipped === 0 ? '' : `, ${skipped} skipped`} (coordinated by ${sanitizeLine(replica)})\n`;
-};

@@ -1,16 +1,9 @@
-/** Formats the plan and the progress of a maintenance, a reboot or an update of hosts. */
-import {
-  describeHostOperation,
-  describeHostProgress,
-  type HostOperation,
-  type HostOperationPlan,
-  type HostProgress,
-  type PlannedHost,
-} from '@quorate/core/api/host-operations';
+/** Formats the plan of a maintenance, a reboot or an update of hosts. */
+import type { HostOperationPlan, PlannedHost } from '@quorate/core/api/host-operations';
 import { describeUpdates } from '@quorate/core/hosts/updates';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { formatMigrationPlan } from './placement';
-import { type DisplayOptions, formatTable } from './table';
+import type { DisplayOptions } from './table';
 
 const toLines = (lines: readonly string[]): string => lines.map((line) => `${sanitizeLine(line)}\n`).join('');
 
@@ -33,25 +26,3 @@ const formatPlannedHost = (host: PlannedHost, { kind }: HostOperationPlan, displ
 export const formatHostPlan = (plan: HostOperationPlan, display: DisplayOptions): string =>
   toLines(plan.version ? [`The target is Quorate ${plan.version}. The replicas restart one at a time.`, ''] : []) +
   plan.hosts.map((host) => formatPlannedHost(host, plan, display).concat('\n')).join('');
-
-export const formatHostOperation = (operation: HostOperation | null, display: DisplayOptions): string => {
-  if (operation === null) return 'No host has been in maintenance, rebooted or updated yet.\n';
-  const { hosts, state, failure } = operation;
-  const table = formatTable<HostProgress>(
-    [
-      { title: 'HOST', cell: ({ name }) => name },
-      { title: 'STATE', cell: (host) => describeHostProgress(operation, host) },
-    ],
-    hosts,
-    display,
-  );
-  return [
-    toLines([describeHostOperation(operation)]),
-    table,
-    toLines(hosts.flatMap(({ name, notes }) => notes.map((note) => `${name}: ${note}`))),
-    failure ? toLines([...(failure.log ? failure.log.trimEnd().split('\n') : []), `Error: ${failure.message}`]) : '',
-    state === 'holding' ? 'To return the host to service, run "quorate host maintenance end".\n' : '',
-  ]
-    .filter((part) => part !== '')
-    .join('\n');
-};

@@ -103,12 +103,14 @@ describe('procedure declarations', () => {
     );
   });
 
-  it('require an API token scope for every REST tag except session, account and manifests', () => {
+  it('require an API token scope for every REST tag except session, account, manifests and tasks', () => {
     expect(Object.entries(restTags).flatMap(([tag, scope]) => (scope === null ? [tag] : []))).toEqual([
       'session',
       'account',
       // A manifest requires the scope of each resource in it.
       'manifests',
+      // A task requires the scope of its kind.
+      'tasks',
     ]);
   });
 });

@@ -15,6 +15,7 @@ import { networksRoutes } from '../modules/networks/routes';
 import { projectsRoutes } from '../modules/projects/routes';
 import { siteRecoveryRoutes } from '../modules/site-recovery/routes';
 import { storageRoutes } from '../modules/storage/routes';
+import { tasksRouter } from '../modules/tasks/router';
 import { vmBackupsRoutes } from '../modules/vm-backups/routes';
 import { vmsRoutes } from '../modules/vms/routes';
 import { platformRoutes } from '../platform/routes';
@@ -37,6 +38,7 @@ const routes = {
   ...siteRecoveryRoutes,
   ...hostsRoutes,
   ...manifestsRoutes,
+  tasks: tasksRouter,
 };
 
 export const appRouter = t.router(routes);

@@ -49,13 +49,10 @@ describe("an administrator's token that lists every scope", () => {
     },
   );
 
-  it.each(['host.replace', 'host.network', 'host.storage', 'vm.backup-change-password'])(
-    'can read a %s job, but cannot retry or cancel it',
-    (kind) => {
-      expect(canReadKind(token, kind)).toBe(true);
-      expect(() => requireChangeKind(token, kind)).toThrow('beyond its scopes');
-    },
-  );
+  it.each(['vm.backup-change-password'])('can read a %s job, but cannot retry or cancel it', (kind) => {
+    expect(canReadKind(token, kind)).toBe(true);
+    expect(() => requireChangeKind(token, kind)).toThrow('beyond its scopes');
+  });
 
   it('cannot run a command on a host', () => {
     expect(() => requireCreateJob(token, { kind: 'command.run', queue: 'default' })).toThrow('beyond its scopes');

@@ -141,7 +141,7 @@ describe('the settings of one replica', () => {
     const readSecrets = async () =>
       JSON.parse(await readFile(join(replica.dataDir, 'settings.json'), 'utf8')).record.secrets;
     const before = await readSecrets();
-    await replica.call('mutation', 'clusterKey.start');
+    await replica.call('mutation', 'tasks.start', { kind: 'cluster-key.rotate' });
     await expect.poll(readSecrets, POLL_OPTIONS).not.toEqual(before);
     expect([await getSignInLabel(replica), (await list(replica)).replicas[0]?.problems]).toEqual(['Example ID', []]);
     await expect

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { ListAuditOutputSchema } from '@quorate/core/api/audit';
 import { ClusterStatusSchema } from '@quorate/core/api/cluster';
 import { DatabaseUsageSchema } from '@quorate/core/api/database';
-import { type DefragmentStatus, DefragmentStatusSchema } from '@quorate/core/cluster/defragmentation';
+import { type Task, TaskSchema } from '@quorate/core/api/tasks';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { createEtcdClient } from '@quorate/etcd/client';
 import { bytes } from '@quorate/etcd/testing/bytes';
@@ -52,12 +52,12 @@ const fillDatabase = async (key: () => string): Promise<void> => {
 };
 const getStatus = async () => ClusterStatusSchema.parse(await replica.call('query', 'cluster.status'));
 const write = (name: string) => replica.call('mutation', 'joinTokens.create', { kind: 'cluster', name });
-const defragment = async (): Promise<DefragmentStatus> => {
-  const started = DefragmentStatusSchema.parse(await replica.call('mutation', 'database.defragment'));
-  expect(started).toMatchObject({ phase: 'running', replica: 'n0' });
-  const state = async () => DefragmentStatusSchema.parse(await replica.call('query', 'database.defragmentStatus'));
-  await expect.poll(async () => (await state()).phase, { timeout: 30_000 }).not.toBe('running');
-  return state();
+const defragment = async (): Promise<Task> => {
+  const { id } = TaskSchema.parse(await replica.call('mutation', 'database.defragment'));
+  const read = async () => TaskSchema.parse(await replica.call('query', 'tasks.get', { id }));
+  // The replica can restart its etcd in the meantime.
+  await expect.poll(async () => (await read()).endedAt, { timeout: 30_000 }).toEqual(expect.any(String));
+  return read();
 };
 
 describe('a full database', () => {
@@ -88,15 +88,10 @@ describe('a full database', () => {
 
   it('accepts writes again after one defragmentation request', async () => {
     const result = await defragment();
-    expect(result).toMatchObject({ phase: 'done', error: null });
-    expect(result.steps.map(({ action, member, phase }) => [action, member, phase])).toEqual([
-      ['compact', null, 'done'],
-      ['defragment', 'n0', 'done'],
-      ['disarm', null, 'done'],
-    ]);
-    const [, defragmented] = result.steps;
-    expect(defragmented?.bytesBefore).toBeGreaterThan(QUOTA / 2);
-    expect(defragmented?.bytesAfter).toBeLessThan(QUOTA / 4);
+    expect(result).toMatchObject({ kind: 'database.reclaim', state: 'succeeded' });
+    await expect
+      .poll(async () => (await getStatus()).members[0]?.dbSizeBytes, { timeout: 10_000 })
+      .toBeLessThan(QUOTA / 4);
     await expect(write('in time')).resolves.toBeDefined();
     await expect
       .poll(async () => (await getStatus()).healthChecks.map(({ code }) => code), { timeout: 10_000 })
@@ -116,7 +111,7 @@ describe('a full database', () => {
           expect.objectContaining({
             type: 'database.defragmented',
             subject: 'n0',
-            detail: expect.stringMatching(/^Requested by .*\. Database size on n0: [\d.]+ \w+ → [\d.]+ \w+$/),
+            detail: 'The database was full',
           }),
         ]),
       });
@@ -146,8 +141,9 @@ describe('a full database', () => {
     // Free pages count toward etcd's quota, so it can take several rounds until live data fills the database.
     const refillAndDefragment = async () => {
       await fillDatabase(() => `kept/more/${keyCounter++}`);
-      return (await defragment()).steps.at(-1)?.message;
+      await defragment();
+      return (await getStatus()).healthChecks.map(({ code }) => code);
     };
-    await expect.poll(refillAndDefragment, { timeout: 60_000 }).toContain('delete unneeded data');
+    await expect.poll(refillAndDefragment, { timeout: 60_000 }).toContain('DATABASE_NEARLY_FULL');
   }, 150_000);
 });

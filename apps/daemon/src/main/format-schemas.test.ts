@@ -30,7 +30,7 @@ const MARKER_KINDS: readonly StoredKind[] = [
   'jobs/limits',
   'join-admission',
   'kv/turns',
-  'maintenance/defragment-requests',
+  'operations/last-start',
   'maintenance/defragmenting',
 ];
 /** Only 0.5.0 has written these records, and nothing reads them. */

@@ -8,13 +8,10 @@ import { createNodeMembership, joinAsNode } from '@quorate/agent/node-membership
 import { startAgent } from '@quorate/agent/run-agent';
 import { killQemusUnder } from '@quorate/agent/testing/test-node';
 import { ClusterStatusSchema } from '@quorate/core/api/cluster';
-import {
-  type HostOperation,
-  HostOperationOutputSchema,
-  HostOperationPlanSchema,
-} from '@quorate/core/api/host-operations';
-import { HostSchema, ListHostsOutputSchema } from '@quorate/core/api/hosts';
+import { HostOperationPlanSchema } from '@quorate/core/api/host-operations';
+import { HostSchema } from '@quorate/core/api/hosts';
 import { CreateJoinTokenOutputSchema } from '@quorate/core/api/join-tokens';
+import { type Task, TaskListSchema } from '@quorate/core/api/tasks';
 import { ConfigSchema } from '@quorate/core/config/schema';
 import { AppError } from '@quorate/core/errors/app-error';
 import { parseInvitation } from '@quorate/core/join/invitation';
@@ -43,12 +40,13 @@ const { query, mutate, getVm, listNodes, expectJobSucceeds, waitForReadyNodes } 
 const serve = async () => {
   run = await replica.serve({ node: NODE, host: { service_dir: hosts.r0.dir } });
 };
-const getOperation = async () => (await query(HostOperationOutputSchema, 'hostOperations.get')).operation;
-const waitForOperation = (expected: Partial<HostOperation>) =>
+const getOperation = async () =>
+  (await query(TaskListSchema, 'tasks.list', {})).items.find(({ kind }) => kind.startsWith('host.'));
+const waitForOperation = (expected: object) =>
   vi.waitFor(async () => {
     const operation = await getOperation();
     expect(operation).toMatchObject(expected);
-    return operation as HostOperation;
+    return operation as Task;
   }, POLL_OPTIONS);
 const getNodeStates = async () =>
   Object.fromEntries((await listNodes()).map(({ metadata, status }) => [metadata.name, status.state]));
@@ -125,14 +123,15 @@ describe.skipIf(installedQemu === null)('host operations', { timeout: 120_000 },
   it('moves the VMs away for a maintenance, locks out other hosts, and restores the previous state', async () => {
     await mutate('nodes.cordon', { name: 'n1' });
     await mutate('hostOperations.start', { kind: 'maintenance', name: 'n1' });
-    await expect(mutate('hostOperations.start', { kind: 'maintenance', name: 'r0' })).rejects.toThrow('HOST_BUSY');
-    const { id } = await waitForOperation({ state: 'holding' });
+    await expect(mutate('hostOperations.start', { kind: 'maintenance', name: 'r0' })).rejects.toThrow(
+      'OPERATION_IN_PROGRESS',
+    );
+    const { id } = await waitForOperation({ state: 'paused' });
     expect(await describeVm()).toBe('running on r0');
-    await mutate('hostOperations.end', { id });
-    await waitForOperation({ state: 'done' });
+    await mutate('tasks.resume', { id });
+    await waitForOperation({ state: 'succeeded' });
     expect(await describeVm()).toBe('running on n1');
     expect(await getNodeStates()).toEqual({ n1: 'cordoned', r0: 'ready' });
-    expect((await query(ListHostsOutputSchema, 'hosts.list')).lock).toBeNull();
     await mutate('nodes.uncordon', { name: 'n1' });
   });
 
@@ -144,7 +143,7 @@ describe.skipIf(installedQemu === null)('host operations', { timeout: 120_000 },
     await expect(mutate('hostOperations.start', { kind: 'update' })).rejects.toThrow('no quorum without r0');
     await mutate('hostOperations.start', { kind: 'update', allowQuorumLoss: true });
     const failure = { message: 'apt failed to install the updates', log: 'dpkg: error' };
-    const { id } = await waitForOperation({ state: 'failed', failure });
+    const { id } = await waitForOperation({ state: 'stopped', failure });
     await expect.poll(listHealthChecks, POLL_OPTIONS).toContain('HOST_OPERATION_FAILED');
     expect(actions).toEqual([]);
 
@@ -153,11 +152,11 @@ describe.skipIf(installedQemu === null)('host operations', { timeout: 120_000 },
     const rebooted = new Promise<void>((resolve) => {
       hosts.r0.handlers.power = async (input) => (await power?.(input).finally(resolve)) ?? { isStarted: false };
     });
-    await mutate('hostOperations.resume', { id });
+    await mutate('tasks.resume', { id });
     await rebooted;
     await run.stop();
     await serve();
-    await waitForOperation({ state: 'done' });
+    await waitForOperation({ state: 'succeeded' });
     expect(actions.splice(0)).toEqual([
       'install n1',
       'reboot n1 while web is running on r0',
@@ -178,7 +177,7 @@ describe.skipIf(installedQemu === null)('host operations', { timeout: 120_000 },
     const input = { kind: 'reboot', name: 'n1' };
     await expect(mutate('hostOperations.start', input)).rejects.toThrow('DOWNTIME_NOT_ALLOWED');
     await mutate('hostOperations.start', { ...input, confirmed: [{ name: 'web', method: 'stop' }] });
-    await waitForOperation({ kind: 'reboot', state: 'done' });
+    await waitForOperation({ kind: 'host.reboot', state: 'succeeded' });
     expect(actions.splice(0)).toEqual(['reboot n1 while web is stopped on n1']);
     expect(await describeVm()).toBe('running on n1');
     await mutate('nodes.uncordon', { name: 'r0' });
@@ -188,18 +187,21 @@ describe.skipIf(installedQemu === null)('host operations', { timeout: 120_000 },
     tags: ['extended'],
   }, async () => {
     await mutate('hostOperations.start', { kind: 'maintenance', name: 'n1' });
-    const { id } = await waitForOperation({ state: 'holding' });
+    const { id } = await waitForOperation({ state: 'paused' });
     await mutate('nodes.uncordon', { name: 'n1' });
     await expectJobSucceeds('vms.migrate', { name: 'web', node: 'n1' });
-    await waitForOperation({ state: 'holding', detail: 'These VMs run on the host: web.' });
+    await waitForOperation({
+      state: 'paused',
+      detail: 'the host must not be shut down now. These VMs run on the host: web.',
+    });
     await expectJobSucceeds('vms.migrate', { name: 'web', node: 'r0' });
-    await mutate('hostOperations.cancel', { id });
+    await mutate('tasks.cancel', { id });
     await waitForOperation({ state: 'canceled' });
     expect(await describeVm()).toBe('running on n1');
     await mutate('hostOperations.start', { kind: 'update', name: 'n1' });
     await waitForOperation({
-      state: 'done',
-      hosts: [{ name: 'n1', state: 'skipped', notes: ['The host is up to date.'] }],
+      state: 'succeeded',
+      notes: ['n1: The host is up to date.'],
     });
     expect(actions).toEqual([]);
   });
@@ -207,8 +209,8 @@ describe.skipIf(installedQemu === null)('host operations', { timeout: 120_000 },
   it('does not call a host up to date if one of its package sources has failed', { tags: ['extended'] }, async () => {
     Object.assign(hosts.n1.report.updates, { pending: 0, checkError: 'Failed to fetch' });
     await mutate('hostOperations.start', { kind: 'update', name: 'n1' });
-    const notes = ['Updates may be missing, because a package source failed: Failed to fetch'];
-    await waitForOperation({ state: 'done', hosts: [{ name: 'n1', state: 'skipped', notes }] });
+    const notes = ['n1: Updates may be missing, because a package source failed: Failed to fetch'];
+    await waitForOperation({ state: 'succeeded', notes });
     hosts.n1.report.updates.checkError = null;
   });
 
@@ -241,14 +243,12 @@ describe.skipIf(installedQemu === null)('host operations', { timeout: 120_000 },
     const { id } = await waitForOperation({
       failure: { message: `apt failed to install Quorate ${version}`, log: '' },
     });
-    await mutate('hostOperations.resume', { id });
-    const notes = [expect.stringMatching(/^The cluster backup \S+ was created first/)];
+    await mutate('tasks.resume', { id });
+    const notes = [expect.stringMatching(/^n1: The cluster backup \S+ was created first/)];
     await waitForOperation({
-      state: 'done',
-      hosts: [
-        { name: 'n1', state: 'done', notes },
-        { name: 'r0', state: 'done', notes: [] },
-      ],
+      state: 'succeeded',
+      notes,
+      result: { hosts: ['n1', 'r0'].map((name) => ({ name, state: 'done' })) },
     });
     expect(actions.splice(0)).toEqual(['n1', 'r0', 'r0'].map((name) => `install ${version} on ${name}`));
   });
@@ -266,7 +266,7 @@ describe.skipIf(installedQemu === null)('host operations', { timeout: 120_000 },
     }
     // An update that has nothing to install only stores the host's new report.
     await mutate('hostOperations.start', { kind: 'update', name: 'n1' });
-    await waitForOperation({ state: 'done' });
+    await waitForOperation({ state: 'succeeded' });
     const listBlockers = async () =>
       (await query(HostOperationPlanSchema, 'hostOperations.plan', { kind: 'reboot', name: 'n1' })).hosts[0]?.blockers;
     expect(await listBlockers()).toEqual([]);

@@ -297,10 +297,10 @@ describe.skipIf(installedQemu === null)('manifests', () => {
       spec: { cpus: 2 },
       status: { state: 'running', isRestartNeeded: true, disks: [{ sizeBytes: 8 * 2 ** 20 }, { sizeBytes: 2 ** 20 }] },
     });
-    await mutate('clusterKey.start', {});
+    await mutate('tasks.start', { kind: 'cluster-key.rotate' });
     await expect
-      .poll(() => replica.call('query', 'clusterKey.rotation'), { timeout: 30_000 })
-      .toMatchObject({ rotation: { now: null } });
+      .poll(() => replica.call('query', 'tasks.get', { id: 'cluster-key.rotate' }), { timeout: 30_000 })
+      .toMatchObject({ state: 'succeeded' });
     expect(await admin.apply(changed)).toEqual([]);
     await expectJobSucceeds('vms.setCloudInit', { name: 'busy', password: 'manual' });
     expect(await admin.apply(changed)).toEqual(['update VM busy']);

@@ -22,7 +22,7 @@ import { findQemusUnder, killQemusUnder } from '@quorate/agent/testing/test-node
 import { ListEventsOutputSchema } from '@quorate/core/api/events';
 import { JobSchema } from '@quorate/core/api/jobs';
 import { CreateJoinTokenOutputSchema } from '@quorate/core/api/join-tokens';
-import { DrainNodeOutputSchema } from '@quorate/core/api/nodes';
+import { TaskSchema } from '@quorate/core/api/tasks';
 import { VmTaskSchema } from '@quorate/core/api/vms';
 import { ConfigSchema } from '@quorate/core/config/schema';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -284,8 +284,10 @@ describe.skipIf(installedQemu === null)('VM migration', { timeout: 90_000 }, () 
   }, async () => {
     const drain = async (name: string) => {
       const input = { name, allowDowntime: true };
-      const { tasks } = DrainNodeOutputSchema.parse(await replica.call('mutation', 'nodes.drain', input));
-      expect(await Promise.all(tasks.map(({ jobId }) => waitForJob(jobId)))).toEqual(['succeeded']);
+      const { id } = TaskSchema.parse(await replica.call('mutation', 'nodes.drain', input));
+      await expect
+        .poll(() => replica.call('query', 'tasks.get', { id }), POLL_OPTIONS)
+        .toMatchObject({ state: 'succeeded' });
     };
     await expectChangeApplied('vms.stop', { name: 'web', force: true });
     await expectTaskSucceeds('migrate', { pool: 'shared' });

@@ -19,7 +19,6 @@ import { type JobsModule, startJobsModule } from '../modules/jobs/module';
 import { startManifestsModule } from '../modules/manifests/module';
 import { startMonitoringModule } from '../modules/monitoring/module';
 import { startNetworksModule } from '../modules/networks/module';
-import { createOperationStore, isRunningUpgrade } from '../modules/nodes/host-service/operation';
 import { startNodesModule } from '../modules/nodes/module';
 import { startProjectsModule } from '../modules/projects/module';
 import { createProjectFinder } from '../modules/projects/request-budgets';
@@ -62,13 +61,8 @@ type OpenDeps = {
 export const openModules = (context: ReplicaContext, deps: OpenDeps) => {
   const { config, paths, signal } = context;
   const { host, supervisor, runLog } = deps;
-  const isUpgrading = async (callSignal: AbortSignal): Promise<boolean> =>
-    isRunningUpgrade(
-      (await createOperationStore(context.etcd).get('', { serializable: true, signal: callSignal }))?.value,
-    );
   const cluster = openClusterModule(context, {
     ...deps,
-    isUpgrading,
     requireCompatibleEtcd: () => requireCompatibleEtcd({ ...context, readVersion: host.readVersion }),
     joiningHost: {
       describeHost: ({ name, clusterToken }) => {
@@ -81,11 +75,9 @@ export const openModules = (context: ReplicaContext, deps: OpenDeps) => {
     loadHistoryProgram: async () => (await import('../modules/cluster/history/store-program.ts?program')).program,
     canServeInstaller: () => canServePackage(context.programDir),
     mayRestart: () => requireRestartable(paths, systemClock.now()),
-    isRestoring: (): boolean => backup.restore.isSwitching(),
     kitStorage: createKitStorageReader(context),
   });
   const backup = openBackupModule(context, {
-    isUpgrading,
     runLog,
     binary: host.binary,
     etcdVersion: host.etcdVersion,
@@ -153,7 +145,6 @@ export const startModules = (
     parsing,
     host,
     isStopping,
-    queue,
     moduleMetrics: async (): Promise<string> =>
       (await Promise.all([guests.metricsText(), platform.metricsText()])).join(''),
     listHostedVms: guests.listHostedVms,
@@ -167,6 +158,7 @@ export const startModules = (
   const jobKinds = [jobs, cluster, backup, guests].flatMap((started) => started.jobKinds);
   queue.start(jobKinds);
   onJobKinds?.(jobKinds);
+  context.operations.start();
   handlers.nodes = guests.nodeApi;
   return {
     ...platform.services,
@@ -179,6 +171,7 @@ export const startModules = (
     ...startSetup(context, { host, pushedJoin: modules.cluster.join.host, networks: guests.services.networks }),
     ...startManifestsModule(context, { queue, parsing }).services,
     cpu,
+    operations: context.operations.api,
   };
 };
 
@@ -216,7 +209,7 @@ const startGuestModules = (context: ReplicaContext, { backup, ...given }: GuestM
       const sources = [...(nodes.isKnownEmpty() ? [] : [vms, vmBackups, networks, projects]), monitoring, hosts];
       return (await Promise.all(sources.map((source) => source.metricsText()))).join('');
     },
-    jobKinds: [...withVmBindings(context, vmBackups.backups, jobKinds), ...hosts.jobKinds],
+    jobKinds: withVmBindings(context, vmBackups.backups, jobKinds),
     services: {
       ...storage.services,
       ...monitoring.services,

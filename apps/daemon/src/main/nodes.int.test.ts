@@ -177,10 +177,13 @@ describe('nodes of a running replica', { timeout: 60_000 }, () => {
     await runAgent(dir, joined);
     await waitForState('h1', 'ready');
     await vi.waitFor(async () => expect(await getStatusJson()).not.toContain('HOST_DOWN'), POLL_OPTIONS);
-    expect(await replica.call('mutation', 'nodes.drain', { name: 'h1' })).toMatchObject({
-      node: { status: { state: 'maintenance' } },
-      tasks: [],
+    await replica.call('mutation', 'nodes.drain', { name: 'h1' });
+    expect(await replica.call('query', 'nodes.get', { name: 'h1' })).toMatchObject({
+      status: { state: 'maintenance' },
     });
+    await expect
+      .poll(() => replica.call('query', 'tasks.get', { id: 'node.drain' }), POLL_OPTIONS)
+      .toMatchObject({ state: 'succeeded' });
     await replica.call('mutation', 'nodes.drain', { name: 'h1' });
     expect(await replica.call('mutation', 'nodes.uncordon', { name: 'h1' })).toMatchObject({
       status: { state: 'ready' },

@@ -43,6 +43,7 @@ import { type ReplicaSpace, startDatabaseSpace } from '../platform/database-spac
 import { createEventLog } from '../platform/events/event-log';
 import { createNewestEvent } from '../platform/events/newest-event';
 import { shareEvents } from '../platform/events/share-events';
+import { createOperations } from '../platform/operations/service';
 import { createResources } from '../platform/resources/resource-store';
 import { createRestoreHold } from '../platform/restore-hold';
 import { readSpareBytes } from '../platform/spare-space';
@@ -70,9 +71,16 @@ export const createReplicaContext = (options: RunOptions, deps: ReplicaContextDe
   const { exposition, sampler, writeWindow } = instrumented;
   const monitors = createMonitors(options, deps, baseContext);
   const observer: Observer = createReplicaObserver(options, deps, { ...baseContext, monitors });
+  const operations = createOperations({
+    ...base,
+    idleMarker: observer.idleMarker,
+    isLeader: () => observer.feed.get().members.some(({ isSelf, isLeader }) => isSelf && isLeader),
+    logger: base.logger.child({ component: 'operations' }),
+  });
   const serviceContext = {
     ...base,
     observer,
+    operations,
     ...createUrlGetters(observer, host, base.config),
   } satisfies ServiceContext;
   const access = createAccessModule(serviceContext, {

@@ -11,7 +11,6 @@ import { Readable } from 'node:stream';
 import { promisify } from 'node:util';
 import { attachConsole, killQemusUnder, signal } from '@quorate/agent/testing/test-node';
 import { EnqueuedSchema, JobSchema } from '@quorate/core/api/jobs';
-import { KeyRotationOutputSchema } from '@quorate/core/api/key-rotation';
 import {
   BackupRepositoryPasswordSchema,
   ListBackupRepositoriesOutputSchema,
@@ -419,10 +418,10 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
        cp quorate/manifest-${(await listBackups())[0]?.snapshotId} quorate/manifest-$(ls -t snapshots | head -1)`,
     );
     await expectJobSucceeds('vms.delete', { name: 'web1', confirm: 'web1' });
-    await replica.call('mutation', 'clusterKey.start');
+    await replica.call('mutation', 'tasks.start', { kind: 'cluster-key.rotate' });
     await expect
-      .poll(async () => (await query(KeyRotationOutputSchema, 'clusterKey.rotation')).rotation?.phase, POLL_OPTIONS)
-      .toBe('done');
+      .poll(() => replica.call('query', 'tasks.get', { id: 'cluster-key.rotate' }), POLL_OPTIONS)
+      .toMatchObject({ state: 'succeeded' });
     await deleteRecords();
     expect(await expectJobSucceeds('vmBackups.scan', {})).toEqual({
       found: 3,

@@ -27,6 +27,7 @@ import type { SnapshotKeys } from '@quorate/pki/snapshot-keys';
 import type { ClusterCa } from '@quorate/pki/types';
 import type { ReplicaPaths } from '../config/paths';
 import type { DatabaseSpace } from './database-space';
+import type { Operations } from './operations/service';
 import type { Resources } from './resources/resource-store';
 import type { RestoreHold } from './restore-hold';
 import type { PlatformStores } from './stores';
@@ -71,6 +72,8 @@ export type ServiceContext = {
   readonly stores: PlatformStores;
   /** The stores and watch caches of VMs, nodes, pools, images and networks. */
   readonly resources: Resources;
+  /** The engine for long operations. */
+  readonly operations: Operations;
   /** Decrypts and opens etcd snapshots on this host. */
   readonly snapshots: SnapshotOpener & SnapshotDecodeDeps & { readonly keys: SnapshotKeys };
   readonly self: () => {

@@ -154,7 +154,7 @@ export const useRefreshCompute = (): (() => void) => {
   return () => {
     const filters = [
       trpc.vms.pathFilter(),
-      trpc.jobs.tasks.queryFilter(),
+      trpc.tasks.pathFilter(),
       trpc.projects.pathFilter(),
       trpc.vmBackups.pathFilter(),
       trpc.vmBackupPolicies.pathFilter(),

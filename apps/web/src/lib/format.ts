@@ -2,10 +2,10 @@
  * Pure functions that format numbers, times and names as English text. The output does not depend on the browser's
  * locale, so all users of a cluster see the same text.
  */
-import { formatBytes } from '@quorate/core/text/format';
+import { capitalize, formatBytes } from '@quorate/core/text/format';
 import type { TimeZone } from './time-zone';
 
-export { formatBytes };
+export { capitalize, formatBytes };
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 3_600_000;
@@ -83,9 +83,6 @@ export const formatShortId = (id: string): string => (id.length <= 14 ? id : `${
 
 /** Formats a count with a regular noun: "1 replica", "3 replicas". */
 export const formatPlural = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`;
-
-/** Converts the first letter to upper case and leaves the rest unchanged. */
-export const capitalize = (text: string): string => text.slice(0, 1).toUpperCase() + text.slice(1);
 
 /** Capitalizes the text, unless its first word is a case-sensitive name such as etcd, quorated, r3 or --force. */
 export const capitalizeSentence = (text: string): string => {

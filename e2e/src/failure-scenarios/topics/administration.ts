@@ -77,22 +77,20 @@ export const administration = defineClusterTopic({
       fault: 'The cluster CA is rotated while some clients still pin the old CA.',
       expected:
         'The rotation can be paused while the replicas trust and publish both CAs. After the rotation, a client that pins the old CA can look up the new CA.',
-      manualAction: 'Run "quorate ca rotate resume" after you have updated the clients.',
+      manualAction: 'Run "quorate task resume ca.rotate" after you have updated the clients.',
       execute: async ({ cluster }) => {
         const replica = cluster.replica(0);
         await runCli(replica, ['ca', 'rotate', 'start', '--pause', '--yes', '--no-wait']);
-        const rotation = async () => (await runCliJson(replica, ['ca', 'rotate', 'status'])).rotation;
-        const isStepComplete = ({ isStepComplete }: { readonly isStepComplete: boolean }) => isStepComplete;
-        await waitFor(async () => (await rotation().catch(() => null))?.replicas.every(isStepComplete) === true, {
+        const rotation = () => runCliJson(replica, ['task', 'show', 'ca.rotate']);
+        await waitFor(async () => (await rotation().catch(() => null))?.state === 'paused', {
           ...WAIT,
           description: 'every replica to trust both CAs',
         });
-        const { phase, from, to } = await rotation();
+        const { from, to } = (await rotation()).result;
         const publishedCount = (await runCli(replica, ['ca', 'bundle'])).match(/BEGIN CERTIFICATE/g)?.length;
-        if (phase !== 'trust-both' || publishedCount !== 2)
-          throw new Error(`the rotation is in phase ${phase}, and ${publishedCount} CAs are published`);
-        await runCli(replica, ['ca', 'rotate', 'resume']);
-        await waitFor(async () => (await rotation().catch(() => null))?.phase === 'done', {
+        if (publishedCount !== 2) throw new Error(`${publishedCount} CAs are published`);
+        await runCli(replica, ['task', 'resume', 'ca.rotate', '--no-wait']);
+        await waitFor(async () => (await rotation().catch(() => null))?.state === 'succeeded', {
           ...WAIT,
           description: 'the CA to be replaced',
         });

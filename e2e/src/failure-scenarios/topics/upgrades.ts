@@ -1,6 +1,8 @@
 /** Failure scenarios for etcd upgrades: a new binary that fails to start, and a leader that crashes. */
+
 import { rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
+import { getCurrentStep } from '@quorate/core/api/tasks';
 import { LOCAL_BINARIES, withEtcd } from '../../harness/binaries';
 import { createEtcdInstallation, describeMissingEtcd } from '../../harness/installed-etcd';
 import { findEtcdVersion } from '../../harness/other-etcd';
@@ -44,16 +46,16 @@ export const upgrades = defineClusterTopic({
       name: 'new-etcd-does-not-come-up',
       fault: 'During an upgrade, the new etcd binary exits immediately after it starts.',
       expected: 'One replica stays down, and the other replicas do not restart. The upgrade names that replica.',
-      manualAction: 'Run "quorate host cancel", and reinstall the previous etcd on every replica.',
+      manualAction: 'Run "quorate task cancel host.upgrade", and reinstall the previous etcd on every replica.',
       execute: async (context) => {
         const leader = await findLeader(context);
         const listFailed = () => context.cluster.replicas.filter((replica) => replica.output().includes(PANIC));
         installBrokenEtcd();
         await startUpgrade(leader);
         const { name } = await waitFor(() => listFailed()[0], { ...WAIT, description: 'the new etcd to fail' });
-        const isReported = async () => (await readUpgrade(leader))?.detail === `${name} is unreachable.`;
+        const isReported = async () => (await readUpgrade(leader)).detail === `${name} is unreachable.`;
         await waitFor(isReported, { ...WAIT, description: `the upgrade to wait for ${name}` });
-        expectSuccess('quorate host cancel', await leader.quorate(['host', 'cancel']));
+        expectSuccess('quorate task cancel host.upgrade', await leader.quorate(['task', 'cancel', 'host.upgrade']));
         if (listFailed().length > 1) throw new Error('the upgrade restarted a second replica');
         etcd.install('3.5');
         return `The upgrade waited for ${name}.`;
@@ -68,7 +70,7 @@ export const upgrades = defineClusterTopic({
         const leader = await findLeader(context);
         const version = etcd.install('3.6');
         await startUpgrade(leader);
-        const isRestarting = async () => (await readUpgrade(leader))?.step === 'restart-replicas';
+        const isRestarting = async () => getCurrentStep(await readUpgrade(leader))?.name === 'restart-replicas';
         await waitFor(isRestarting, { ...WAIT, description: 'the replicas to restart' });
         await leader.killAll();
         leader.start();

@@ -1,43 +1,8 @@
 /** API schemas for rotating the cluster CA without downtime (`/v1/ca/rotation`). */
 import { z } from 'zod';
-import { CaRotationPhaseSchema } from '../cluster/ca-rotation';
-import { MemberIdSchema } from '../cluster/member';
 
-export const CaRotationStatusSchema = z.object({
-  id: z.string(),
-  phase: CaRotationPhaseSchema,
-  /** The fingerprint of the old CA. `to` is the fingerprint of the new CA. */
-  from: z.string(),
-  to: z.string(),
-  startedAt: z.string(),
-  startedBy: z.string(),
-  phaseSince: z.string(),
-  /** A description of what the rotation is doing or waiting for, or null if it has finished. */
-  now: z.string().nullable(),
-  canAbort: z.boolean(),
-  /** True if the rotation pauses once all replicas trust both CAs, until a user resumes it. */
-  isHeld: z.boolean().default(false),
-  replicas: z.array(
-    z.object({
-      memberId: MemberIdSchema,
-      name: z.string(),
-      isReachable: z.boolean(),
-      /**
-       * The CAs that the replica's running etcd trusts. `issuer` is the CA that signed its certificates. Both are null
-       * until the replica reports them.
-       */
-      trusts: z.enum(['old', 'both', 'new']).nullable(),
-      issuer: z.enum(['old', 'new']).nullable(),
-      /** True if the replica has completed the current phase. */
-      isStepComplete: z.boolean(),
-    }),
-  ),
-});
-export type CaRotationStatus = z.infer<typeof CaRotationStatusSchema>;
-
-/** The latest rotation, or null if the CA was never rotated. */
-export const CaRotationOutputSchema = z.object({ rotation: CaRotationStatusSchema.nullable() });
-export type CaRotationOutput = z.infer<typeof CaRotationOutputSchema>;
+/** The `result` of the task `ca.rotate`: the fingerprints of the old and the new CA. */
+export const CaRotationResultSchema = z.object({ from: z.string(), to: z.string() });
 
 export const StartCaRotationInputSchema = z.object({
   confirm: z

@@ -1,13 +1,6 @@
-/** The requests and responses of a cluster shutdown. */
+/** The request for a cluster shutdown. The `result` of its task is a `ClusterShutdown`. */
 import { z } from 'zod';
-import { ClusterShutdownSchema } from '../hosts/shutdown';
 import { DurationSchema } from '../text/duration';
-
-export const GetShutdownOutputSchema = z.object({
-  shutdown: ClusterShutdownSchema.nullable().describe(
-    'Null if the cluster has not been shut down since its creation or restore.',
-  ),
-});
 
 export const StartShutdownInputSchema = z.strictObject({
   timeout: DurationSchema.refine((ms) => ms >= 10_000 && ms <= 3_600_000, 'must be between 10s and 1h')
@@ -16,13 +9,6 @@ export const StartShutdownInputSchema = z.strictObject({
   isEmergency: z
     .boolean()
     .default(false)
-    .describe('For a UPS: continue after any failure and during other host operations, and reject a cancellation.'),
+    .describe('For a UPS: continue after any failure and during other operations, and reject a cancellation.'),
 });
 export type StartShutdownInput = z.output<typeof StartShutdownInputSchema>;
-
-export const CancelShutdownInputSchema = z.strictObject({
-  id: z
-    .string()
-    .regex(/^[0-9a-f]{16}$/)
-    .describe('The ID of the shutdown.'),
-});

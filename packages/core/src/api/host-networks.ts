@@ -28,7 +28,7 @@ export type ApplyHostNetworkInput = z.output<typeof ApplyHostNetworkInputSchema>
 
 export const HostTrialInputSchema = z.strictObject({
   ...NamedHostSchema.shape,
-  id: TrialIdSchema.describe('The ID of the change, which is the ID of its job.'),
+  id: TrialIdSchema.describe('The ID of the change, which is the ID of its task.'),
 });
 export type HostTrialInput = z.output<typeof HostTrialInputSchema>;
 
@@ -51,5 +51,3 @@ export const LanPlanSchema = z.object({
   createsNetwork: z.boolean(),
 });
 export type LanPlan = z.infer<typeof LanPlanSchema>;
-
-export const HostNetworkJobSchema = z.object({ jobId: z.string() });

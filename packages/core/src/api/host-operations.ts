@@ -57,7 +57,7 @@ export const HostOperationPlanSchema = z.object({
 });
 export type HostOperationPlan = z.infer<typeof HostOperationPlanSchema>;
 
-const CONSENT_FIELDS = {
+export const StartHostOperationInputSchema = PlanHostOperationInputSchema.extend({
   confirmed: z
     .array(DowntimeConsentSchema)
     .max(2_000)
@@ -67,50 +67,17 @@ const CONSENT_FIELDS = {
     .boolean()
     .default(false)
     .describe('Accept that a cluster with one or two voters is unavailable while a voter is down.'),
-};
-
-export const StartHostOperationInputSchema = PlanHostOperationInputSchema.extend({
-  ...CONSENT_FIELDS,
   version: ReleaseVersionSchema.optional().describe('Required for `upgrade`: the `version` from the plan.'),
   reason: DisplayNameSchema.optional().describe('The reason, which other administrators see.'),
 });
 export type StartHostOperationInput = z.output<typeof StartHostOperationInputSchema>;
 
-export const NamedHostOperationSchema = z.object({ id: z.string().regex(/^[0-9a-f]{16}$/) });
-export const ResumeHostOperationInputSchema = NamedHostOperationSchema.extend(CONSENT_FIELDS);
-export type ResumeHostOperationInput = z.output<typeof ResumeHostOperationInputSchema>;
-
 export const HostProgressSchema = z.object({
   name: z.string(),
   state: z.enum(['pending', 'current', 'done', 'skipped', 'canceled']),
-  notes: z.array(z.string()).describe('Why the host was skipped, or what was not returned to its previous state.'),
 });
-export type HostProgress = z.infer<typeof HostProgressSchema>;
-
-export const HostFailureSchema = z.object({
-  message: z.string(),
-  log: z.string().describe("The end of apt's output."),
-});
-
-export const HostOperationSchema = z.object({
-  id: z.string(),
-  kind: HostOperationKindSchema,
-  state: z
-    .enum(['running', 'holding', 'failed', 'done', 'canceled'])
-    .describe('`holding` means that the host is in maintenance. A `failed` operation waits to be resumed or canceled.'),
-  hosts: z.array(HostProgressSchema),
-  step: HostStepSchema.nullable().describe('The step of the current host.'),
-  detail: z.string().nullable().describe('What the step is doing or waiting for.'),
-  failure: HostFailureSchema.nullable(),
-  isCanceling: z.boolean(),
-  reason: z.string().nullable(),
-  startedBy: z.string(),
-  startedAt: z.string(),
-  endedAt: z.string().nullable(),
-});
-export type HostOperation = z.infer<typeof HostOperationSchema>;
-/** `operation` is the latest one, or null if there has been none. */
-export const HostOperationOutputSchema = z.object({ operation: HostOperationSchema.nullable() });
+/** The `result` of the tasks `host.maintenance`, `host.reboot`, `host.update` and `host.upgrade`. */
+export const HostOperationResultSchema = z.object({ hosts: z.array(HostProgressSchema) });
 
 export const CheckHostUpdatesInputSchema = z.object({
   name: MemberNameSchema.optional().describe('The host. Without it, all managed hosts are checked.'),
@@ -123,23 +90,3 @@ type Named = { readonly kind: HostOperationKind; readonly hosts: readonly { read
 /** Names an operation with a noun phrase, such as "update of 3 hosts". */
 export const nameHostOperation = ({ kind, hosts }: Named): string =>
   `${kind} of ${hosts.length === 1 ? hosts[0]?.name : `${hosts.length} hosts`}`;
-
-/** Returns true if the operation has not ended. */
-export const isHostOperationOpen = ({ endedAt }: Pick<HostOperation, 'endedAt'>): boolean => endedAt === null;
-
-/** Summarizes an operation in one sentence. */
-export const describeHostOperation = (operation: HostOperation): string => {
-  const { state, hosts, detail, isCanceling } = operation;
-  if (state === 'holding' && !isCanceling)
-    return `${hosts[0]?.name} is in maintenance, ${detail === null ? 'and can be shut down' : 'but must not be shut down now'}.`;
-  const running = isCanceling ? 'is being canceled' : 'is in progress';
-  const outcomes = { running, holding: running, failed: 'has stopped', done: 'is complete', canceled: 'was canceled' };
-  return `The ${nameHostOperation(operation)} ${outcomes[state]}.`;
-};
-
-/** Describes the state of one host of an operation, in lowercase. */
-export const describeHostProgress = ({ step, detail, failure }: HostOperation, { state }: HostProgress): string => {
-  if (state !== 'current' || step === null) return state;
-  if (failure !== null) return `failed while ${HOST_STEPS[step]}`;
-  return detail === null ? HOST_STEPS[step] : `${HOST_STEPS[step]} (${detail})`;
-};

@@ -45,13 +45,9 @@ export const HostReplacementSchema = z.object({
   name: z.string(),
   ...RolesSchema.shape,
   state: z.enum(['removing', 'waiting', 'joined', 'finishing', 'finished', 'canceled']),
-  startedBy: z.string(),
-  startedAt: z.string(),
+  taskId: z.string().describe('The task that has the progress, the failure and the warnings.'),
   vms: z.array(ReplacedVmSchema).describe('The VMs of the old host that have not been restored or deleted.'),
   network: NetworkTakeoverSchema.nullable().describe('The network configuration that is still to be taken over.'),
-  jobId: z.string().nullable().describe('The job of the latest attempt to finish the replacement.'),
-  failure: z.string().nullable().describe('Why that job has failed.'),
-  warnings: z.array(z.string()).describe('What that job could not take over unchanged.'),
 });
 export type HostReplacement = z.infer<typeof HostReplacementSchema>;
 
@@ -85,10 +81,6 @@ export const FinishHostReplacementInputSchema = z.strictObject({
   fallbackPool: ComputeNameSchema.optional().describe('Storage pool for disks whose own pool the new host lacks.'),
 });
 export type FinishHostReplacementInput = z.output<typeof FinishHostReplacementInputSchema>;
-
-/** The result of the job `host.replace`. */
-export const HostReplacementResultSchema = z.object({ restoredVms: z.number(), warnings: z.array(z.string()) });
-export type HostReplacementResult = z.infer<typeof HostReplacementResultSchema>;
 
 export const isReplacementOpen = ({ state }: HostReplacement): boolean => state !== 'finished' && state !== 'canceled';
 

@@ -17,17 +17,7 @@ export const HostSchema = z.object({
 });
 export type Host = z.infer<typeof HostSchema>;
 
-/** The holder of the lock that lets only one host be down or changing at a time. */
-export const HostLockSchema = z.object({
-  id: z.string(),
-  purpose: z.string().describe('A noun phrase, such as "maintenance of n1".'),
-  by: z.string(),
-  since: z.string(),
-  isJob: z.boolean().optional().describe('True if `id` is the ID of a job.'),
-});
-export type HostLock = z.infer<typeof HostLockSchema>;
-
-export const ListHostsOutputSchema = z.object({ items: z.array(HostSchema), lock: HostLockSchema.nullable() });
+export const ListHostsOutputSchema = z.object({ items: z.array(HostSchema) });
 export type ListHostsOutput = z.infer<typeof ListHostsOutputSchema>;
 
 export const ListHostUpdatesOutputSchema = z.object({ name: z.string(), packages: z.array(PackageUpdateSchema) });

@@ -8,7 +8,6 @@ import { NetworkModeSchema } from '../networks/network-report';
 import { NodeInfoSchema } from '../nodes/node';
 import { DowntimeConsentSchema, PlannedMigrationSchema } from '../vms/downtime';
 import { defineKind, type ResourceOf } from './resources';
-import { VmTaskSchema } from './vms';
 
 const NodeStatusSchema = NodeInfoSchema.omit({ name: true, labels: true, description: true }).extend({
   /**
@@ -72,13 +71,6 @@ export const DrainNodeInputSchema = nodeKind.namedSchema.extend({
     .describe('Leave a VM running on the node if its downtime is not accepted. By default, the request is rejected.'),
 });
 export type DrainNodeInput = z.output<typeof DrainNodeInputSchema>;
-/** `tasks` lists the jobs that migrate or stop VMs. The node is empty only when a new plan has no VMs. */
-export const DrainNodeOutputSchema = DrainPlanSchema.extend({
-  node: nodeKind.resourceSchema,
-  tasks: z.array(VmTaskSchema),
-});
-export type DrainNodeOutput = z.infer<typeof DrainNodeOutputSchema>;
-
 /** Trust is not part of the spec, because a manifest needs only the scope `vms`. */
 export const SetNodeTrustInputSchema = nodeKind.namedSchema.extend({
   trusted: z

@@ -2,7 +2,6 @@
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { DiskSelectionSchema } from '../hosts/disks';
-import { JobIdSchema } from '../jobs/job-id-schema';
 import { CheckSchema } from '../plans/check';
 import { CandidateDiskSchema, CephReleaseSchema, StorageCapacitySchema } from '../storage/schemas';
 import { ComputeNameSchema } from '../vms/vm';
@@ -63,7 +62,6 @@ export const AddStorageDisksInputSchema = NewDisksSchema.extend({
 });
 export type AddStorageDisksInput = z.output<typeof AddStorageDisksInputSchema>;
 
-export const StorageJobSchema = z.object({ jobId: JobIdSchema });
 export const StorageDiskInputSchema = z.strictObject({ osd: OsdSchema });
 export const StorageHostInputSchema = z.strictObject({ name: MemberNameSchema.describe('The name of the host.') });
 export const AttachStorageInputSchema = z.strictObject({ pool: PoolNameSchema });

@@ -90,10 +90,8 @@ const RESOURCE_RECORDS = Object.fromEntries(
 
 const KINDS = {
   ca: { rejection: CLUSTER_STATE_REASON, restored: 'old' },
-  'ca-rotation': { restored: 'deleted' },
   'ca-rotation-reports': { category: 'internal', restored: 'deleted' },
   'cluster-key': { rejection: CLUSTER_STATE_REASON, restored: 'old' },
-  'cluster-key-rotation': { restored: 'deleted' },
   'cluster-key-rotation-reports': { category: 'internal', restored: 'deleted' },
   'revoked-certificates': { restored: 'merged' },
   'recovery-kit': { restored: 'old' },
@@ -128,6 +126,10 @@ const KINDS = {
     restored: 'newer',
   },
   'settings/reports': { category: 'internal', restored: 'deleted' },
+  // The engine ends an open operation of an earlier generation as interrupted, and never runs it.
+  'operations/open': { category: 'internal', restored: 'old' },
+  'operations/ended': { category: 'internal', restored: 'old' },
+  'operations/last-start': { category: 'internal', restored: 'old' },
   'suspension/state': { category: 'status', restored: 'old' },
   'suspension/moved': { category: 'internal', restored: 'always-deleted' },
   'suspension/destination-marker': { category: 'internal', restored: 'always-deleted' },
@@ -163,7 +165,6 @@ const KINDS = {
   'join-admission': { rejection: CLUSTER_STATE_REASON, category: 'internal', restored: 'deleted' },
   'maintenance/corrupt': { category: 'status', restored: 'old' },
   'maintenance/defragmenting': { category: 'internal', restored: 'deleted' },
-  'maintenance/defragment-requests': { category: 'internal', restored: 'deleted' },
 
   'alerts/channels': {
     rejection:
@@ -251,8 +252,6 @@ const KINDS = {
   'compute/placement-key': { category: 'internal', secrets: ['secret'], restored: 'always-deleted' },
   'compute/backup-scans': { category: 'internal', restored: 'old' },
   'compute/allocation-guard': { category: 'internal', restored: 'old' },
-  // Restored data must never power off a host.
-  'compute/shutdown': { category: 'internal', restored: 'always-deleted' },
   'compute/status': { category: 'internal', restored: 'deleted' },
   'compute/claims': { category: 'internal', restored: 'deleted' },
   'compute/node-leases': { category: 'internal', restored: 'deleted' },
@@ -267,14 +266,10 @@ const KINDS = {
     category: 'status',
     restored: 'old',
   },
-  // A restored operation would reboot hosts again.
-  'hosts/operation': { category: 'internal', restored: 'always-deleted' },
-  'hosts/replacements': { rejection: CLUSTER_STATE_REASON, restored: 'newer' },
   'hosts/storage': {
     rejection: 'refers to a running Ceph cluster; run "quorate storage attach" instead',
     restored: 'newer',
   },
-  'hosts/lock': { category: 'internal', restored: 'always-deleted' },
 
   schedules: { rejection: null, restored: 'ask', statusFields: ['doneMs', 'last', 'missedTicks', 'problem'] },
   'jobs/queues': { rejection: null, restored: 'old' },

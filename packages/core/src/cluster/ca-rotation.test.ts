@@ -2,10 +2,10 @@ import { describe, expect, it } from 'vitest';
 import {
   type CaRotation,
   type CaRotationPhase,
+  CaRotationPhaseSchema,
   type CaRotationReport,
   caProgress,
   caTarget,
-  isRotating,
   planCaRotation,
 } from './ca-rotation';
 
@@ -13,15 +13,12 @@ const OLD = `sha256:${'a'.repeat(64)}`;
 const NEW = `sha256:${'b'.repeat(64)}`;
 
 const rotationAt = (phase: CaRotationPhase, restartingId: string | null = null): CaRotation => ({
-  v: 1,
   id: '0123456789abcdef',
   phase,
   from: { certPem: 'old', fingerprint: OLD },
   to: { certPem: 'new', fingerprint: NEW },
   restartingId,
-  startedAtMs: 1,
-  startedBy: 'ada',
-  phaseAtMs: 1,
+  isHeld: false,
 });
 
 const report = (memberId: string, overrides: Partial<CaRotationReport> = {}): CaRotationReport => ({
@@ -122,7 +119,7 @@ describe('planCaRotation', () => {
         'issue',
         completedReport.map((entry) => ({ ...entry, issuer: NEW })),
       ),
-    ).toEqual({ kind: 'advance', phase: 'drop-old' });
+    ).toEqual({ kind: 'advance' });
   });
 
   it('never advances without an unreachable replica', () => {
@@ -139,23 +136,14 @@ describe('planCaRotation', () => {
     }
   });
 
-  it.each([
-    ['trust-both', 'issue'],
-    ['issue', 'drop-old'],
-    ['drop-old', 'done'],
-    ['roll-back', 'aborted'],
-  ] as const)('advances from %s to %s when all replicas have finished the phase', (phase, next) => {
+  it.each(CaRotationPhaseSchema.options)('ends the phase %s when all replicas have finished it', (phase) => {
     const rotation = rotationAt(phase);
     const { trusts, issuer } = caTarget(rotation);
     const reports = ['1', '2', '3'].map((id) => report(id, { trusts: [...trusts], willTrust: [...trusts], issuer }));
-    expect(planCaRotation({ rotation, members: members(), reports })).toEqual({ kind: 'advance', phase: next });
+    expect(planCaRotation({ rotation, members: members(), reports })).toEqual({ kind: 'advance' });
   });
 
-  it('is finished when done or aborted, and waits while the member list is empty', () => {
-    expect(planCaRotation({ rotation: rotationAt('done'), members: members(), reports: [] })).toEqual({ kind: 'done' });
-    expect(planCaRotation({ rotation: rotationAt('aborted'), members: members(), reports: [] })).toEqual({
-      kind: 'done',
-    });
+  it('waits while the member list is empty', () => {
     expect(planCaRotation({ rotation: rotationAt('issue'), members: [], reports: [] })).toMatchObject({ kind: 'wait' });
   });
 });
@@ -176,15 +164,5 @@ describe('caProgress', () => {
   it('requests a restart only when the files on disk are ready', () => {
     expect(caProgress(report('1', { willTrust: [OLD] }), rotationAt('trust-both'))).toBe('prepares');
     expect(caProgress(report('1'), rotationAt('trust-both'))).toBe('restart');
-  });
-});
-
-describe('isRotating', () => {
-  it('is true until the rotation is done or aborted', () => {
-    expect(
-      [null, rotationAt('trust-both'), rotationAt('roll-back'), rotationAt('done'), rotationAt('aborted')].map(
-        isRotating,
-      ),
-    ).toEqual([false, true, true, false, false]);
   });
 });

@@ -8,38 +8,28 @@
 import { z } from 'zod';
 import { describeNotReady, MemberIdSchema } from './member';
 
-/**
- * A rotation goes through `trust-both` → `issue` → `drop-old` → `done`. Before any certificate is issued, it can be
- * rolled back: `trust-both` → `roll-back` → `aborted`.
- */
-export const CA_ROTATION_PHASES = ['trust-both', 'issue', 'drop-old', 'done', 'roll-back', 'aborted'] as const;
-export const CaRotationPhaseSchema = z.enum(CA_ROTATION_PHASES);
+/** The steps of the operation. Until `issue`, a cancellation leads to `roll-back`. */
+export const CaRotationPhaseSchema = z.enum(['trust-both', 'issue', 'drop-old', 'roll-back']);
 export type CaRotationPhase = z.infer<typeof CaRotationPhaseSchema>;
 
 const FingerprintSchema = z.string().regex(/^sha256:[0-9a-f]{64}$/);
 const CaSchema = z.object({ certPem: z.string(), fingerprint: FingerprintSchema });
 
-/** The stored record of a CA rotation. `from` is the old CA and `to` is the new CA. */
-// @stored etcd/ca-rotation
-export const CaRotationSchema = z.object({
-  v: z.literal(1),
-  id: z.string().regex(/^[0-9a-f]{16}$/),
-  phase: CaRotationPhaseSchema,
+/** The stored data of a CA rotation. `from` is the old CA and `to` is the new CA. */
+// @stored operations/ca.rotate
+export const CaRotationDataSchema = z.object({
   from: CaSchema,
   to: CaSchema,
   /** The only member that may restart now, or null if none may. */
   restartingId: MemberIdSchema.nullable(),
-  startedAtMs: z.number().int(),
-  startedBy: z.string(),
-  /** When the current phase started, in Unix milliseconds. */
-  phaseAtMs: z.number().int(),
   /**
    * If true, the rotation pauses once all replicas trust both CAs, so that clients can install the new CA. An
    * administrator resumes it.
    */
-  isHeld: z.boolean().optional(),
+  isHeld: z.boolean(),
 });
-export type CaRotation = z.infer<typeof CaRotationSchema>;
+export type CaRotationData = z.infer<typeof CaRotationDataSchema>;
+export type CaRotation = CaRotationData & { readonly id: string; readonly phase: CaRotationPhase };
 
 /** A replica's progress in a rotation. Only that replica writes the record. */
 // @stored etcd/ca-rotation-reports
@@ -62,17 +52,12 @@ export type CaRotationReport = z.infer<typeof CaRotationReportSchema>;
 /** The state that a phase requires of each replica. CAs are identified by their fingerprints. */
 export type CaTarget = { readonly trusts: readonly string[]; readonly issuer: string; readonly needsNewKey: boolean };
 
-/** Returns true if a CA rotation exists and is neither done nor aborted. */
-export const isRotating = (rotation: Pick<CaRotation, 'phase'> | null): boolean =>
-  rotation !== null && rotation.phase !== 'done' && rotation.phase !== 'aborted';
-
 /** Returns the state that every replica must reach before the rotation advances to its next phase. */
 export const caTarget = ({ phase, from, to }: CaRotation): CaTarget => {
   const both = [from.fingerprint, to.fingerprint];
   if (phase === 'trust-both') return { trusts: both, issuer: from.fingerprint, needsNewKey: true };
   if (phase === 'issue') return { trusts: both, issuer: to.fingerprint, needsNewKey: true };
-  const isNew = phase === 'drop-old' || phase === 'done';
-  const only = isNew ? to.fingerprint : from.fingerprint;
+  const only = phase === 'drop-old' ? to.fingerprint : from.fingerprint;
   return { trusts: [only], issuer: only, needsNewKey: false };
 };
 
@@ -111,33 +96,21 @@ export type CaRotationView = {
 };
 
 /**
- * The next action of a rotation, which makes at most one change. `restart` lets the member `to` restart, `done` means
- * that the rotation has finished, and `reason` is a status message for users.
+ * The next action of a rotation, which makes at most one change. `advance` ends the phase, `restart` lets the member
+ * `to` restart, and `reason` is a status message for users.
  */
 export type CaRotationStep =
-  | { readonly kind: 'advance'; readonly phase: CaRotationPhase }
+  | { readonly kind: 'advance' }
   | { readonly kind: 'restart'; readonly to: string | null; readonly reason: string }
   | { readonly kind: 'wait'; readonly reason: string }
   /** All replicas have finished the phase, and the rotation is paused until an administrator resumes it. */
-  | { readonly kind: 'held'; readonly reason: string }
-  | { readonly kind: 'done' };
-
-const NEXT_PHASE: Readonly<Record<CaRotationPhase, CaRotationPhase | null>> = {
-  'trust-both': 'issue',
-  issue: 'drop-old',
-  'drop-old': 'done',
-  'roll-back': 'aborted',
-  done: null,
-  aborted: null,
-};
+  | { readonly kind: 'held'; readonly reason: string };
 
 /**
  * Returns the next step of the rotation. Members restart one at a time and only while all others are up. The leader
  * restarts last.
  */
 export const planCaRotation = ({ rotation, members, reports }: CaRotationView): CaRotationStep => {
-  const next = NEXT_PHASE[rotation.phase];
-  if (next === null) return { kind: 'done' };
   if (members.length === 0) return { kind: 'wait', reason: 'the member list is not available yet' };
   const progress = (id: string) => caProgress(reports.find(({ memberId }) => memberId === id) ?? null, rotation);
   const pending = members.filter(({ id }) => progress(id) !== 'complete');
@@ -149,7 +122,7 @@ export const planCaRotation = ({ rotation, members, reports }: CaRotationView): 
       reason: 'every replica trusts both CAs; the rotation is paused so that clients can install the new CA',
     };
   if (pending.length === 0)
-    return down.length === 0 ? { kind: 'advance', phase: next } : { kind: 'wait', reason: describeNotReady(down) };
+    return down.length === 0 ? { kind: 'advance' } : { kind: 'wait', reason: describeNotReady(down) };
   const restarting = pending.find(({ id }) => id === rotation.restartingId);
   if (restarting !== undefined) return { kind: 'wait', reason: `${restarting.name} is restarting` };
   const pendingAndDown = pending.filter(({ isReady }) => !isReady);

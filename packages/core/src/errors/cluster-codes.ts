@@ -314,7 +314,7 @@ export const clusterErrors = {
     trpc: 'CONFLICT',
     exit: 75,
     remedy:
-      'Retry after the cluster has been powered on again, or cancel the shutdown with "quorate cluster shutdown --cancel".',
+      'Retry after the cluster has been powered on again, or cancel the shutdown with "quorate task cancel cluster.shutdown".',
   },
   RECOVERY_REFUSED: {
     http: 409,

@@ -21,11 +21,12 @@ export const hostErrors = {
     exit: 69,
     remedy: 'Fix the cause that the message names. For details, run "journalctl -u quorate-host" on the host.',
   },
-  HOST_OPERATION_FAILED: {
+  OPERATION_FAILED: {
     http: 409,
     trpc: 'CONFLICT',
     exit: 69,
-    remedy: 'Fix the cause and run "quorate host resume", or run "quorate host cancel" to return the host to service.',
+    remedy:
+      'Run "quorate task list" to see the operation. If it has stopped, fix the cause and resume it, or cancel it.',
   },
   HOST_NETWORK_READ_ONLY: {
     http: 409,
@@ -84,10 +85,10 @@ export const hostErrors = {
     exit: 69,
     remedy: 'Fix the cause that the message names, and run "quorate host replacement finish NAME" again.',
   },
-  HOST_BUSY: {
+  OPERATION_IN_PROGRESS: {
     http: 409,
     trpc: 'CONFLICT',
     exit: 75,
-    remedy: 'Only one host can be changed at a time. Run "quorate host list" to see the operation, and wait for it.',
+    remedy: 'Another operation is in the way. Run "quorate task list" to see it. Wait for it, or cancel it.',
   },
 } as const satisfies Record<string, ErrorDefinition>;

@@ -24,7 +24,7 @@ export const hostMessages = {
     impact: 'The host may be down or drained, and no other host can be changed until the operation has ended.',
     evidence: describeFirst(hosts, ({ step, reason }) => `Failed while ${step}: ${reason}`),
     remedy:
-      'Run "quorate host status" to see the error and the log. Fix the cause and run "quorate host resume", or run "quorate host cancel" to return the host to service.',
+      'Run "quorate task list" to find the operation. Fix the cause and run "quorate task resume ID", or run "quorate task cancel ID" to return the host to service.',
     subject: null,
   }),
   HOST_DISK_FAILING: (disks) => ({
@@ -74,7 +74,7 @@ export const hostMessages = {
       ({ requestedBy, isEmergency }) => `${requestedBy} requested ${isEmergency ? 'an emergency' : 'the'} shutdown`,
     ),
     remedy:
-      'Run "quorate cluster shutdown --show" to see the progress. While the guests stop, "quorate cluster shutdown --cancel" ends a shutdown that is not an emergency.',
+      'Run "quorate task show cluster.shutdown" to see the progress. While the guests stop, "quorate task cancel cluster.shutdown" ends a shutdown that is not an emergency.',
     subject: null,
   }),
   HOST_NETWORK_DEGRADED: (hosts) => ({
@@ -90,7 +90,7 @@ export const hostMessages = {
     title: `The replacement of ${nameHosts(hosts)} is not finished.`,
     impact: 'The cluster lacks the vote or the capacity of the old host, and its VMs may not have been restored.',
     evidence: describeFirst(hosts, ({ host, reason }) => `${host}: ${reason}`),
-    remedy: 'Run "quorate host replacement show NAME" to see the next step.',
+    remedy: 'Run "quorate task list" to see the next step.',
     subject: null,
   }),
   HOST_SERVICE_FAILED: (hosts) => ({

@@ -232,7 +232,7 @@ const memberMessages = {
     title: 'An upgrade is in progress.',
     impact: 'The replicas restart one at a time, and run different versions until the upgrade finishes.',
     evidence: `the target is Quorate ${version} with the installed etcd`,
-    remedy: 'No action is needed. Run "quorate host status" to see the progress.',
+    remedy: 'No action is needed. Run "quorate task show host.upgrade" to see the progress.',
     subject: null,
   }),
 } satisfies Partial<{ [Code in HealthCheckCode]: Entry<Code> }>;

@@ -197,8 +197,8 @@ export const pendingMessages = {
       : 'The replicas restart one at a time, and no replica can join until the rotation finishes. The rotation continues automatically after an outage.',
     evidence: `in phase ${phase} for ${formatCoarseDuration(sinceMs)}${now === null ? '' : `: ${now}`}`,
     remedy: isHeld
-      ? 'Install both CAs on your clients (see "quorate ca bundle"), then run "quorate ca rotate resume".'
-      : 'Run "quorate ca rotate status". If the rotation is waiting for a replica, start that replica. If the replica is permanently gone, remove it with "quorate cluster member remove".',
+      ? 'Install both CAs on your clients (see "quorate ca bundle"), then run "quorate task resume ca.rotate".'
+      : 'Run "quorate task show ca.rotate". If the rotation is waiting for a replica, start that replica. If the replica is permanently gone, remove it with "quorate cluster member remove".',
     subject: null,
   }),
 } satisfies { [Code in keyof PendingFacts]: (facts: PendingFacts[Code]) => Omit<HealthCheck, 'code'> };

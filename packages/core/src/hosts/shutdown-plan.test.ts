@@ -10,7 +10,7 @@ const simulate = (
   let shutdown: Parameters<typeof planGuestStep>[0] = {
     currentGroup: null,
     forcedVms: [],
-    phaseSince: new Date(0).toISOString(),
+    requestedAt: new Date(0).toISOString(),
     deadline: new Date(DEADLINE_MS).toISOString(),
   };
   const requestedAtMs: Record<string, number> = {};

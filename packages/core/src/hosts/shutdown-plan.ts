@@ -50,7 +50,7 @@ export const decideShutdownRole = (
 };
 
 type Group = NonNullable<ClusterShutdown['currentGroup']>;
-type GuestFields = Pick<ClusterShutdown, 'currentGroup' | 'deadline' | 'forcedVms' | 'phaseSince'> & {
+type GuestFields = Pick<ClusterShutdown, 'currentGroup' | 'deadline' | 'forcedVms' | 'requestedAt'> & {
   readonly projectGroups?: (Group & { readonly project: string })[] | undefined;
 };
 type GuestStep =
@@ -60,7 +60,7 @@ type GuestStep =
       readonly guests: readonly RunningGuest[];
       /** The guests to power off. `guests` are those that get a shutdown request. */
       readonly forced: readonly RunningGuest[];
-      readonly changes: Omit<GuestFields, 'deadline' | 'phaseSince'>;
+      readonly changes: Omit<GuestFields, 'deadline' | 'requestedAt'>;
     };
 
 /**
@@ -77,7 +77,7 @@ export const planGuestStep = (shutdown: GuestFields, running: readonly RunningGu
     return { kind: 'stop', guests: [], forced: [], changes: { currentGroup: null, forcedVms } };
   }
   if (nowMs > deadlineMs + FORCE_STOP_MS) return { kind: 'done', failedVms: listNames([], running) };
-  const isFirstHalf = nowMs < (Date.parse(shutdown.phaseSince) + deadlineMs) / 2;
+  const isFirstHalf = nowMs < (Date.parse(shutdown.requestedAt) + deadlineMs) / 2;
   const steps = [...groupByProject(running, (guest) => guest)].flatMap(([project, own]) => {
     const previous = currentGroup && (shutdown.projectGroups?.find((group) => group.project === project) ?? null);
     const next = chooseGroup({ currentGroup: previous, deadlineMs }, own, nowMs);
@@ -139,6 +139,7 @@ export const describeShutdown = (shutdown: ClusterShutdown): string => {
   const { phase, currentGroup, remainingVms, awaitedNodes, outcome } = shutdown;
   if (phase === 'stopping-nodes') return 'Powering off the nodes.';
   if (phase === 'stopping-replicas') return 'Powering off the replicas. The cluster stops responding now.';
+  if (phase === 'finished' && outcome === null) return 'The shutdown was interrupted.';
   if (outcome === null)
     return currentGroup === null
       ? 'Shutting down the guests.'

@@ -18,7 +18,6 @@ export const isShuttingDown = (shutdown: { readonly phase: ShutdownPhase } | nul
 export const ClusterShutdownSchema = z.object({
   id: z.string(),
   phase: ShutdownPhaseSchema,
-  phaseSince: z.iso.datetime(),
   requestedAt: z.iso.datetime(),
   requestedBy: z.string(),
   isEmergency: z.boolean().describe('True if the shutdown continues after failures and cannot be canceled.'),

@@ -32,7 +32,8 @@ const SYSTEM_QUEUE_RULES = new Map<string, readonly Permission[]>([
 const getKindPermission = (kind: string): Permission =>
   builtInRule(kind) ?? (isBuiltInKind(kind) ? UNDECLARED_KIND : EXTERNAL_KIND);
 
-const requirePermission = (caller: JobCaller, { role, scope }: Permission, subject: string): void => {
+/** @throws AppError `FORBIDDEN`, which names `subject`, if the caller lacks the role or the scope. */
+export const requirePermission = (caller: JobCaller, { role, scope }: Permission, subject: string): void => {
   if (!roleAllows(caller.role, role))
     throw new AppError('FORBIDDEN', {
       message: `${subject} requires the role ${role}, but ${caller.name} has the role ${caller.role}`,

@@ -14,7 +14,7 @@
  * - `POST /v1/replica/hand-over` asks the leader to transfer leadership. Only voters may call it.
  */
 import { z } from 'zod';
-import { DefragmentResultSchema, DefragmentStatusSchema } from '../cluster/defragmentation';
+import { DefragmentResultSchema, ReclaimStatusSchema } from '../cluster/defragmentation';
 import { DiskSchema } from '../cluster/disk';
 import { EtcdDataSchema } from '../cluster/etcd-change';
 import { JoinCheckSchema, JoinIdSchema, JoinPhaseSchema } from '../cluster/join-saga';
@@ -166,7 +166,7 @@ export const ReplicaStatusSchema = z.object({
   /** The Raft connections of the replica's etcd. */
   links: z.array(PeerLinkSchema).max(64),
   /** The latest defragmentation that this replica ran, or null if there is none to report. */
-  reclaim: DefragmentStatusSchema.nullable(),
+  reclaim: ReclaimStatusSchema.nullable(),
   /** The disks that store the replica's data and backups. */
   disks: z.array(DiskSchema).max(8),
   /** The versions and stale member records in its database, or null if the database cannot be read. */

@@ -1,6 +1,5 @@
 /** The status of the replicated storage, and the parts of a plan for new disks. */
 import { z } from 'zod';
-import { JobIdSchema } from '../jobs/job-id-schema';
 
 export const CephReleaseSchema = z.object({
   version: z.string().describe('Such as "18.2.7". If the hosts differ, this is the oldest version.'),
@@ -64,7 +63,7 @@ export const StorageStatusSchema = z.object({
     .boolean()
     .optional()
     .describe('True if Ceph has not responded in time. The values are then up to 90 seconds old.'),
-  jobId: JobIdSchema.nullable().describe('The latest job that enabled the storage or added disks.'),
+  taskId: z.string().nullable().describe('The latest operation that enabled the storage or added disks.'),
 });
 export type StorageStatus = z.infer<typeof StorageStatusSchema>;
 

@@ -43,7 +43,7 @@ it('never reports a cluster as healthy whose statistics are unknown', () => {
 });
 
 it('does not report an earlier read as healthy', () => {
-  const rest = { state: 'enabled', pool: 'replicated', network: null, jobId: null } as const;
+  const rest = { state: 'enabled', pool: 'replicated', network: null, taskId: null } as const;
   expect(markStale({ ...describeCeph(toView(exampleCephState())), ...rest })).toMatchObject({
     health: 'unknown',
     isStale: true,

@@ -41,3 +41,6 @@ export const formatElapsed = (ms: number): string => {
   if (ms < 7_200_000) return `${Math.round(ms / 60_000)} min`;
   return `${Number((ms / 3_600_000).toFixed(1))} h`;
 };
+
+/** Converts the first letter to uppercase. */
+export const capitalize = (text: string): string => text.slice(0, 1).toUpperCase() + text.slice(1);

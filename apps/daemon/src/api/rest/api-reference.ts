@@ -190,7 +190,7 @@ const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
   'hostNetworks.revert': `{"id":"${HEX_ID}"}`,
   'hostOperations.start': '{"kind":"reboot","name":"n1"}',
   'hostReplacements.finish': '{"restoreVms":true}',
-  'clusterShutdown.cancel': `{"id":"${HEX_ID}"}`,
+  'tasks.start': '{"kind":"cluster-key.rotate"}',
   'setup.status': '{"secret":"qrt_setup_…"}',
   'setup.join': '{"secret":"qrt_setup_…","invitation":"qri_…"}',
   'setup.recover':

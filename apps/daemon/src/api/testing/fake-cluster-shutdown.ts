@@ -1,6 +1,8 @@
 /** A fake cluster shutdown, which stays in its first phase until it is canceled. */
 import type { ClusterShutdown } from '@quorate/core/hosts/shutdown';
+import { describeShutdown } from '@quorate/core/hosts/shutdown-plan';
 import type { ApiServices } from '../../platform/rpc/services';
+import type { AddTask } from './fake-operations';
 
 const SINCE = '2026-01-02T03:04:05.000Z';
 
@@ -8,7 +10,6 @@ const SINCE = '2026-01-02T03:04:05.000Z';
 export const exampleShutdown = (overrides: Partial<ClusterShutdown> = {}): ClusterShutdown => ({
   id: '0123456789abcdef',
   phase: 'stopping-vms',
-  phaseSince: SINCE,
   requestedAt: SINCE,
   requestedBy: 'ada',
   isEmergency: false,
@@ -23,24 +24,21 @@ export const exampleShutdown = (overrides: Partial<ClusterShutdown> = {}): Clust
   ...overrides,
 });
 
-export const fakeClusterShutdown = (): ApiServices['clusterShutdown'] => {
-  let shutdown: ClusterShutdown | null = null;
-  const set = (overrides: Partial<ClusterShutdown>): ClusterShutdown => {
-    shutdown = exampleShutdown(overrides);
-    return shutdown;
-  };
-  return {
-    get: async () => ({ shutdown }),
-    plan: async () => ({
-      hosts: ['n1', 'n2', 'n3'].map((name) => ({ name, isReplica: true, isOnline: name !== 'n3', problem: null })),
-      groups: [
-        { startOrder: 100, count: 2, vms: ['web1', 'web2'] },
-        { startOrder: 10, count: 1, vms: ['db1'] },
-      ],
-      blockers: [],
-      warnings: ['Host n3 is offline. If it is still running, shut it down yourself.'],
-    }),
-    start: async ({ isEmergency }) => set({ isEmergency }),
-    cancel: async () => set({ phase: 'starting-vms', outcome: 'canceled', currentGroup: null }),
-  };
-};
+export const fakeClusterShutdown = (addTask: AddTask): ApiServices['clusterShutdown'] => ({
+  plan: async () => ({
+    hosts: ['n1', 'n2', 'n3'].map((name) => ({ name, isReplica: true, isOnline: name !== 'n3', problem: null })),
+    groups: [
+      { startOrder: 100, count: 2, vms: ['web1', 'web2'] },
+      { startOrder: 10, count: 1, vms: ['db1'] },
+    ],
+    blockers: [],
+    warnings: ['Host n3 is offline. If it is still running, shut it down yourself.'],
+  }),
+  start: async ({ isEmergency }) => {
+    const result = exampleShutdown({ isEmergency });
+    const progress = { state: 'running', detail: describeShutdown(result), result } as const;
+    const task = addTask({ kind: 'cluster.shutdown', title: 'Cluster shutdown', group: 'shutdown', ...progress });
+    result.id = task.id;
+    return task;
+  },
+});

@@ -1,6 +1,6 @@
 import type { DatabaseUsage } from '@quorate/core/api/database';
-import type { DefragmentStatus } from '@quorate/core/cluster/defragmentation';
 import type { ApiServices } from '../../platform/rpc/services';
+import type { AddTask } from './fake-operations';
 
 const databaseUsage: DatabaseUsage = {
   replica: 'n1',
@@ -29,29 +29,20 @@ const databaseUsage: DatabaseUsage = {
   countedAgoMs: 0,
 };
 
-const defragmentState = (overrides: Partial<DefragmentStatus>): DefragmentStatus => ({
-  phase: 'none',
-  replica: 'n1',
-  startedAt: '2026-01-02T03:04:05.000Z',
-  endedAt: null,
-  steps: [
-    {
-      action: 'defragment',
-      member: 'n1',
-      phase: 'done',
-      message: 'took 9 ms',
-      bytesBefore: 1_900_000_000,
-      bytesAfter: 400_000_000,
-    },
-  ],
-  error: null,
-  ...overrides,
-});
-
 /** Creates a fake database service, whose file consists mostly of free pages. */
-export const fakeDatabase = (record: <T>(name: string, args: unknown[], result: T) => T): ApiServices['database'] => ({
+export const fakeDatabase = (
+  record: <T>(name: string, args: unknown[], result: T) => T,
+  addTask: AddTask,
+): ApiServices['database'] => ({
   usage: async () => databaseUsage,
-  startDefragmentation: (request) => record('reclaim', [request], defragmentState({ phase: 'running' })),
-  defragmentationState: () => defragmentState({ phase: 'done', endedAt: '2026-01-02T03:04:09.000Z' }),
+  startDefragmentation: async (request) => {
+    const notes = ['n1: 1.8 GiB → 381.5 MiB in 9 ms'];
+    return record(
+      'reclaim',
+      [request],
+      addTask({ kind: 'database.defragment', title: 'Defragmentation of the database', notes }),
+    );
+  },
+  describeReclaim: () => null,
   waitForSpace: async () => false,
 });

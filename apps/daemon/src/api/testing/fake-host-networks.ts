@@ -4,6 +4,7 @@ import type { HostNetworkConfig } from '@quorate/core/hosts/network/config';
 import { planLanBridge } from '@quorate/core/hosts/network/edit';
 import { planNetworkChange } from '@quorate/core/hosts/network/plan';
 import type { ApiServices } from '../../platform/rpc/services';
+import type { AddTask } from './fake-operations';
 
 const NAMES = ['quorate-0', 'quorate-1', 'quorate-2'];
 const TRIAL = { needsConfirmation: true, expiresAt: '2026-01-02T03:05:35.000Z' };
@@ -21,9 +22,9 @@ const plan = (name: string, config: HostNetworkConfig) =>
     virtualIps: [],
   });
 
-export const fakeHostNetworks = (): ApiServices['hostNetworks'] => ({
+export const fakeHostNetworks = (addTask: AddTask): ApiServices['hostNetworks'] => ({
   plan: async ({ name, config }) => plan(name, config),
-  change: async () => ({ jobId: 'network00001' }),
+  change: async ({ name }) => addTask({ kind: 'host.network', title: `Network change of ${name}` }),
   confirm: async ({ id }) => ({ ...TRIAL, id, phase: 'confirmed' }),
   revert: async ({ id }) => ({ ...TRIAL, id, phase: 'reverted', revertCause: 'requested' }),
   planLan: async ({ bridge }) => ({
@@ -34,5 +35,5 @@ export const fakeHostNetworks = (): ApiServices['hostNetworks'] => ({
     blocked: [],
     createsNetwork: true,
   }),
-  connectLan: async () => ({ jobId: 'network00001' }),
+  connectLan: async () => addTask({ kind: 'host.network', title: 'Connection of VMs to the LAN' }),
 });

@@ -5,16 +5,16 @@ import { HostNetworkConfigSchema } from '@quorate/core/hosts/network/config';
 import { exampleLink } from '@quorate/core/hosts/network/example-report';
 import { mapTakeover, planTakeover } from '@quorate/core/hosts/network/takeover';
 import type { ApiServices } from '../../platform/rpc/services';
+import type { AddTask } from './fake-operations';
 
 const AT = '2026-01-02T03:04:05.000Z';
-const JOB_ID = '23du3l00550mybyz1qec8e70500';
 const ROLES = { replica: 'voter', isNode: true } as const;
 const VMS: ReplacedVm[] = [
   { name: 'db', recovery: 'backup', backedUpAt: AT },
   { name: 'scratch', recovery: 'none', backedUpAt: null },
 ];
 
-export const fakeHostReplacements = (): ApiServices['hostReplacements'] => {
+export const fakeHostReplacements = (addTask: AddTask): ApiServices['hostReplacements'] => {
   const bridge = { type: 'bridge', name: 'br0', ports: ['eno1'], addresses: ['10.0.0.12/24'] };
   const config = HostNetworkConfigSchema.parse({ interfaces: [{ type: 'ethernet', name: 'eno1' }, bridge] });
   const network = planTakeover({ config, links: [exampleLink('eno1')] }, [exampleLink('eth0'), exampleLink('eth1')]);
@@ -28,9 +28,8 @@ export const fakeHostReplacements = (): ApiServices['hostReplacements'] => {
     list: async () => ({ items: [...replacements.keys()].map((name) => update(name)) }),
     get: async (name) => update(name),
     plan: async (name) => ({ name, ...ROLES, isInProgress: false, vms: VMS, warnings: [] }),
-    start: async ({ name }, { actor }) => {
-      const progress = { state: 'waiting', network, jobId: null, failure: null } as const;
-      const replacement = { name, ...ROLES, ...progress, startedBy: actor.name, startedAt: AT, vms: VMS, warnings: [] };
+    start: async ({ name }) => {
+      const replacement = { name, ...ROLES, state: 'waiting' as const, network, taskId: '0123456789abcdef', vms: VMS };
       replacements.set(name, { ...replacement });
       const joinCommand = `sudo quorated join --invite qri_example --name ${name}`;
       return { replacement, invitation: 'qri_example', expiresAt: AT, joinCommand, installCommand: null };
@@ -42,8 +41,7 @@ export const fakeHostReplacements = (): ApiServices['hostReplacements'] => {
         network: null,
         vms: VMS.filter(({ recovery }) => !restoreVms || recovery === 'none'),
       });
-      return { jobId: JOB_ID };
+      return addTask({ kind: 'host.replace', title: `Replacement of ${name}`, group: 'replacement' });
     },
-    cancel: async (name) => update(name, { state: 'canceled' }),
   };
 };

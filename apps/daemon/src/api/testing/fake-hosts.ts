@@ -1,11 +1,12 @@
 /** Fake services of the hosts module, for a cluster whose hosts, except quorate-2, have pending updates. */
 
 import { exampleHostReport } from '@quorate/core/api/example-host-report';
-import type { HostOperation } from '@quorate/core/api/host-operations';
+import { HOST_STEPS, type HostStep, nameHostOperation } from '@quorate/core/api/host-operations';
 import type { Host } from '@quorate/core/api/hosts';
-import { AppError } from '@quorate/core/errors/app-error';
+import type { Task } from '@quorate/core/api/tasks';
 import { findHostWarnings } from '@quorate/core/hosts/safety';
 import type { PackageUpdate } from '@quorate/core/hosts/updates';
+import { capitalize } from '@quorate/core/text/format';
 import { downtimeError, listUnconfirmed } from '@quorate/core/vms/downtime';
 import type { ApiServices } from '../../platform/rpc/services';
 import { fakeClusterShutdown } from './fake-cluster-shutdown';
@@ -13,6 +14,7 @@ import { fakeDeviceServices } from './fake-devices';
 import { FAKE_SYSTEM_MIRROR, fakeHostDisks } from './fake-host-disks';
 import { fakeHostNetworks } from './fake-host-networks';
 import { fakeHostReplacements } from './fake-host-replacements';
+import { type AddTask, toFakeSteps } from './fake-operations';
 import { fakeReplicatedStorage } from './fake-replicated-storage';
 
 const PACKAGES: PackageUpdate[] = [
@@ -31,17 +33,7 @@ const getHost = (name: string): Host => {
 };
 
 /** An operation stays at its first host. A maintenance holds immediately, and an update of quorate-1 alone fails. */
-const fakeHostOperations = (): ApiServices['hostOperations'] => {
-  let operation: HostOperation | null = null;
-  const change = async (changes: Partial<HostOperation>) => {
-    if (operation === null) throw new AppError('NOT_FOUND', { message: 'there is no host operation' });
-    operation = { ...operation, ...changes };
-    return { operation };
-  };
-  const finish = (state: 'done' | 'canceled') => {
-    const hosts = operation?.hosts.map((host) => ({ ...host, state })) ?? [];
-    return change({ state, hosts, step: null, detail: null, failure: null, endedAt: new Date().toISOString() });
-  };
+const fakeHostOperations = (addTask: AddTask): ApiServices['hostOperations'] => {
   const plan: ApiServices['hostOperations']['plan'] = async ({ kind, name }) => ({
     kind,
     ...(kind === 'upgrade' && { version: RELEASE.version }),
@@ -57,47 +49,53 @@ const fakeHostOperations = (): ApiServices['hostOperations'] => {
   });
   return {
     plan,
-    get: async () => ({ operation }),
-    start: async (input, { actor, signal }) => {
+    start: async (input, { signal }) => {
       const { hosts } = await plan(input, signal);
       const unconfirmed = listUnconfirmed(
         hosts.flatMap(({ vms }) => vms),
         input.confirmed,
       );
       if (unconfirmed.length > 0) throw downtimeError(unconfirmed);
-      operation = {
-        ...{ id: '0123456789abcdef', kind: input.kind, state: 'running', step: 'drain', failure: null },
-        ...{ detail: 'waiting for 1 VM to leave the host', isCanceling: false, reason: input.reason ?? null },
-        ...{ startedBy: actor.name, startedAt: new Date().toISOString(), endedAt: null },
-        hosts: hosts.map(({ name }, index) => ({ name, state: index === 0 ? 'current' : 'pending', notes: [] })),
+      const { kind, name, version } = input;
+      const subject = { type: 'host', name: hosts[0]?.name ?? '' } as const;
+      const add = (step: HostStep, fields: Partial<Task>) =>
+        addTask({
+          kind: `host.${kind}`,
+          title: capitalize(nameHostOperation({ kind, hosts })),
+          subject,
+          steps: toFakeSteps(HOST_STEPS[step]),
+          state: 'running',
+          ...fields,
+        });
+      if (kind === 'upgrade') return add('install-quorate', { detail: `Unpacking quorate (${version})` });
+      if (kind === 'maintenance') return add('hold', { state: 'paused', detail: 'the host can be shut down' });
+      if (kind !== 'update' || name !== 'quorate-1')
+        return add('drain', { detail: 'waiting for 1 VM to leave the host' });
+      const failure = {
+        code: 'OPERATION_FAILED',
+        message: 'apt failed to install the updates',
+        hint: null,
+        log: 'dpkg: error: No space left on device',
       };
-      if (input.kind === 'upgrade')
-        return change({ step: 'install-quorate', detail: `Unpacking quorate (${input.version})` });
-      if (input.kind === 'maintenance') return change({ state: 'holding', step: 'hold', detail: null });
-      if (input.kind !== 'update' || input.name !== 'quorate-1') return { operation };
-      const failure = { message: 'apt failed to install the updates', log: 'dpkg: error: No space left on device' };
-      return change({ state: 'failed', step: 'install', detail: null, failure });
+      return add('install', { state: 'stopped', failure });
     },
-    end: () => finish('done'),
-    resume: () => finish('done'),
-    cancel: () => finish('canceled'),
     checkUpdates: async ({ name }) => ({
       hosts: name === undefined ? ['quorate-0', 'quorate-1', 'quorate-2'] : [name],
     }),
   };
 };
 
-export const fakeHostServices = () =>
+export const fakeHostServices = (addTask: AddTask) =>
   ({
-    hostOperations: fakeHostOperations(),
+    hostOperations: fakeHostOperations(addTask),
     ...fakeDeviceServices(),
     hostDisks: fakeHostDisks(),
-    clusterShutdown: fakeClusterShutdown(),
-    hostNetworks: fakeHostNetworks(),
-    hostReplacements: fakeHostReplacements(),
-    storage: fakeReplicatedStorage(),
+    clusterShutdown: fakeClusterShutdown(addTask),
+    hostNetworks: fakeHostNetworks(addTask),
+    hostReplacements: fakeHostReplacements(addTask),
+    storage: fakeReplicatedStorage(addTask),
     hosts: {
-      list: async () => ({ items: ['quorate-0', 'quorate-1', 'quorate-2'].map(getHost), lock: null }),
+      list: async () => ({ items: ['quorate-0', 'quorate-1', 'quorate-2'].map(getHost) }),
       get: async (name) => getHost(name),
       listUpdates: async (name) => ({ name, packages: getHost(name).report?.updates.pending ? PACKAGES : [] }),
     },

@@ -3,6 +3,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { downtimeError, listDowntime, listUnconfirmed } from '@quorate/core/vms/downtime';
 import type { ApiServices } from '../../platform/rpc/services';
+import { type AddTask, fakeOperations } from './fake-operations';
 import { listFakeVmsOn, planFakeMigration } from './fake-placement';
 import { buildResource, createFakeResources } from './fake-resources';
 
@@ -41,7 +42,11 @@ const buildNode = (name: string, overrides: Partial<Node['status']> = {}): Node 
  * Creates an in-memory nodes service with three replicas. `hasSampleData` adds VM usage and an unreachable fourth node.
  * A drain migrates the VMs of `vms`.
  */
-export const fakeNodes = (hasSampleData = false, vms?: ApiServices['vms']): ApiServices['nodes'] => {
+export const fakeNodes = (
+  hasSampleData = false,
+  vms?: ApiServices['vms'],
+  addTask: AddTask = fakeOperations().add,
+): ApiServices['nodes'] => {
   const used = hasSampleData ? { used: { vms: 2, cpus: 3, memoryBytes: 6 * GIB } } : {};
   const unreachable = {
     state: 'not-ready',
@@ -89,11 +94,18 @@ export const fakeNodes = (hasSampleData = false, vms?: ApiServices['vms']): ApiS
       const unconfirmed = listUnconfirmed(plan, allowDowntime ? listDowntime(plan) : confirmed);
       if (unconfirmed.length > 0 && !liveOnly) throw downtimeError(unconfirmed);
       const moving = plan.filter((vm) => !unconfirmed.includes(vm));
-      const tasks = await Promise.all(
+      await Promise.all(
         moving.flatMap((vm) => vms?.migrate({ name: vm.name, node: vm.to, allowDowntime: true }, mutation) ?? []),
       );
-      const staying = unconfirmed.map((vm) => ({ ...vm, to: null, method: 'stay' as const }));
-      return { node: setState(name, () => 'maintenance'), tasks, vms: [...moving, ...staying] };
+      setState(name, () => 'maintenance');
+      const drain = { kind: 'node.drain', title: `Drain of ${name}`, group: 'vms' } as const;
+      if (unconfirmed.length === 0) return addTask(drain);
+      const message = `these VMs remain on node ${name}: ${unconfirmed.map((vm) => vm.name).join('; ')}`;
+      return addTask({
+        ...drain,
+        state: 'failed',
+        failure: { code: 'DRAIN_INCOMPLETE', message, hint: null, log: '' },
+      });
     },
     cordon: async (name) => setState(name, ({ state }) => (state === 'ready' ? 'cordoned' : state)),
     uncordon: async (name) => setState(name, ({ isAlive }) => (isAlive ? 'ready' : 'not-ready')),

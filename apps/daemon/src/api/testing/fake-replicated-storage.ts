@@ -8,7 +8,7 @@ import { describeRelease } from '@quorate/core/storage/release';
 import type { CandidateDisk, StorageDisk, StorageStatus } from '@quorate/core/storage/schemas';
 import { DISABLED_STORAGE } from '../../modules/storage/replicated/status';
 import type { ApiServices } from '../../platform/rpc/services';
-import type { FakeJob } from './fake-storage';
+import { type AddTask, fakeOperations } from './fake-operations';
 
 type Selection = readonly { readonly host: string; readonly id: string }[];
 
@@ -53,7 +53,7 @@ const withDisks = (status: StorageStatus, selection: Selection): StorageStatus =
 };
 
 /** The storage is disabled at first. `setStatus` and `setPlan` override fields of the later responses. */
-export const fakeReplicatedStorage = (job: FakeJob = async () => 'storage00001') => {
+export const fakeReplicatedStorage = (addTask: AddTask = fakeOperations().add) => {
   let status = DISABLED_STORAGE;
   let planFields: Partial<StoragePlan> = {};
   const setStatus = (fields: Partial<StorageStatus>): StorageStatus => {
@@ -81,9 +81,9 @@ export const fakeReplicatedStorage = (job: FakeJob = async () => 'storage00001')
   const add = async ({ disks, acceptWarnings }: { readonly disks: Selection; readonly acceptWarnings: boolean }) => {
     const [problem] = listBlockingChecks(plan(disks).checks, acceptWarnings);
     if (problem && disks.length > 0) throw new AppError('STORAGE_CHECK_FAILED', { message: problem.detail });
-    const jobId = await job('host.storage', {});
-    setStatus({ ...withDisks(status, disks), jobId });
-    return { jobId };
+    const task = addTask({ kind: 'storage.add-disks', title: 'Addition of disks to replicated storage' });
+    setStatus({ ...withDisks(status, disks), taskId: task.id });
+    return task;
   };
   const service: ApiServices['storage'] = {
     status: async () => status,

@@ -27,6 +27,7 @@ import { fakeLoadBalancers } from './fake-load-balancers';
 import { fakeManifests } from './fake-manifests';
 import { fakeNetworks } from './fake-networks';
 import { fakeNodes } from './fake-nodes';
+import { fakeOperations } from './fake-operations';
 import { fakeBudgets, fakeProjects } from './fake-projects';
 import { fakeRecovery } from './fake-recovery';
 import { fakeRecoveryKit } from './fake-recovery-kit';
@@ -122,6 +123,7 @@ const adoptState = (overrides: Partial<AdoptState>): AdoptState => ({
 
 export type FakeServices = ApiServices &
   FakeAccess & {
+    readonly operations: ReturnType<typeof fakeOperations>;
     /** The name and arguments of every recorded call, in order. Mutations and a few queries are recorded. */
     readonly calls: { name: string; args: unknown[] }[];
     /** Sends a cluster status to all watchers. */
@@ -135,8 +137,9 @@ export type FakeServices = ApiServices &
 type RecordCall = <T>(name: string, args: unknown[], result: T) => T;
 
 /** Combines the fakes that are defined in other files with a few constant ones. */
-const fakeFeatureServices = (record: RecordCall) =>
+const fakeFeatureServices = (record: RecordCall, operations: ReturnType<typeof fakeOperations>) =>
   ({
+    database: fakeDatabase(record, operations.add),
     ...fakeResourceServices(),
     active: {
       trackConnection: () => false,
@@ -156,19 +159,19 @@ const fakeFeatureServices = (record: RecordCall) =>
     sshKeys: fakeSshKeys(),
     consoles: fakeConsoles(),
     ...fakeStorage(),
-    ...fakeHostServices(),
+    ...fakeHostServices(operations.add),
     projects: fakeProjects(),
     safety: fakeSafety(),
     securityGroups: fakeSecurityGroups(),
     imageCatalogs: fakeImageCatalogs(),
-    nodes: fakeNodes(),
+    nodes: fakeNodes(false, undefined, operations.add),
     manifests: fakeManifests(),
     maxAgeMs: () => 42_000,
     duties: fakeDuties(clusterStatus),
     restore: fakeRestore(record),
     recovery: fakeRecovery(record),
     recoveryKit: fakeRecoveryKit(record),
-    ...fakeKeys(record),
+    ...fakeKeys(record, operations.add),
   }) satisfies Partial<ApiServices>;
 
 const HEALTHY: Readiness = { live: true, ready: true, reason: null, isLeader: true, hasQuorum: true };
@@ -228,7 +231,7 @@ const fakeClusterService = (
 });
 
 /** Creates a new set of fake services. `overrides` replaces individual services. */
-export const fakeServices = (overrides: Partial<ApiServices> = {}): FakeServices => {
+export const fakeServices = (overrides: Partial<Omit<ApiServices, 'operations'>> = {}): FakeServices => {
   const calls: FakeServices['calls'] = [];
   const listeners = new Set<(status: ClusterStatus) => void>();
   let health: Readiness | Error = HEALTHY;
@@ -236,7 +239,9 @@ export const fakeServices = (overrides: Partial<ApiServices> = {}): FakeServices
     calls.push({ name, args });
     return result;
   };
+  const operations = fakeOperations();
   return {
+    operations,
     calls,
     publish: (status) => listeners.forEach((listener) => void listener(status)),
     watchers: () => listeners.size,
@@ -244,7 +249,6 @@ export const fakeServices = (overrides: Partial<ApiServices> = {}): FakeServices
       health = next instanceof Error ? next : { ...(health instanceof Error ? HEALTHY : health), ...next };
     },
     cluster: fakeClusterService(record, listeners),
-    database: fakeDatabase(record),
     tokens: {
       create: async (input, { actor }) =>
         record('create', [input, actor], {
@@ -311,7 +315,7 @@ export const fakeServices = (overrides: Partial<ApiServices> = {}): FakeServices
       },
     },
     budgets: fakeBudgets(),
-    ...fakeFeatureServices(record),
+    ...fakeFeatureServices(record, operations),
     health: {
       check: async () => {
         if (health instanceof Error) throw health;

@@ -34,7 +34,17 @@ const ACCEPTED_CHANGES: readonly string[] = [
   'etcd/upgrade-package: was removed',
   'data/etcd-choice.json: was removed',
   'data/install-order.json: was removed',
-  'etcd/hosts/operation.visit.restartProgress: was removed',
+  // Long operations have one kind of record. Nothing reads their former records, and no worker runs their former jobs.
+  ...[
+    'ca-rotation',
+    'cluster-key-rotation',
+    'compute/shutdown',
+    'hosts/lock',
+    'hosts/operation',
+    'hosts/replacements',
+  ].map((kind) => `etcd/${kind}: was removed`),
+  ...['host.network', 'host.replace', 'host.storage'].map((kind) => `${kind}: was removed`),
+  'etcd/hosts/storage.job: was removed',
   // Retired budgets are ignored, and the defaults of the budgets that replace them apply.
   ...['etcd/compute/projects', 'manifest/Project'].flatMap((schema) =>
     RETIRED_BUDGETS.map((budget) => `${schema}.spec.budgets.${budget}: was removed`),

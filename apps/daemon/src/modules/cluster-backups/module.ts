@@ -27,7 +27,6 @@ type BackupContext = Omit<SnapshotContext, 'validateRecord' | 'isRestoring'> &
 
 /** The parts of a restore or recovery that depend on this host's installation, which `main` knows. */
 type BackupDeps = Pick<Parameters<typeof startRestoreService>[1], 'binary' | 'etcdVersion' | 'recovered'> & {
-  readonly isUpgrading: (signal: AbortSignal) => Promise<boolean>;
   readonly runLog: Pick<RunLog, 'stage'>;
   readonly recovery: Omit<Parameters<typeof startRecoveryService>[1], 'findBlocker'>;
 };
@@ -35,7 +34,7 @@ type BackupDeps = Pick<Parameters<typeof startRestoreService>[1], 'binary' | 'et
 /**
  * Creates the parts of the cluster backups module that do not need the job queue: restore, quorum recovery and the replica API.
  */
-export const openBackupModule = (context: BackupContext, { isUpgrading, recovery, runLog, ...host }: BackupDeps) => {
+export const openBackupModule = (context: BackupContext, { recovery, runLog, ...host }: BackupDeps) => {
   const snapshotDir = () => context.backupPolicy.now().dir;
   return {
     restore: startRestoreService(context, {
@@ -43,7 +42,6 @@ export const openBackupModule = (context: BackupContext, { isUpgrading, recovery
       snapshotDir,
       createSafetyBackup: (signal) => takeBeforeRestore(context, signal),
       getEtcdFailure: () => getNotServingReason(context.supervisorState()),
-      isUpgrading,
     }),
     recovery: startRecoveryService(context, { ...recovery, findBlocker: () => findRecoveryObstacle(context, runLog) }),
     replicaApi: {

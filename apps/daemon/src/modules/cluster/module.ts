@@ -1,12 +1,9 @@
-/** Creates and connects the services of the cluster module. `main` calls these functions when a replica starts. */
-import { reportDependableQuorum } from '@quorate/core/cluster/quorum';
 import type { EtcdStopReason } from '@quorate/core/exit-reasons/exit-reasons';
 import { databaseFilePath, readEtcdData } from '@quorate/etcd/etcd-data';
 import { memoizeByFile } from '@quorate/kit/file-stamp';
 import type { AuditLog } from '../../platform/audit/audit-log';
 import type { ContextOf } from '../../platform/context';
 import type { Parsing } from '../../platform/parsing/service';
-import type { JobsModule } from '../jobs/module';
 import type { AddressesService } from './addresses/service';
 import { createAlertsService } from './alerts/service';
 import { createUploadService } from './certificates/acme/upload';
@@ -73,12 +70,9 @@ type ClusterDeps = Pick<JoinDeps, 'canServeInstaller' | 'wakeMembership'> & {
   readonly isStopping: () => boolean;
   /** Refreshes the cluster status after a membership change. */
   readonly wakeObserver: () => void;
-  /** Whether a restore is replacing the cluster's data. This is a callback because backup is a higher module. */
-  readonly isRestoring: () => boolean;
-  readonly isUpgrading: (signal: AbortSignal) => Promise<boolean>;
   readonly mayRestart: UpgradeDeps['mayRestart'];
   readonly requireCompatibleEtcd: UpgradeDeps['requireCompatibleEtcd'];
-  readonly kitStorage: Parameters<typeof createCertificatesService>[1]['kitStorage'];
+  readonly kitStorage: Parameters<typeof createCertificatesService>[1];
   readonly loadHistoryProgram: Parameters<typeof startHistoryService>[1];
 };
 
@@ -88,11 +82,7 @@ export const openClusterModule = (context: ClusterContext, deps: ClusterDeps) =>
   const { isStopping, supervisor, mayRestart, restartLocalEtcd, wakeMembership, wakeObserver: onChange } = deps;
   const { etcdVersion, timers } = deps.host;
   const upgrades = createUpgradeService(context, deps);
-  const certs = createCertificatesService(context, {
-    isRestoring: deps.isRestoring,
-    isUpgrading: deps.isUpgrading,
-    kitStorage: deps.kitStorage,
-  });
+  const certs = createCertificatesService(context, deps.kitStorage);
   const maintenance = createMaintenanceService(context, {
     appendAudit: (record, write) => auditLog.append(record, undefined, write),
     etcdProcess: supervisor.process,
@@ -194,22 +184,20 @@ export const createClusterReplicaApi = (
 };
 export type ClusterReplicaApi = ReturnType<typeof createClusterReplicaApi>;
 
-type StartDeps = Pick<ClusterDeps, 'host' | 'isStopping'> &
-  Pick<JobsModule, 'queue'> & {
-    /** Returns the Prometheus metrics of higher modules. */
-    readonly moduleMetrics: () => Promise<string>;
-    readonly parsing: Parsing;
-    readonly listHostedVms: HostChecksDeps['listHostedVms'];
-    readonly storageGuards: HostChecksDeps['storageGuards'];
-  };
+type StartDeps = Pick<ClusterDeps, 'host' | 'isStopping'> & {
+  /** Returns the Prometheus metrics of higher modules. */
+  readonly moduleMetrics: () => Promise<string>;
+  readonly parsing: Parsing;
+  readonly listHostedVms: HostChecksDeps['listHostedVms'];
+  readonly storageGuards: HostChecksDeps['storageGuards'];
+};
 
 /** Starts the module's background loops, and returns its job kinds and API services. */
 export const startClusterModule = (context: ClusterContext, cluster: ClusterModule, deps: StartDeps) => {
-  const { clock, etcd, observer } = context;
+  const { etcd, observer } = context;
   const { active, certs, corruption, join, maintenance, membership } = cluster;
   startPendingWorkLoops(context);
-  maintenance.startAutoDefragment(deps.queue.enqueueInternal);
-  const votes = () => reportDependableQuorum(observer.feed.get().members);
+  maintenance.startAutoDefragment();
   const { rebootSafe, requireNoHaVms, requireNoStorage } = createHostChecks(context, { ...deps, ...cluster.duties });
   const removeMember: typeof membership.removeMember = async (input, actor, signal) => {
     await requireNoStorage(input.id, signal);
@@ -222,10 +210,7 @@ export const startClusterModule = (context: ClusterContext, cluster: ClusterModu
   const demoteMember: typeof membership.demoteMember = (input, actor, signal) =>
     requireNoHaVms(input.id, signal).then(() => membership.demoteMember(input, actor, signal));
   return {
-    jobKinds: [
-      defineCompactJob({ etcd }),
-      defineDefragmentJob({ etcd, store: context.stores.maintenance, clock, votes }),
-    ],
+    jobKinds: [defineCompactJob({ etcd }), defineDefragmentJob(maintenance.startOperation)],
     services: {
       active,
       acme: certs.acme,
@@ -241,7 +226,6 @@ export const startClusterModule = (context: ClusterContext, cluster: ClusterModu
         rebuildMember,
         takeOver: context.suspension.takeOver,
       },
-      clusterKey: certs.clusterKey,
       database: maintenance,
       diagnostics: { ...cluster.diagnostics, trends: cluster.history.trends },
       duties: { ...cluster.duties, rebootSafe },

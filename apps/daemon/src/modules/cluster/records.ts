@@ -1,6 +1,4 @@
-import { CaRotationSchema } from '@quorate/core/cluster/ca-rotation';
 import { DutiesSchema } from '@quorate/core/cluster/duties';
-import { KeyRotationSchema } from '@quorate/core/cluster/key-rotation';
 import { SettingsRecordSchema } from '@quorate/core/config/cluster-settings';
 import { JoinRecordSchema } from '@quorate/core/join/join-record';
 import { RejoinRecordSchema } from '@quorate/core/join/rejoin';
@@ -19,9 +17,7 @@ import { JoinTokenRecordSchema } from './join/tokens-store';
 /** The decoders of the records that the cluster module stores, by record kind. */
 export const clusterRecords = {
   ca: createDecoder(CaRecordSchema),
-  'ca-rotation': createDecoder(CaRotationSchema),
   'cluster-key': createDecoder(ClusterKeyRecordSchema),
-  'cluster-key-rotation': createDecoder(KeyRotationSchema),
   'revoked-certificates': createDecoder(RevocationSchema),
   'recovery-kit': createDecoder(RecoveryKitRecordSchema),
   'acme/settings': acmeSettingsCodec.decode,

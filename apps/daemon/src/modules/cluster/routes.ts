@@ -1,7 +1,6 @@
 import { alertsRouter } from './alerts/router';
 import { acmeRouter, uploadedCertificateRouter } from './certificates/acme/router';
 import { caRouter, certificatesRouter } from './certificates/ca-router';
-import { clusterKeyRouter } from './certificates/cluster-key-router';
 import { recoveryKitRouter } from './certificates/recovery-kit-router';
 import { databaseRouter } from './database/router';
 import { diagnosticsRouter } from './diagnostics/router';
@@ -30,7 +29,6 @@ export const clusterRoutes = {
   acme: acmeRouter,
   uploadedCertificate: uploadedCertificateRouter,
   ca: caRouter,
-  clusterKey: clusterKeyRouter,
   settings: settingsRouter,
   database: databaseRouter,
   recoveryKit: recoveryKitRouter,

@@ -4,7 +4,6 @@ import type { ContextOf } from '../../platform/context';
 import type { ClusterModule } from '../cluster/module';
 import { createHostCalls, relayHostCall } from '../nodes/host-service/calls';
 import { joinHosts, type ListClusterHosts } from '../nodes/host-service/cluster-hosts';
-import { createHostLock } from '../nodes/host-service/lock';
 import type { PublishProblems } from '../resources/definitions/problems';
 import { startDiskServices } from '../storage/module';
 import { startDeviceHealth } from './devices/health';
@@ -21,11 +20,7 @@ import type { ShutdownContext } from './shutdown/deps';
 import { startShutdownService } from './shutdown/service';
 
 type HostsContext = ContextOf<
-  | typeof createHostCalls
-  | typeof createHostLock
-  | typeof startDeviceHealth
-  | typeof startDiskServices
-  | typeof startInventory
+  typeof createHostCalls | typeof startDeviceHealth | typeof startDiskServices | typeof startInventory
 > &
   OperationsContext &
   ShutdownContext &
@@ -46,19 +41,18 @@ export type HostsReplicaApi = ReturnType<typeof createHostsReplicaApi>;
 
 /** Starts the module's background loops, and returns its API services. */
 export const startHostsModule = (context: HostsContext, deps: HostsDeps) => {
-  const { cluster, publishProblems, queue, snapshots, vms } = deps;
+  const { cluster, publishProblems, snapshots, vms } = deps;
   const { links, all: listNodes } = deps.nodes;
   const { pools } = deps.storage;
   const calls = withReservations(createHostCalls(context, links), context.resources);
-  const lock = createHostLock(context, queue);
   const listHosts: ListClusterHosts = async (signal) => {
     const nodes = await listNodes(signal);
     return joinHosts(context.observer.feed.get().members, nodes);
   };
-  const inventory = startInventory(context, { calls, listHosts, lock, publishProblems });
+  const inventory = startInventory(context, { calls, listHosts, publishProblems });
   const { readRecords, refresh } = inventory;
   const disksDeps = { calls, listHosts, pools, publishProblems, readRecords, refresh };
-  const { disks, storage, storageGuards } = startDiskServices(context, { ...disksDeps, links, lock, queue });
+  const { disks, storage, storageGuards } = startDiskServices(context, { ...disksDeps, links });
   startDeviceHealth(context, disksDeps);
   const nodes = startNodeOperations(context, deps, storageGuards);
   const { ha } = vms.services;
@@ -72,7 +66,7 @@ export const startHostsModule = (context: HostsContext, deps: HostsDeps) => {
     links,
     listNodes,
     listPools: pools.known,
-    lock,
+    startDrainJobs: vms.drains.drain,
     storage,
     snapshots,
     upgrades: cluster.upgrades,
@@ -82,28 +76,25 @@ export const startHostsModule = (context: HostsContext, deps: HostsDeps) => {
     ...operationsDeps,
     networks: deps.networks.services.networks,
     planStorageMove: (host, signal) => storage.planMove({ host, guards: storageGuards }, signal),
-    queue,
     readRecords,
     refresh,
   });
   const replacements = startHostReplacements(context, {
     ...shared,
     cluster,
-    networks: networks.api,
+    networks,
     nodeReplacement: nodes.replacement,
     pools: pools.pools,
-    queue,
   });
   return {
-    jobKinds: [networks.kind, replacements.kind, storage.kind],
     metricsText: async () => (await disks.metricsText()) + (await storage.metricsText()),
     removeLostNode: nodes.removeLostNode,
     storageGuards: { ...storageGuards, readPool: storage.readPool },
     services: {
       ...createDevicesServices(context, disksDeps),
       hostDisks: disks.api,
-      hostNetworks: networks.api,
-      hostReplacements: replacements.api,
+      hostNetworks: networks,
+      hostReplacements: replacements,
       hosts: inventory.api,
       nodes: nodes.api,
       storage: storage.api,
@@ -111,7 +102,6 @@ export const startHostsModule = (context: HostsContext, deps: HostsDeps) => {
       clusterShutdown: startShutdownService(context, {
         calls,
         listHosts,
-        lock,
         publishProblems,
         guests: vms.guestShutdown,
         readReports: inventory.readRecords,

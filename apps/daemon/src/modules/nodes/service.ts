@@ -16,7 +16,7 @@ import { lazy } from '@quorate/kit/lazy';
 import { memoizeByObject } from '@quorate/kit/memoize';
 import type { Wire } from '@quorate/kit/wire';
 import type { ServiceContext } from '../../platform/context';
-import type { CaRotationService } from '../cluster/certificates/ca-rotation-service';
+import type { CertificatesService } from '../cluster/certificates/service';
 import { createNodesStore, type NodeRecord, type NodesStore } from '../resources/definitions/node';
 import {
   type AdmissionContext,
@@ -42,7 +42,7 @@ type NodesContext = AdmissionContext &
 
 type NodesServiceDeps = {
   readonly verifyToken: VerifyToken;
-  readonly trusted: CaRotationService['trusted'];
+  readonly trusted: CertificatesService['ca']['trusted'];
 };
 
 const CLUSTER_INFO_TIMEOUT_MS = 10_000;

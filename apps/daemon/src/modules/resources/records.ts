@@ -3,7 +3,6 @@ import { createDecoder, type RecordDecoders } from '../../platform/store/record-
 import { catalogCodec } from './definitions/catalog';
 import { haPermitCodec, haReportCodec, haStateCodec } from './definitions/ha-suspension';
 import { RESOURCE_DEFINITIONS } from './definitions/resources';
-import { shutdownCodec } from './definitions/shutdown';
 import { sshKeysCodec } from './definitions/ssh-key';
 import { repositoryCodec, vmBackupCodec } from './definitions/vm-backup';
 import { operationCodec } from './definitions/vm-operation';
@@ -22,6 +21,5 @@ export const resourcesRecords = {
   'compute/ha-permits': haPermitCodec.decode,
   'compute/ha-reports': haReportCodec.decode,
   'compute/operations': operationCodec.decode,
-  'compute/shutdown': shutdownCodec.decode,
   'compute/ssh-keys': sshKeysCodec.decode,
 } satisfies RecordDecoders;

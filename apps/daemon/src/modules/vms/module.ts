@@ -1,5 +1,5 @@
 /** The entry point of the VMs module, which manages VMs with their high availability, consoles and SSH keys. */
-import type { ContextOf } from '../../platform/context';
+import type { ContextOf, ServiceContext } from '../../platform/context';
 import type { Parsing } from '../../platform/parsing/service';
 import type { JobsModule } from '../jobs/module';
 import type { NetworksModule } from '../networks/module';
@@ -9,13 +9,15 @@ import type { StorageModule, StoragePort } from '../storage/module';
 import type { VmBackupsModule } from '../vm-backups/module';
 import { createConsolesService } from './consoles/service';
 import { startHaSuspensionService } from './ha-suspension/service';
+import { registerMoveToPool } from './migration/move-to-pool';
 import { createSafetyService } from './safety/service';
 import { startVmsService } from './service';
 import { createSshKeysService } from './ssh-keys/service';
 
 type VmsContext = ContextOf<
   typeof createConsolesService | typeof createSshKeysService | typeof startHaSuspensionService | typeof startVmsService
->;
+> &
+  Pick<ServiceContext, 'operations'>;
 type VmsDeps = {
   readonly jobs: JobsModule;
   readonly networks: NetworksModule;
@@ -54,6 +56,7 @@ export const startVmsModule = (
     listCachedNodes: nodes.lastOrAll,
     publishProblems,
   });
+  registerMoveToPool({ ...context, queue: jobs.queue, vms });
   return {
     ...forHigherModules,
     listHostedVms: async (host: string, signal: AbortSignal) =>

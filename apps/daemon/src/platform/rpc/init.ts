@@ -109,6 +109,8 @@ export const restTags = {
   projects: 'vms',
   // Each resource in a manifest requires the scope of its own routes.
   manifests: null,
+  // Each task requires the scope of its own kind.
+  tasks: null,
   diagnostics: 'cluster',
 } as const satisfies Record<string, Scope | null>;
 export type RestTag = keyof typeof restTags;

@@ -74,16 +74,10 @@ export const keys = {
   kvOverwritten: `${ROOT}/kv/overwritten`,
   /** The prefix of the replicated files' records. The file contents are on the replicas' disks. */
   files: `${ROOT}/files/`,
-  /** The latest rotation of the cluster CA. */
-  caRotation: `${ROOT}/ca-rotation`,
-  /** The latest maintenance, reboot or update of hosts. */
-  hostOperation: `${ROOT}/hosts/operation`,
-  /** Exists while a host is in maintenance or is being changed. */
-  hostLock: `${ROOT}/hosts/lock`,
+  /** Holds the ID of the operation that started last. Every start compares it, so that starts cannot overlap. */
+  lastOperationStart: `${ROOT}/operations/last-start`,
   /** Names the Ceph cluster of the replicated storage. */
   hostStorage: `${ROOT}/hosts/storage`,
-  /** The latest rotation of the cluster key. */
-  keyRotation: `${ROOT}/cluster-key-rotation`,
   /** The prefix of users, sessions and tokens. Every replica watches and caches it (`modules/access`). */
   access: `${ROOT}/access/`,
   user: (id: string) => `${ROOT}/access/users/${id}`,
@@ -135,9 +129,6 @@ export const keys = {
   schedule: (name: string) => `${ROOT}/schedules/${name}`,
   /** Exists while a member is being defragmented. */
   defragmenting: `${ROOT}/maintenance/defragmenting`,
-  /** Pending defragmentation requests, by member ID. A request exists while its caller waits. */
-  defragmentRequests: `${ROOT}/maintenance/defragment-requests/`,
-  defragmentRequest: (memberId: string) => `${ROOT}/maintenance/defragment-requests/${memberId}`,
   /** The prefix of the cluster settings and of the replicas' reports about them. */
   settings: `${ROOT}/settings/`,
   clusterSettings: `${ROOT}/settings/cluster`,

@@ -3,12 +3,12 @@
 import { HostFailurePanel } from '../../components/host-failure';
 import { LoadingBoundary } from '../../components/lazy-dialog';
 import { usePageContext } from '../../components/page-context';
+import { OperationCards } from '../../components/tasks/task-details';
 import { ReplicaHostsPanel } from '../../features/diagnostics/hosts-panel';
 import { LogPanel } from '../../features/diagnostics/log-panel';
 import { DisksPanel } from '../../features/hosts/disks-panel';
 import { HardwarePanel } from '../../features/hosts/hardware-panel';
 import { HostNetworkPanel } from '../../features/hosts/network-panel';
-import { OperationPanel } from '../../features/hosts/operation-panel';
 import { ReplacementPanels } from '../../features/hosts/replacement-panel';
 import { SystemPanel } from '../../features/hosts/system-panel';
 import { useHostActions } from '../../features/hosts/use-host-actions';
@@ -45,7 +45,11 @@ export const HostPage = ({ name }: { readonly name: string }) => {
         notice={
           <>
             {replica.notice}
-            <OperationPanel host={name} />
+            <OperationCards
+              matches={({ kind, subject }) =>
+                subject?.type === 'host' && subject.name === name && kind !== 'host.network'
+              }
+            />
             <ReplacementPanels host={name} />
           </>
         }

@@ -2,9 +2,9 @@
 
 import { useSearchParams } from 'next/navigation';
 import { usePageContext } from '../../components/page-context';
+import { OperationCards } from '../../components/tasks/task-details';
 import { ClusterShutdownAction } from '../../features/hosts/cluster-shutdown';
 import { DevicesPanel } from '../../features/hosts/devices-panel';
-import { OperationPanel } from '../../features/hosts/operation-panel';
 import { ReplacementPanels } from '../../features/hosts/replacement-panel';
 import { UpdatesPanel } from '../../features/hosts/updates-panel';
 import { useHostActions } from '../../features/hosts/use-host-actions';
@@ -47,7 +47,7 @@ const HostList = () => {
   return (
     <>
       {replica.notice}
-      <OperationPanel />
+      <OperationCards matches={({ kind }) => /^(host\.|node\.|cluster\.shutdown)/.test(kind)} />
       <ReplacementPanels />
       <HostsPanel
         getHostActions={host.getActions}

@@ -3,6 +3,7 @@
 import { RefreshCw } from 'lucide-react';
 import { useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
+import { refreshTasks } from '../../components/tasks/task-queries';
 import { Checkbox } from '../../ui/checkbox';
 
 type RotationDialogProps = {
@@ -28,10 +29,10 @@ export const RotationDialog = ({ target, fingerprint, replicas, onClose }: Rotat
       rule="admin"
       request={(api) => async (input: { confirm: string; hold: boolean }, idempotency) => {
         if (isCa) await api.ca.start.mutate(input, idempotency);
-        else await api.clusterKey.start.mutate(undefined, idempotency);
+        else await api.tasks.start.mutate({ kind: 'cluster-key.rotate' }, idempotency);
       }}
       input={{ confirm: fingerprint, hold: shouldPause }}
-      refresh={(trpc) => [(isCa ? trpc.ca : trpc.clusterKey).rotation.pathFilter()]}
+      refresh={refreshTasks}
       awaitRefresh
       errorTitle={isCa ? 'Failed to start the CA rotation' : 'Failed to start the cluster key rotation'}
       onClose={onClose}

@@ -1,49 +1,32 @@
 'use client';
 
-import type { DefragmentStatus, DefragmentStep } from '@quorate/core/cluster/defragmentation';
-import { useQuery, useQueryClient } from '@tanstack/react-query';
+import { isTaskOpen, type Task } from '@quorate/core/api/tasks';
+import { useQueryClient } from '@tanstack/react-query';
 import { Shrink } from 'lucide-react';
 import { useEffect, useEffectEvent, useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
-import { ReadFailure } from '../../components/failure-notice';
 import { usePageContext } from '../../components/page-context';
-import { RelativeTime } from '../../components/time-text';
+import { OperationCards } from '../../components/tasks/task-details';
+import { refreshTasks, useOperations } from '../../components/tasks/task-queries';
 import { useTRPC } from '../../lib/api-context';
-import { capitalizeSentence, formatBytes } from '../../lib/format';
 import { Button } from '../../ui/button';
-import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
-import { Skeleton } from '../../ui/skeleton';
-import { StatusLabel } from '../../ui/status-label';
-import type { Tone } from '../../ui/tone';
 
-const POLL_MS = { running: 1_000, idle: 5_000 } as const;
-const TONES = {
-  waiting: 'neutral',
-  running: 'info',
-  done: 'ok',
-  skipped: 'warning',
-  failed: 'critical',
-} as const satisfies Record<DefragmentStep['phase'], Tone>;
-const ACTIONS = { compact: 'Compact the history', defragment: 'Defragment', disarm: 'Clear the NOSPACE alarm' };
+const isDefragmentation = ({ kind }: Task): boolean => kind.startsWith('database.');
 
-/** Starts a defragmentation of the etcd database, and shows the steps of the latest one. */
+/** Starts a defragmentation of the etcd database, and shows the one in progress. */
 export const DefragmentPanel = () => {
   const trpc = useTRPC();
   const queryClient = useQueryClient();
   const { disabledReasonFor } = usePageContext();
   const [isOpen, setIsOpen] = useState(false);
-  const { data, error, isPending } = useQuery(
-    trpc.database.defragmentStatus.queryOptions(undefined, {
-      refetchInterval: ({ state }) => (state.data?.phase === 'running' ? POLL_MS.running : POLL_MS.idle),
-    }),
-  );
-  const endedAt = data?.endedAt;
+  const latest = useOperations().find(isDefragmentation);
+  const endedAt = latest?.endedAt;
   const refreshUsage = useEffectEvent(() => void queryClient.invalidateQueries(trpc.database.usage.pathFilter()));
   useEffect(() => {
     if (endedAt) refreshUsage();
   }, [endedAt]);
-  const runningReason = data?.phase === 'running' ? 'A defragmentation is in progress.' : null;
+  const runningReason = latest && isTaskOpen(latest) ? 'A defragmentation is in progress.' : null;
   const button = (
     <Button
       size="small"
@@ -57,9 +40,8 @@ export const DefragmentPanel = () => {
   return (
     <Panel title="Defragmentation" actions={button}>
       <div className="flex flex-col gap-3">
-        <ReadFailure error={error} subject="The defragmentation status" hasStaleData={data !== undefined} />
-        {isPending && <Skeleton className="h-6" />}
-        {data && <DefragmentProgress status={data} />}
+        <p className="text-soft">Returns the free pages of the database to the file system.</p>
+        <OperationCards matches={isDefragmentation} />
       </div>
       {isOpen && (
         <ConfirmDialog
@@ -70,7 +52,7 @@ export const DefragmentPanel = () => {
           rule="operator"
           request={(api) => api.database.defragment.mutate}
           input={undefined}
-          refresh={({ database }) => [database.defragmentStatus.pathFilter()]}
+          refresh={refreshTasks}
           errorTitle="Failed to start the defragmentation"
           onClose={() => setIsOpen(false)}
         >
@@ -83,34 +65,3 @@ export const DefragmentPanel = () => {
     </Panel>
   );
 };
-
-const DefragmentProgress = ({ status: { startedAt, replica, steps, error } }: { readonly status: DefragmentStatus }) =>
-  startedAt === null ? (
-    <p className="text-soft">No reachable replica has run a manual defragmentation since it started.</p>
-  ) : (
-    <>
-      <p className="text-soft">
-        Started <RelativeTime at={startedAt} /> on {replica}.
-      </p>
-      <ol aria-label="Steps" className="flex flex-col gap-1">
-        {steps.map(({ action, member, phase, message, bytesBefore, bytesAfter }) => (
-          <li key={`${action} ${member}`} className="flex flex-wrap items-center gap-x-3 wrap-anywhere">
-            <StatusLabel tone={TONES[phase]}>{phase}</StatusLabel>
-            <span>
-              {ACTIONS[action]} {member}
-            </span>
-            <span className="text-soft">
-              {bytesBefore === null || bytesAfter === null
-                ? message
-                : `from ${formatBytes(bytesBefore)} to ${formatBytes(bytesAfter)}`}
-            </span>
-          </li>
-        ))}
-      </ol>
-      {error && (
-        <Notice tone="critical" title={capitalizeSentence(error.message)}>
-          <p>{error.hint}</p>
-        </Notice>
-      )}
-    </>
-  );

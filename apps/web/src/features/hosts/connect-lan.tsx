@@ -11,14 +11,17 @@ import { Consequences } from '../../components/consequences';
 import { ReadFailure } from '../../components/failure-notice';
 import { hostPagePath } from '../../components/host-link';
 import { usePageContext } from '../../components/page-context';
+import { TaskCard } from '../../components/tasks/task-details';
+import { useOperations } from '../../components/tasks/task-queries';
 import { useTRPC } from '../../lib/api-context';
 import { capitalizeSentence } from '../../lib/format';
 import { navigate } from '../../lib/navigate';
 import { Button } from '../../ui/button';
+import { ProgressBar } from '../../ui/progress-bar';
 import { Skeleton } from '../../ui/skeleton';
 import { TextField } from '../../ui/text-field';
 import { WarningText } from '../../ui/warning-text';
-import { NetworkJobNotice, PlanChanges, useNetworkJob } from './network-preview';
+import { PlanChanges } from './network-preview';
 
 const TITLE = 'Connect VMs to the LAN';
 
@@ -39,12 +42,12 @@ export const ConnectLanButton = () => {
 
 const ConnectLanDialog = ({ onClose }: { readonly onClose: () => void }) => {
   const [input, setInput] = useState<LanInput>({ bridge: 'br0', network: 'lan' });
-  const [jobId, setJobId] = useState<string | null>(null);
-  const job = useNetworkJob(jobId);
+  const [taskId, setTaskId] = useState<string | null>(null);
+  const task = useOperations().find(({ id }) => id === taskId);
   const issue = LanInputSchema.safeParse(input).error?.issues[0];
-  const enabled = issue === undefined && jobId === null;
+  const enabled = issue === undefined && taskId === null;
   const { data, error } = useQuery(useTRPC().hostNetworks.planLan.queryOptions(input, { enabled, retry: false }));
-  if (jobId !== null)
+  if (taskId !== null)
     return (
       <ActionDialog
         title={TITLE}
@@ -54,7 +57,7 @@ const ConnectLanDialog = ({ onClose }: { readonly onClose: () => void }) => {
         action={() => navigate('/hosts')}
         onClose={onClose}
       >
-        <NetworkJobNotice job={job} success={`VMs can now use the network ${input.network}`} />
+        {task ? <TaskCard task={task} /> : <ProgressBar label="Starting the change" percent={null} />}
       </ActionDialog>
     );
   const getError = (field: keyof LanInput) => (issue?.path[0] === field ? `The name ${issue.message}.` : null);
@@ -73,7 +76,7 @@ const ConnectLanDialog = ({ onClose }: { readonly onClose: () => void }) => {
       refresh="compute"
       errorTitle="Failed to start the change"
       // The host's page asks for the confirmation.
-      onDone={(started) => (unverified ? navigate(hostPagePath(unverified.host, 'network')) : setJobId(started.jobId))}
+      onDone={(started) => (unverified ? navigate(hostPagePath(unverified.host, 'network')) : setTaskId(started.id))}
       onClose={onClose}
     >
       <p>

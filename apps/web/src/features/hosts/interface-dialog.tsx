@@ -29,7 +29,7 @@ type InterfaceDialogProps = {
   readonly network: HostNetworkReport;
   /** Null creates an interface. */
   readonly original: HostInterface | null;
-  readonly onStarted: (jobId: string) => void;
+  readonly onStarted: (taskId: string) => void;
   readonly onClose: () => void;
 };
 

@@ -1,5 +1,6 @@
 'use client';
 
+import { isTaskOpen } from '@quorate/core/api/tasks';
 import { findInterface, type HostInterface, listGateways } from '@quorate/core/hosts/network/config';
 import { findNetworkProblems } from '@quorate/core/hosts/network/drift';
 import { getInterfaceSettings, removeInterface } from '@quorate/core/hosts/network/edit';
@@ -10,13 +11,14 @@ import {
   type NetworkTrial,
 } from '@quorate/core/hosts/network/report';
 import { describeLinkRole, formatLinkSpeed, LINK_STATES, REVERT_CAUSES } from '@quorate/core/hosts/network/text';
-import { isJobSettled } from '@quorate/core/jobs/phase';
 import { useQuery } from '@tanstack/react-query';
 import { Plus } from 'lucide-react';
 import { useState } from 'react';
 import { DocumentLink } from '../../components/document-link';
 import { FailureNotice } from '../../components/failure-notice';
 import { usePageContext } from '../../components/page-context';
+import { TaskCard } from '../../components/tasks/task-details';
+import { useOperations } from '../../components/tasks/task-queries';
 import { RelativeTime } from '../../components/time-text';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { capitalize, capitalizeSentence } from '../../lib/format';
@@ -30,7 +32,7 @@ import { Panel } from '../../ui/panel';
 import { StatusLabel } from '../../ui/status-label';
 import { InterfaceDialog } from './interface-dialog';
 import { ManagedHost } from './managed-host';
-import { ApplyNetworkDialog, NetworkJobNotice, useNetworkJob } from './network-preview';
+import { ApplyNetworkDialog } from './network-preview';
 
 type NetworkProps = { readonly host: string; readonly network: HostNetworkReport; readonly problem: string | null };
 type Editor = { readonly network: HostNetworkReport; readonly original: HostInterface | null };
@@ -84,9 +86,9 @@ const HostNetwork = ({ host, network, problem }: NetworkProps) => {
   const { trial, readOnly } = network;
   const [editor, setEditor] = useState<Editor | null>(null);
   const [startedId, setStartedId] = useState<string | null>(null);
-  const jobId = trial !== null && isTrialOpen(trial) ? trial.id : startedId;
-  const job = useNetworkJob(jobId);
-  const isChanging = jobId !== null && (isTrialOpen(trial) || !(job && isJobSettled(job.phase)));
+  const taskId = trial !== null && isTrialOpen(trial) ? trial.id : startedId;
+  const task = useOperations().find(({ id }) => id === taskId);
+  const isChanging = taskId !== null && (isTrialOpen(trial) || task === undefined || isTaskOpen(task));
   useQuery(
     useTRPC().hosts.get.queryOptions({ name: host }, { enabled: isChanging, refetchInterval: CHANGING_POLL_MS }),
   );
@@ -127,9 +129,9 @@ const HostNetwork = ({ host, network, problem }: NetworkProps) => {
       {trial?.phase === 'pending' && trial.needsConfirmation ? (
         <ConfirmationNotice host={host} trial={trial} onDecided={setStartedId} />
       ) : (
-        jobId !== null && <NetworkJobNotice job={job} success="The network change was verified and saved" />
+        task && <TaskCard task={task} />
       )}
-      <NetworkNotices network={network} showsLastChange={jobId === null} />
+      <NetworkNotices network={network} showsLastChange={taskId === null} />
       {removal.failure && <FailureNotice failure={removal.failure} errorTitle="The change is not possible" />}
       <Panel
         title="Interfaces"

@@ -1,21 +1,15 @@
 'use client';
 
-// The preview of a network change, and the progress of its job.
+// The preview of a network change.
 
 import { DEFAULT_TRIAL_SECONDS } from '@quorate/core/api/host-networks';
 import type { NetworkPlan } from '@quorate/core/hosts/network/plan';
 import { CHANGE_ACTIONS, describeSafety } from '@quorate/core/hosts/network/text';
-import { isJobSettled } from '@quorate/core/jobs/phase';
-import { useQuery } from '@tanstack/react-query';
 import { Network } from 'lucide-react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { Consequences } from '../../components/consequences';
-import { useTRPC } from '../../lib/api-context';
-import { capitalizeSentence } from '../../lib/format';
-import { Notice } from '../../ui/notice';
+import { refreshTasks } from '../../components/tasks/task-queries';
 import { WarningText } from '../../ui/warning-text';
-
-const POLL_MS = 1_000;
 
 export const PlanChanges = ({ plan }: { readonly plan: NetworkPlan }) => (
   <>
@@ -42,7 +36,7 @@ export const PlanChanges = ({ plan }: { readonly plan: NetworkPlan }) => (
 
 type ApplyProps = {
   readonly plan: NetworkPlan;
-  readonly onStarted: (jobId: string) => void;
+  readonly onStarted: (taskId: string) => void;
   readonly onClose: () => void;
 };
 
@@ -57,9 +51,9 @@ export const ApplyNetworkDialog = ({ plan, onStarted, onClose }: ApplyProps) => 
     disabledReason={plan.changes.length === 0 ? 'The host already has this configuration.' : null}
     request={(api) => api.hostNetworks.change.mutate}
     input={{ name: plan.host, config: plan.config, baseRevision: plan.baseRevision }}
-    refresh={(trpc) => [trpc.hosts.pathFilter()]}
+    refresh={(trpc) => [trpc.hosts.pathFilter(), ...refreshTasks(trpc)]}
     errorTitle="Failed to start the change"
-    onDone={({ jobId }) => onStarted(jobId)}
+    onDone={({ id }) => onStarted(id)}
     onClose={onClose}
   >
     {plan.changes.length === 0 ? (
@@ -83,35 +77,3 @@ export const ApplyNetworkDialog = ({ plan, onStarted, onClose }: ApplyProps) => 
     )}
   </ConfirmDialog>
 );
-
-/** Polls the job of a network change until it has ended. */
-export const useNetworkJob = (id: string | null) =>
-  useQuery(
-    useTRPC().jobs.show.queryOptions(
-      { id: id ?? '' },
-      {
-        enabled: id !== null,
-        refetchInterval: ({ state }) => !(state.data && isJobSettled(state.data.phase)) && POLL_MS,
-      },
-    ),
-  ).data;
-
-type JobNoticeProps = { readonly job: ReturnType<typeof useNetworkJob>; readonly success: string };
-
-export const NetworkJobNotice = ({ job, success }: JobNoticeProps) => {
-  if (job?.phase === 'succeeded') return <Notice tone="ok" role="status" title={success} />;
-  if (job !== undefined && isJobSettled(job.phase))
-    return (
-      <Notice tone="critical" role="alert" title="The network change did not succeed">
-        <p>
-          {capitalizeSentence(job.error?.message ?? 'the job was canceled')}{' '}
-          <span className="text-soft">{job.error?.hint}</span>
-        </p>
-      </Notice>
-    );
-  return (
-    <Notice tone="info" role="status" title="The network is being changed">
-      {capitalizeSentence(job?.progress?.message || 'waiting for the job')}
-    </Notice>
-  );
-};

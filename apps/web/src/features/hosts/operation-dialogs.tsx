@@ -1,13 +1,8 @@
 'use client';
 
-// The dialogs that start, resume and cancel the maintenance, the reboot, the update or the upgrade of hosts.
+// The dialog that starts the maintenance, the reboot, the update or the upgrade of hosts.
 
-import {
-  type HostOperation,
-  type HostOperationKind,
-  nameHostOperation,
-  type PlannedHost,
-} from '@quorate/core/api/host-operations';
+import type { HostOperationKind, PlannedHost } from '@quorate/core/api/host-operations';
 import { describeUpdates } from '@quorate/core/hosts/updates';
 import { type DowntimeConsent, listDowntime, listUnconfirmed } from '@quorate/core/vms/downtime';
 import { useQuery } from '@tanstack/react-query';
@@ -15,6 +10,7 @@ import { useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FailureNotice } from '../../components/failure-notice';
 import { MigrationPlan } from '../../components/migration-plan';
+import { refreshTasks } from '../../components/tasks/task-queries';
 import { type Trpc, useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
 import { capitalizeSentence, formatList, formatPlural } from '../../lib/format';
@@ -45,12 +41,12 @@ const TEXTS = {
   },
 } as const;
 
-const refreshHosts = (trpc: Trpc) => [trpc.hostOperations.get.pathFilter(), trpc.hosts.pathFilter()];
+const refreshHosts = (trpc: Trpc) => [...refreshTasks(trpc), trpc.hosts.pathFilter()];
 
 /** Loads the plan, and asks for consent to its downtime. More downtime in a later plan clears the checkbox. */
-const usePlan = (target: OperationTarget, enabled = true) => {
+const usePlan = (target: OperationTarget) => {
   const plan = useQuery(
-    useTRPC().hostOperations.plan.queryOptions(target, { enabled, refetchInterval: PLAN_POLL_MS, gcTime: 0 }),
+    useTRPC().hostOperations.plan.queryOptions(target, { refetchInterval: PLAN_POLL_MS, gcTime: 0 }),
   );
   const [consent, setConsent] = useState({ confirmed: [] as DowntimeConsent[], allowQuorumLoss: false });
   const hosts = plan.data?.hosts ?? [];
@@ -141,56 +137,4 @@ export const StartOperationDialog = ({ target, onClose }: StartProps) => {
       {content}
     </ConfirmDialog>
   );
-};
-
-type OperationProps = { readonly operation: HostOperation; readonly onClose: () => void };
-
-export const ResumeOperationDialog = ({ operation, onClose }: OperationProps) => {
-  const name = operation.hosts.find(({ state }) => state === 'current')?.name;
-  // An upgrade drains no host, so it needs no consent.
-  const needsConsent = operation.kind !== 'upgrade';
-  const { consent, content } = usePlan({ kind: 'maintenance', name }, needsConsent);
-  return (
-    <ConfirmDialog
-      title={`Resume the ${nameHostOperation(operation)}?`}
-      verb="Resume"
-      variant="primary"
-      rule="admin"
-      request={(api) => api.hostOperations.resume.mutate}
-      input={{ id: operation.id, ...consent }}
-      refresh={refreshHosts}
-      errorTitle="Failed to resume the operation"
-      onClose={onClose}
-    >
-      <p>
-        The step that has failed is repeated.
-        {needsConsent && ' The downtime that was accepted at the start stays accepted.'}
-      </p>
-      {needsConsent && content}
-    </ConfirmDialog>
-  );
-};
-
-export const CancelOperationDialog = ({ operation, onClose }: OperationProps) => (
-  <ConfirmDialog
-    title={`Cancel the ${nameHostOperation(operation)}?`}
-    verb="Cancel operation"
-    cancelLabel="Keep operation"
-    rule="admin"
-    request={(api) => api.hostOperations.cancel.mutate}
-    input={{ id: operation.id }}
-    refresh={refreshHosts}
-    errorTitle="Failed to cancel the operation"
-    onClose={onClose}
-  >
-    <p>{describeCancellation(operation)} The remaining hosts are not changed.</p>
-  </ConfirmDialog>
-);
-
-const describeCancellation = ({ kind, failure }: HostOperation): string => {
-  if (kind === 'upgrade')
-    return 'Installed packages stay installed. An installation that has started continues, but no more replicas restart.';
-  return failure
-    ? 'The current host returns to service as it is, and its VMs return to it. A host that is offline stays drained.'
-    : 'The current host returns to service with its VMs. If it is installing updates or rebooting, it finishes first.';
 };

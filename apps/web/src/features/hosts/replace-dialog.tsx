@@ -14,6 +14,7 @@ import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FailureNotice } from '../../components/failure-notice';
+import { refreshTasks } from '../../components/tasks/task-queries';
 import { RelativeTime } from '../../components/time-text';
 import { type Trpc, useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
@@ -27,7 +28,11 @@ import { Skeleton } from '../../ui/skeleton';
 
 type Props = { readonly name: string; readonly onClose: () => void };
 
-export const refreshReplacements = (trpc: Trpc) => [trpc.hostReplacements.list.pathFilter(), trpc.hosts.pathFilter()];
+export const refreshReplacements = (trpc: Trpc) => [
+  ...refreshTasks(trpc),
+  trpc.hostReplacements.list.pathFilter(),
+  trpc.hosts.pathFilter(),
+];
 
 /** Lists what happens to each VM of the old host, and warns about those without a backup. */
 export const ReplacedVms = ({ vms }: { readonly vms: readonly ReplacedVm[] }) => {

@@ -1,38 +1,37 @@
 'use client';
 
-// The panels that follow the replacements of hosts, with the dialogs that finish and cancel them.
+// The decisions that the replacement of a host needs. Its progress is in the task log.
 
 import { HOST_REPLACEMENT_STATES, type HostReplacement, isReplacementOpen } from '@quorate/core/api/host-replacements';
+import { describeTaskProgress } from '@quorate/core/api/tasks';
 import { useQuery } from '@tanstack/react-query';
-import { useState } from 'react';
+import { useEffect, useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { ReadFailure } from '../../components/failure-notice';
 import { usePageContext } from '../../components/page-context';
-import { TimeText } from '../../components/time-text';
+import { useOperations } from '../../components/tasks/task-queries';
 import { useTRPC } from '../../lib/api-context';
 import { usePools } from '../../lib/compute-queries';
 import { capitalizeSentence } from '../../lib/format';
 import { Button } from '../../ui/button';
 import { Checkbox } from '../../ui/checkbox';
-import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
-import { ProgressBar } from '../../ui/progress-bar';
 import { SelectField } from '../../ui/select-field';
 import { useNicMapping } from './nic-mapping';
 import { ReplacedVms, ReplaceHostDialog, refreshReplacements } from './replace-dialog';
 
 type DialogProps = { readonly replacement: HostReplacement; readonly onClose: () => void };
 
-const POLL_MS = { open: 2_000, idle: 10_000 };
-
 /** Shows the replacements that are in progress or have left VMs to restore. With `host`, only that of this host. */
 export const ReplacementPanels = ({ host }: { readonly host?: string }) => {
-  const { data, error } = useQuery(
-    useTRPC().hostReplacements.list.queryOptions(undefined, {
-      enabled: usePageContext().currentUser.role === 'admin',
-      refetchInterval: ({ state }) => (state.data?.items.some(isReplacementOpen) ? POLL_MS.open : POLL_MS.idle),
-    }),
-  );
+  const enabled = usePageContext().currentUser.role === 'admin';
+  const { data, error, refetch } = useQuery(useTRPC().hostReplacements.list.queryOptions(undefined, { enabled }));
+  const progress = useOperations()
+    .flatMap((task) => (task.kind === 'host.replace' ? `${task.id} ${task.state} ${describeTaskProgress(task)}` : []))
+    .join();
+  useEffect(() => {
+    if (enabled && progress !== '') void refetch();
+  }, [enabled, progress, refetch]);
   return data?.items
     .filter(({ name }) => host === undefined || name === host)
     .map((replacement) => <ReplacementPanel key={replacement.name} replacement={replacement} error={error} />);
@@ -45,46 +44,32 @@ const ReplacementPanel = ({
   readonly replacement: HostReplacement;
   readonly error: unknown;
 }) => {
-  const { name, state, vms, failure, warnings, startedBy, startedAt } = replacement;
+  const { name, state, vms } = replacement;
   const disabledReason = usePageContext().disabledReasonFor('admin');
-  const [open, setOpen] = useState<'replace' | 'finish' | 'cancel' | null>(null);
+  const [open, setOpen] = useState<'replace' | 'finish' | null>(null);
   const onClose = (): void => setOpen(null);
   const renderButton = (dialog: typeof open, label: string) => (
     <Button size="small" disabledReason={disabledReason} onClick={() => setOpen(dialog)}>
       {label}
     </Button>
   );
-  const note = (
-    <>
-      Started by {startedBy}, <TimeText at={startedAt} />
-    </>
-  );
   return (
-    <Panel title={`Replacement of ${name}`} note={note}>
+    <Panel title={`New host ${name}`}>
       <div className="flex flex-col gap-3 wrap-anywhere">
         <ReadFailure error={error} subject="The replacement" hasStaleData />
         <p role="status" className="font-medium">
           {capitalizeSentence(HOST_REPLACEMENT_STATES[state])}
         </p>
-        {state === 'finishing' && <ProgressBar label="Setting up the new host" percent={null} />}
-        {failure !== null && <Notice tone="critical" title={capitalizeSentence(failure)} />}
         <ReplacedVms vms={vms} />
-        {warnings.map((warning) => (
-          <p key={warning} className="text-soft">
-            {warning}
-          </p>
-        ))}
         <div className="flex flex-wrap gap-2">
           {(state === 'removing' || state === 'canceled') && renderButton('replace', 'Continue…')}
           {state === 'waiting' && renderButton('replace', 'New invitation…')}
           {state === 'joined' && renderButton('finish', 'Finish…')}
           {!isReplacementOpen(replacement) && renderButton('finish', 'Restore VMs…')}
-          {isReplacementOpen(replacement) && state !== 'finishing' && renderButton('cancel', 'Cancel…')}
         </div>
       </div>
       {open === 'replace' && <ReplaceHostDialog name={name} onClose={onClose} />}
       {open === 'finish' && <FinishDialog replacement={replacement} onClose={onClose} />}
-      {open === 'cancel' && <CancelDialog replacement={replacement} onClose={onClose} />}
     </Panel>
   );
 };
@@ -133,23 +118,3 @@ const FinishDialog = ({ replacement, onClose }: DialogProps) => {
     </ConfirmDialog>
   );
 };
-
-const CancelDialog = ({ replacement: { name, state }, onClose }: DialogProps) => (
-  <ConfirmDialog
-    title={`Cancel the replacement of ${name}?`}
-    verb="Cancel replacement"
-    cancelLabel="Keep replacement"
-    rule="admin"
-    request={(api) => api.hostReplacements.cancel.mutate}
-    input={{ name }}
-    refresh={refreshReplacements}
-    errorTitle="Failed to cancel the replacement"
-    onClose={onClose}
-  >
-    <p>
-      {state === 'removing'
-        ? 'The old host is not completely removed, and may be able to return. To lock it out, continue the replacement first.'
-        : 'The invitation is revoked. The old host stays removed, and its node and VMs stay listed until you delete them.'}
-    </p>
-  </ConfirmDialog>
-);

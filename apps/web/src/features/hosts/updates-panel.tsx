@@ -10,6 +10,7 @@ import { FailureNotice, ReadFailure } from '../../components/failure-notice';
 import { hostPagePath } from '../../components/host-link';
 import { usePageContext } from '../../components/page-context';
 import { PageLink } from '../../components/page-link';
+import { useConflictReason } from '../../components/tasks/task-queries';
 import { RelativeTime } from '../../components/time-text';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { capitalize, capitalizeSentence } from '../../lib/format';
@@ -70,6 +71,7 @@ const COLUMNS: Column<Host>[] = [
 
 /** Lists the pending updates of all hosts, and updates them. Only administrators may render it. */
 export const UpdatesPanel = () => {
+  const conflictReason = useConflictReason('hosts');
   const api = useApi();
   const trpc = useTRPC();
   const queryClient = useQueryClient();
@@ -78,7 +80,7 @@ export const UpdatesPanel = () => {
   const { data, error } = useQuery(
     trpc.hosts.list.queryOptions(undefined, {
       refetchInterval: ({ state }) =>
-        state.data?.lock || state.data?.items.some(({ report }) => report?.updates.isBusy)
+        conflictReason !== null || state.data?.items.some(({ report }) => report?.updates.isBusy)
           ? POLL_MS.busy
           : POLL_MS.idle,
     }),
@@ -88,7 +90,7 @@ export const UpdatesPanel = () => {
     onSettled: () => queryClient.invalidateQueries(trpc.hosts.pathFilter()),
   });
   if (data === undefined) return <ReadFailure error={error} subject="The updates" hasStaleData={false} />;
-  const lockedReason = disabledReason ?? (data.lock && `The ${data.lock.purpose} has not ended.`);
+  const lockedReason = disabledReason ?? conflictReason;
   const upgradeButton = (
     <Button size="small" disabledReason={lockedReason} onClick={() => setOpenDialog('upgrade')}>
       Upgrade Quorate…

@@ -1,7 +1,7 @@
 'use client';
 
 // The wizard that enables replicated storage, adds disks or replaces a disk. The user selects disks, and then reviews
-// the plan and confirms the erase. The Storage page shows the progress of the resulting job.
+// the plan and confirms the erase. The Storage page shows the progress of the resulting operation.
 
 import {
   DEFAULT_STORAGE_POOL,

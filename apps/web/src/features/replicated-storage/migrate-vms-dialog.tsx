@@ -2,21 +2,19 @@
 
 // Migrates existing VMs to the replicated pool. The user selects VMs, and then confirms the plan of each VM.
 
+import type { MoveVmsInput } from '@quorate/core/api/tasks';
 import type { Vm } from '@quorate/core/api/vms';
-import { isDowntime, type PlannedMigration } from '@quorate/core/vms/downtime';
+import { isDowntime, type PlannedMigration, toDowntime } from '@quorate/core/vms/downtime';
 import { useQuery } from '@tanstack/react-query';
 import { ArrowRightLeft } from 'lucide-react';
 import { useState } from 'react';
 import { ActionDialog } from '../../components/action-dialog';
-import type { BulkAction } from '../../components/bulk/bulk-action';
-import { BulkDialog } from '../../components/bulk/bulk-dialog';
 import { runBulk } from '../../components/bulk/run-bulk';
 import { useSelection } from '../../components/bulk/selection';
+import { ConfirmDialog } from '../../components/confirm-dialog';
 import { ReadFailure } from '../../components/failure-notice';
 import { MigrationPlan } from '../../components/migration-plan';
-import { usePageContext } from '../../components/page-context';
 import { type ApiClient, useApi, useTRPC } from '../../lib/api-context';
-import { useRefreshCompute } from '../../lib/compute-queries';
 import { formatBytes, formatPlural } from '../../lib/format';
 import { derivedQueryKey } from '../../lib/query-options';
 import { Checkbox } from '../../ui/checkbox';
@@ -114,10 +112,6 @@ const usePlans = (pool: string, names: readonly string[]) => {
 };
 
 const PlanStep = ({ pool, vms, onBack, onClose }: PlanProps) => {
-  const api = useApi();
-  const refresh = useRefreshCompute();
-  const disabledReason = usePageContext().disabledReasonFor('admin');
-  const [hasStarted, setHasStarted] = useState(false);
   const result = usePlans(pool, vms.map(getName));
   const title = `Migrate VMs to storage pool ${pool}?`;
   if (result === undefined || result.plans.length === 0)
@@ -126,27 +120,12 @@ const PlanStep = ({ pool, vms, onBack, onClose }: PlanProps) => {
         {result ? <Rejections {...result} /> : <ProgressBar label="Planning the migrations" percent={null} />}
       </ActionDialog>
     );
-  const action: BulkAction<PlannedMigration> = {
-    verb: 'Migrate',
-    done: 'migrating',
-    icon: ArrowRightLeft,
-    consequence:
-      'The disks are copied in the background, and a running VM usually changes its host. The HA setting does not change.',
-    word: result.plans.some(({ method }) => isDowntime(method)) ? 'accept downtime' : null,
-    isHarmless: true,
-    // Without downtime, the target stays open, so that the scheduler can spread the VMs over the nodes.
-    run: ({ name, to, method }, idempotency) =>
-      api.vms.migrate.mutate(
-        { name, pool, ...(isDowntime(method) && { node: to ?? undefined, acceptedDowntime: method }) },
-        idempotency,
-      ),
-  };
   const withoutHa = result.plans.flatMap(({ name }) =>
     vms.some((vm) => getName(vm) === name && !vm.spec.ha) ? name : [],
   );
   const content = (
     <>
-      <MigrationPlan vms={result.plans.map((plan) => (isDowntime(plan.method) ? plan : { ...plan, to: null }))} />
+      <MigrationPlan vms={result.plans.map((plan) => ({ ...plan, to: null }))} />
       {withoutHa.length > 0 && (
         <p className="wrap-anywhere text-soft">
           {`HA stays off for ${withoutHa.join(', ')}. After the migration, shut a VM down, select "Change high availability…" in its menu, and start it again.`}
@@ -155,19 +134,29 @@ const PlanStep = ({ pool, vms, onBack, onClose }: PlanProps) => {
       <Rejections {...result} />
     </>
   );
+  const accepted = result.plans.map(({ name, method }) => ({ name, acceptedDowntime: toDowntime(method) }));
   return (
-    <BulkDialog
-      action={action}
-      items={result.plans}
-      noun="VM"
-      getKey={({ name }) => name}
-      getName={({ name }) => name}
-      disabledReason={disabledReason}
-      preview={{ title, content }}
-      onStart={() => setHasStarted(true)}
-      onSettled={refresh}
-      onClose={hasStarted ? onClose : onBack}
-    />
+    <ConfirmDialog
+      title={title}
+      {...(result.plans.some(({ method }) => isDowntime(method)) && { name: 'accept downtime' })}
+      verb={`Migrate ${formatPlural(accepted.length, 'VM')}`}
+      cancelLabel="Back"
+      icon={ArrowRightLeft}
+      variant="primary"
+      rule="admin"
+      request={(api) => api.tasks.start.mutate}
+      input={{ kind: 'storage.move-vms', input: { pool, vms: accepted } satisfies MoveVmsInput }}
+      refresh="compute"
+      errorTitle="Failed to start the migrations"
+      onDone={onClose}
+      onClose={onBack}
+    >
+      <p>
+        The disks are copied in the background, one VM at a time, and a running VM usually changes its host. The HA
+        setting does not change.
+      </p>
+      {content}
+    </ConfirmDialog>
   );
 };
 

@@ -8,6 +8,7 @@ import { useState } from 'react';
 import { DocumentLink } from '../../components/document-link';
 import { ReadFailure } from '../../components/failure-notice';
 import { usePageContext } from '../../components/page-context';
+import { OperationCards } from '../../components/tasks/task-details';
 import { useQueryFlag } from '../../lib/use-query-params';
 import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
@@ -17,9 +18,9 @@ import { Panel } from '../../ui/panel';
 import { Skeleton } from '../../ui/skeleton';
 import { type OpenDialog, StorageDialog, type StorageDialogRequest } from './storage-dialogs';
 import { StorageHealth } from './storage-health';
-import { RecoveryKitNotice, StorageJob, useStorageJob } from './storage-job';
 import { useStorageStatus } from './storage-queries';
 import { StorageTables } from './storage-tables';
+import { RecoveryKitNotice, StorageTask, useStorageTask } from './storage-task';
 
 type StateProps = { readonly status: StorageStatus; readonly busyReason: string | null; readonly open: OpenDialog };
 
@@ -38,7 +39,7 @@ export const StorageSection = () => {
 
 const LoadedSection = ({ status }: { readonly status: StorageStatus }) => {
   const { state } = status;
-  const { job, isRunning } = useStorageJob(status.jobId);
+  const { task, isRunning } = useStorageTask(status.taskId);
   const [isEnabling, setIsEnabling] = useQueryFlag('enable');
   const [openRequest, setOpenRequest] = useState<StorageDialogRequest | null>(null);
   const request = openRequest ?? (isEnabling && state === 'disabled' ? { action: 'enable' as const } : null);
@@ -47,17 +48,18 @@ const LoadedSection = ({ status }: { readonly status: StorageStatus }) => {
     setOpenRequest(null);
   };
   const adminReason = usePageContext().disabledReasonFor('admin');
-  const busyReason = adminReason ?? (isRunning ? 'Wait until the running storage job has finished.' : null);
+  const busyReason = adminReason ?? (isRunning ? 'Wait until the change of the storage has finished.' : null);
   const props = { status, busyReason, open: setOpenRequest };
   const note = <DocumentLink to="guides/replicated-storage">Guide</DocumentLink>;
   return (
     <>
       <Panel title="Replicated storage" note={note} actions={state === 'enabled' && <EnabledActions {...props} />}>
         <div className="flex flex-col gap-4 wrap-anywhere">
-          {job && <StorageJob job={job} status={status} open={setOpenRequest} />}
-          {isRunning && !job && state !== 'enabled' && <Skeleton className="h-16" />}
+          {task && <StorageTask task={task} status={status} open={setOpenRequest} />}
+          <OperationCards matches={({ kind }) => kind === 'storage.move-vms'} />
+          {isRunning && !task && state !== 'enabled' && <Skeleton className="h-16" />}
           {state === 'disabled' && !isRunning && <DisabledState {...props} />}
-          {state === 'incomplete' && !isRunning && job?.phase !== 'succeeded' && <IncompleteState {...props} />}
+          {state === 'incomplete' && !isRunning && task?.state !== 'succeeded' && <IncompleteState {...props} />}
           {state === 'detached' && <DetachedState {...props} />}
           {state === 'lost' && <LostState {...props} />}
           {state === 'enabled' && <RecoveryKitNotice />}

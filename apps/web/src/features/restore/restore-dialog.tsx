@@ -6,6 +6,7 @@ import { RotateCw, TimerReset } from 'lucide-react';
 import { useState } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
 import { usePageContext } from '../../components/page-context';
+import { RestoreBlockers } from '../../components/tasks/task-details';
 import { WizardStep } from '../../components/wizard-step';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
@@ -77,6 +78,7 @@ export const RestoreDialog = ({ name, onClose, onRequested }: RestoreDialogProps
     >
       <ol aria-label="Steps" className="flex flex-col gap-6">
         <WizardStep number={1} title="Review the restore plan" state={plan?.isAllowed ? 'done' : 'active'}>
+          <RestoreBlockers />
           <PlanStep plan={plan} error={planQuery.error} />
         </WizardStep>
         <WizardStep number={2} title="Confirm" state={plan?.isAllowed ? 'active' : 'waiting'}>

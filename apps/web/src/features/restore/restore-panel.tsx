@@ -7,6 +7,7 @@ import { type ReactNode, useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FailureNotice } from '../../components/failure-notice';
 import { usePageContext } from '../../components/page-context';
+import { RestoreBlockers } from '../../components/tasks/task-details';
 import { RelativeTime, TimeText } from '../../components/time-text';
 import { WizardStep } from '../../components/wizard-step';
 import { useTRPC } from '../../lib/api-context';
@@ -236,6 +237,7 @@ const UndoDialog = ({ restore, onClose }: { readonly restore: RestoreStatus; rea
       }}
       onClose={onClose}
     >
+      <RestoreBlockers />
       <ul aria-label="Consequences" className="flex list-disc flex-col gap-1 pl-5">
         <li>
           Every replica returns to the data it had immediately before{' '}

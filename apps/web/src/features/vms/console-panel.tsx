@@ -5,6 +5,7 @@
 import { canManageProject } from '@quorate/core/access/project-access';
 import type { VmConsoleInput } from '@quorate/core/api/vm-console';
 import type { Vm } from '@quorate/core/api/vms';
+import { describeRunningJob } from '@quorate/core/tasks/job-titles';
 import { KeyRound, Maximize } from 'lucide-react';
 import { type ComponentProps, type KeyboardEvent, Suspense, useRef, useState } from 'react';
 import { Code } from '../../components/compute-components';
@@ -20,7 +21,7 @@ import { IconButton } from '../../ui/icon-button';
 import { Panel } from '../../ui/panel';
 import { StatusLabel } from '../../ui/status-label';
 import type { CreatedVm } from './create-vm-page';
-import { describeRunningJob, isOff, isUnreported } from './describe-vm';
+import { isOff, isUnreported } from './describe-vm';
 import type { SerialConsole } from './serial-console';
 import type { ConsoleConnection } from './use-console';
 import type { VncConsole, VncConsoleHandle } from './vnc-console';

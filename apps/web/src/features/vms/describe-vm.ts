@@ -5,7 +5,7 @@
 import type { Pool } from '@quorate/core/api/pools';
 import type { Vm } from '@quorate/core/api/vms';
 import { POOL_TYPES } from '@quorate/core/storage/pool-types';
-import type { TaskKindName } from '@quorate/core/vms/task-kinds';
+import { describeRunningJob } from '@quorate/core/tasks/job-titles';
 import { findUnmetSpec } from '@quorate/core/vms/unmet-spec';
 import { isProcessState, type VmState } from '@quorate/core/vms/vm';
 import type { Tone } from '../../ui/tone';
@@ -71,42 +71,6 @@ export const describeUnreachableVm = ({ ha, powerState }: Pick<Vm['spec'], 'ha' 
   ha && powerState !== 'stopped'
     ? 'An HA VM powers itself off when its host loses contact with the cluster. When its lease has expired, it is restarted on another host, if the cluster has quorum and another host can run it.'
     : VM_STATE_DISPLAY.unknown.meaning;
-
-/** For each kind of job: what to show while it runs, and the phrase that completes "Failed to …". */
-const JOB_LABELS: Readonly<Record<string, readonly [inProgress: string, infinitive: string]>> = {
-  'vm.create': ['Creating', 'create the VM'],
-  'vm.edit': ['Updating', 'update the VM'],
-  'vm.start': ['Starting', 'start the VM'],
-  'vm.stop': ['Stopping', 'stop the VM'],
-  'vm.cloud-init': ['Updating cloud-init', 'update the cloud-init settings'],
-  'vm.reboot': ['Rebooting', 'reboot the VM'],
-  'vm.reset': ['Resetting', 'reset the VM'],
-  'vm.pause': ['Pausing', 'pause the VM'],
-  'vm.resume': ['Resuming', 'resume the VM'],
-  'vm.resize': ['Resizing a disk', 'resize a disk'],
-  'vm.add-disk': ['Adding a disk', 'add a disk'],
-  'vm.replace': ['Replacing', 'replace the VM'],
-  'vm.replace-disk': ['Replacing a disk', 'replace a disk'],
-  'vm.delete-disk': ['Deleting a disk', 'delete a disk'],
-  'vm.snapshot': ['Creating a snapshot', 'create a snapshot'],
-  'vm.recover': ['Restoring after a site loss', 'restore after a site loss'],
-  'vm.restore-in-place': ['Restoring a backup', 'restore a backup'],
-  'vm.revert': ['Reverting to a snapshot', 'revert to a snapshot'],
-  'vm.delete-snapshot': ['Deleting a snapshot', 'delete a snapshot'],
-  'vm.clone': ['Cloning', 'clone the VM'],
-  'vm.import': ['Importing', 'import the VM'],
-  'vm.restore': ['Restoring', 'restore the VM'],
-  'vm.migrate': ['Migrating', 'migrate the VM'],
-  'vm.delete': ['Deleting', 'delete the VM'],
-} satisfies Record<TaskKindName, readonly [string, string]>;
-
-const getJobLabels = (kind: string) => JOB_LABELS[kind] ?? [kind, `run the job ${kind}`];
-
-/** Returns the text to show while a job runs, such as "Starting" for `vm.start`. */
-export const describeRunningJob = (kind: string): string => getJobLabels(kind)[0];
-
-/** Returns the title for a failed job, such as "Failed to start the VM" for `vm.start`. */
-export const describeFailedJob = (kind: string): string => `Failed to ${getJobLabels(kind)[1]}`;
 
 /** Returns whether the VM is stopped, powered off or crashed. */
 export const isOff = ({ status: { state } }: Vm): boolean =>

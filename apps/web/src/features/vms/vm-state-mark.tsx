@@ -1,10 +1,11 @@
 import type { Vm } from '@quorate/core/api/vms';
+import { describeFailedJob, describeRunningJob } from '@quorate/core/tasks/job-titles';
 import { findUnmetSpec } from '@quorate/core/vms/unmet-spec';
 import { CirclePause, LoaderCircle } from 'lucide-react';
 import { useNow } from '../../components/clock';
 import { capitalizeSentence, formatPast } from '../../lib/format';
 import { StatusLabel } from '../../ui/status-label';
-import { describeFailedJob, describeRunningJob, VM_STATE_DISPLAY } from './describe-vm';
+import { VM_STATE_DISPLAY } from './describe-vm';
 
 /**
  * Shows a VM's state as reported by its node. In a list, a note below the state shows the running job, an unmet spec,

@@ -1,6 +1,7 @@
 'use client';
 
 import type { Vm } from '@quorate/core/api/vms';
+import { describeFailedJob, describeRunningJob } from '@quorate/core/tasks/job-titles';
 import { findRestartProblem, findUnmetSpec } from '@quorate/core/vms/unmet-spec';
 import { hasProcess, isProcessState } from '@quorate/core/vms/vm';
 import { LoaderCircle, Lock, Monitor, Play } from 'lucide-react';
@@ -23,7 +24,7 @@ import { Skeleton } from '../../ui/skeleton';
 import { StatusLabel } from '../../ui/status-label';
 import { ConsolePanel } from './console-panel';
 import type { CreatedVm } from './create-vm-page';
-import { describeFailedJob, describeRunningJob, describeUnreachableVm, VM_STATE_DISPLAY } from './describe-vm';
+import { describeUnreachableVm, VM_STATE_DISPLAY } from './describe-vm';
 import { ImportNotice } from './import-notice';
 import { RestoreNotice } from './restore-notice';
 import { useVm } from './use-vm';

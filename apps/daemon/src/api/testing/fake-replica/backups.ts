@@ -22,10 +22,7 @@ const REPLICAS = ['quorate-0', 'quorate-1', 'quorate-2'];
 const CHECKS = ['footer', 'sha256', 'manifest', 'signature', 'restore', 'revision', 'keys', 'ca', 'records'] as const;
 const DIR = '/var/lib/quorate/backups';
 
-type BackupServices = Pick<
-  ApiServices,
-  'backups' | 'backupPolicy' | 'restore' | 'recovery' | 'rejoins' | 'ca' | 'clusterKey'
->;
+type BackupServices = Pick<ApiServices, 'backups' | 'backupPolicy' | 'restore' | 'recovery' | 'rejoins'>;
 
 /** Adds sample backups to the read operations of the `base` services. Recovery follows the quorum in `status`. */
 export const createFakeBackups = (base: BackupServices, status: () => ClusterStatus): BackupServices => {
@@ -93,8 +90,6 @@ export const createFakeBackups = (base: BackupServices, status: () => ClusterSta
       plan: async () => buildRecoveryPlan(status()),
     },
     rejoins: { ...base.rejoins, list: async () => [] },
-    ca: { ...base.ca, rotation: async () => ({ rotation: null }) },
-    clusterKey: { ...base.clusterKey, rotation: async () => ({ rotation: null }) },
   };
 };
 

@@ -141,7 +141,7 @@ export const startFakeReplica = async (options: FakeReplicaOptions): Promise<Fak
     vmBackups: fakeVmBackups(hasSampleData),
     vms,
     consoles: fakeConsoles(findVmId),
-    nodes: fakeNodes(hasSampleData, vms),
+    nodes: fakeNodes(hasSampleData, vms, base.operations.add),
     vmBackupPolicies: fakeVmBackupPolicies(hasSampleData),
     safety: fakeSafety(() => services ?? defaults),
     duties: fakeDuties(status, (duties) => cluster.setFacts({ duties }), listFakeHostedVms(vms)),

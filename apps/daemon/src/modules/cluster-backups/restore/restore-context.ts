@@ -29,6 +29,8 @@ export type RestoreServiceDeps = ParticipantDeps &
      * backup, or no known replica does.
      */
     readonly findReplicaWithBackup: (name: string, signal: AbortSignal) => Promise<string | null>;
+    /** Returns the error that names an open operation, which a restore must not interrupt, or null. */
+    readonly findConflict: (signal: AbortSignal) => Promise<AppError | null>;
     readonly fetchPlan: (replicaUrl: string, name: string, signal: AbortSignal) => Promise<RestorePlan>;
     readonly forwardRequest: (
       replicaUrl: string,

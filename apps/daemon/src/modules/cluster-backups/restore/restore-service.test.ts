@@ -110,6 +110,7 @@ const createService = async (
     fetchReadiness: async (url) => getService(url).readiness(),
     fetchProgress: async (url, id) => getService(url).progress(id),
     order: async (url, order) => getService(url).handleOrder(order, { memberName: selfName }),
+    findConflict: async () => null,
     findReplicaWithBackup: async () => null,
     fetchPlan: async (url, name) => getService(url).planLocally(name, signal),
     forwardRequest: async (url, forwarded) => getService(url).applyForwarded(forwarded),

@@ -24,7 +24,14 @@ import {
   type RestoreServiceDeps,
   requireConfirmation,
 } from './restore-context';
-import { findUnjournaledRequest, isHandling, isRepeatedRequest, startRestore, startUndo } from './start-operation';
+import {
+  findPendingRestore,
+  findUnjournaledRequest,
+  isHandling,
+  isRepeatedRequest,
+  startRestore,
+  startUndo,
+} from './start-operation';
 
 export type RestoreService = ReturnType<typeof createRestoreService>;
 
@@ -103,6 +110,7 @@ export const createRestoreService = (deps: RestoreServiceDeps) => {
     /** Polls once for the outcome of an unfinished restore. */
     follow,
     isSwitching: (): boolean => isSwitchingData(journal.current()),
+    findPending: (signal: AbortSignal) => findPendingRestore(context, signal),
     /**
      * Returns whether a restore is in progress. Backup copies and verifications wait meanwhile, because the restore
      * needs the disks and CPUs of all replicas.

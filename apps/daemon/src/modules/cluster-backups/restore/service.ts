@@ -12,6 +12,7 @@ import {
   RestoreReadinessSchema,
 } from '@quorate/core/cluster-backups/restore/wire';
 import { errorChain } from '@quorate/core/errors/app-error';
+import { RESTORE_CONTENDER } from '@quorate/core/tasks/exclusion';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { verifyEtcdStarts } from '@quorate/etcd/private-etcd';
 import type { StreamSnapshot } from '@quorate/etcd/snapshot-api';
@@ -94,12 +95,10 @@ type RestoreModuleContext = Pick<
   WithBackupStores & {
     /** This replica's state of the latest restore. */
     readonly journal: Journal;
-    readonly isReplacingCa: () => boolean;
+    readonly operations: ServiceContext['operations'];
   } & ContextOf<typeof createReviewService>;
 
 type RestoreOptions = Pick<RestoreServiceDeps, 'getEtcdFailure' | 'createSafetyBackup'> & {
-  /** Returns whether an upgrade is in progress. An upgrade blocks a restore, because it restarts replicas. */
-  readonly isUpgrading: (signal: AbortSignal) => Promise<boolean>;
   /** The path of this host's etcd binary. */
   readonly binary: string;
   readonly etcdVersion: string;
@@ -157,6 +156,7 @@ export const startRestoreService = (context: RestoreModuleContext, options: Rest
     hasQuorum: () => observer.feed.get().quorum.hasQuorum,
     store,
     register: createRegisterForReplica(context),
+    findConflict: (signal) => context.operations.findConflict(RESTORE_CONTENDER, { signal }),
     host: () => describeHost(context, options),
     ...createPeerCalls(client),
     createSafetyBackup: options.createSafetyBackup,
@@ -176,6 +176,7 @@ export const startRestoreService = (context: RestoreModuleContext, options: Rest
     },
   };
   const service = createRestoreService(deps);
+  context.operations.registerRestores(service.findPending);
   runLoop({ name: 'restore', everyMs: FOLLOW_INTERVAL_MS, signal: context.signal, logger, run: service.follow });
   const review = createReviewService(context);
   return {
@@ -292,12 +293,15 @@ const describeHost = async (context: RestoreModuleContext, options: RestoreOptio
 /** Returns what prevents a restore on this replica, or null if nothing does. */
 const findRestoreBlocker = async (
   context: RestoreModuleContext,
-  { binary, isUpgrading }: RestoreOptions,
+  { binary }: RestoreOptions,
 ): Promise<string | null> => {
-  if (context.isReplacingCa())
-    return 'a CA rotation is in progress; wait for it to finish (see "quorate ca rotate status")';
-  if (await isUpgrading(context.signal).catch(() => false))
-    return 'an upgrade is in progress; wait for it to finish, or cancel it with "quorate host cancel"';
+  // This only informs the plan, which must also work while etcd is down. The start of the restore checks again.
+  const conflict = await context.operations
+    .findConflict(RESTORE_CONTENDER, { serializable: true, signal: context.signal })
+    .catch(
+      (error: unknown) => void context.logger.debug({ chain: errorChain(error) }, 'failed to read the operations'),
+    );
+  if (conflict) return `${conflict.message}; see "quorate task list"`;
   return findEtcdutl(binary, context.searchPath).then(
     () => null,
     () => 'etcdutl was not found next to the etcd binary or on PATH',

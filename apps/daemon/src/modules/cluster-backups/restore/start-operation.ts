@@ -5,6 +5,8 @@
 
 import type { RestoreOperation, RestorePhase, RestoreRecord } from '@quorate/core/cluster-backups/restore/operation';
 import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error';
+import { RESTORE_CONTENDER } from '@quorate/core/tasks/exclusion';
+import type { Obstacle } from '../../../platform/operations/start';
 import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
 import { buildRestoreCompletion, toJournalRecord } from './completion';
 import { coordinateRestore } from './coordinate';
@@ -130,7 +132,9 @@ const startOperation = async (
   context.coordinating.add(id);
   context.failpoint('restore:requested');
   try {
-    const planned = await plan().catch((error: unknown) => rejectRequest(context, outcomeRecord, error));
+    const planned = await requireNoOperation(context)
+      .then(plan)
+      .catch((error: unknown) => rejectRequest(context, outcomeRecord, error));
     const toGeneration = await nextGeneration(context, planned.voters, signal);
     // If this replica stalled during planning, the other replicas may have aborted the request.
     if ((await context.register.getOutcome(id, signal)) !== null)
@@ -164,6 +168,21 @@ const startOperation = async (
     context.coordinating.delete(id);
     throw error;
   }
+};
+
+/** No operation can start once the request is in etcd, so this check stays true. Throws `OPERATION_IN_PROGRESS`. */
+const requireNoOperation = async ({ findConflict, signal }: RestoreContext): Promise<void> => {
+  const conflict = await findConflict(signal);
+  if (conflict !== null) throw conflict;
+};
+
+/** Returns the restore that keeps long operations from starting, or null. Throws the errors of etcd. */
+export const findPendingRestore = async (context: RestoreContext, signal: AbortSignal): Promise<Obstacle | null> => {
+  const found = await context.register.getLatest(signal);
+  const current = found && (await abortIfAbandoned(context, found));
+  if (current === null || !isPendingOutcome(current.outcome) || (await isObsoleteCommit(context, current))) return null;
+  const { id, by, startedAtMs } = current;
+  return { ...RESTORE_CONTENDER, id, kind: 'cluster.restore', title: 'cluster restore', startedBy: by, startedAtMs };
 };
 
 const isKeyExpired = ({ clock }: RestoreContext, { startedAtMs }: { readonly startedAtMs: number }): boolean =>

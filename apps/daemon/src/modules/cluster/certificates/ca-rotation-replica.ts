@@ -1,9 +1,9 @@
 /**
  * Applies a CA rotation on one replica: updates the local files for the current phase, reports progress, and restarts
- * the replica when the leader tells it to. Each iteration rereads the record and the disk, so a replica that is killed
+ * the replica when the leader tells it to. Each iteration rereads the disk, so a replica that is killed
  * at any point can continue.
  */
-import { type CaRotation, caTarget, isRotating, isSameTrust } from '@quorate/core/cluster/ca-rotation';
+import { type CaRotation, caTarget, isSameTrust } from '@quorate/core/cluster/ca-rotation';
 import { AppError } from '@quorate/core/errors/app-error';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import type { Failpoint } from '@quorate/kit/failpoint';
@@ -15,7 +15,9 @@ import type { ClusterCa } from '@quorate/pki/types';
 import type { CaRotationStore } from './ca-rotation-store';
 
 export type ReplicaCaRotationDeps = {
-  readonly store: Pick<CaRotationStore, 'get' | 'report'>;
+  readonly store: Pick<CaRotationStore, 'report'>;
+  /** Reads the open rotation linearizably. */
+  readonly findOpen: (read: { readonly signal: AbortSignal }) => Promise<CaRotation | null>;
   readonly files: CaFiles;
   readonly self: () => { readonly memberId: string; readonly name: string };
   readonly ca: () => ClusterCa;
@@ -35,19 +37,13 @@ export type ReplicaCaRotationDeps = {
   readonly logger: Pick<Logger, 'info'>;
 };
 
-/**
- * Runs one iteration of the rotation on this replica. Resolves to the rotation record, or null if there has never been
- * a rotation.
- */
+/** Runs one iteration of the open rotation on this replica. Without one, it deletes what a rotation has left on disk. */
 export const reconcileCaRotation = async (
   deps: ReplicaCaRotationDeps,
+  rotation: CaRotation | null,
   signal: AbortSignal,
-): Promise<CaRotation | null> => {
-  const rotation = (await deps.store.get({ serializable: true, signal }))?.value ?? null;
-  if (rotation === null || !isRotating(rotation)) {
-    await cleanUp(deps, signal);
-    return rotation;
-  }
+): Promise<void> => {
+  if (rotation === null) return cleanUp(deps, signal);
   const target = caTarget(rotation);
   if (target.needsNewKey) await fetchNewCa(deps, rotation, signal);
   await prepareTrust(deps, rotation);
@@ -72,13 +68,12 @@ export const reconcileCaRotation = async (
     !isSameTrust(willTrust, target.trusts) ||
     !deps.mayRestart()
   )
-    return rotation;
+    return;
   deps.logger.info(
     { phase: rotation.phase, trusts: target.trusts },
     'restarting to load the updated list of trusted CAs',
   );
   deps.restart();
-  return rotation;
 };
 
 /**
@@ -126,7 +121,7 @@ const prepareTrust = async ({ files, ca }: ReplicaCaRotationDeps, rotation: CaRo
 };
 
 /**
- * Switches this replica to the new CA. There is no way back, because a rotation cannot be aborted once certificates
+ * Switches this replica to the new CA. There is no way back, because a rotation cannot be canceled once certificates
  * from the new CA may be in use.
  */
 const changeIssuer = async (deps: ReplicaCaRotationDeps, rotation: CaRotation): Promise<void> => {
@@ -148,7 +143,7 @@ const changeIssuer = async (deps: ReplicaCaRotationDeps, rotation: CaRotation): 
 
 /** Deletes the trust file and the staged CA that a rotation left on disk, if no rotation is in progress. */
 const cleanUp = async (
-  { files, store, startingFingerprint }: ReplicaCaRotationDeps,
+  { ca, files, findOpen, startingFingerprint, trusted }: ReplicaCaRotationDeps,
   signal: AbortSignal,
 ): Promise<void> => {
   const stagedFiles = nextCaFiles(files.certFile);
@@ -157,10 +152,11 @@ const cleanUp = async (
     !((await hasTrustFile(files.certFile)) || (await readFileIfExists(stagedFiles.keyFile)) !== null)
   )
     return;
-  // Use a linearizable read, because the local member may not have applied a rotation that another replica or an
-  // earlier run started.
-  const stored = await store.get({ signal });
-  if (startingFingerprint() !== null || isRotating(stored?.value ?? null)) return;
-  await writeTrust(files.certFile, null);
+  // A rotation may have started since the caller's read.
+  if ((await findOpen({ signal })) !== null || startingFingerprint() !== null) return;
+  // After an interrupted rotation, the command line of the running etcd still names the trust file.
+  if (trusted.length === 1) await writeTrust(files.certFile, null);
+  else if ((await readTrust(files.certFile, ca())).fingerprints.length > 1)
+    await writeTrust(files.certFile, [ca().certPem]);
   await removeClusterCa(stagedFiles);
 };

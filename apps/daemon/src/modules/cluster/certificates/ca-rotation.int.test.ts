@@ -2,12 +2,15 @@
 
 import { readdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { isTaskOpen } from '@quorate/core/api/tasks';
+import { CaRotationDataSchema } from '@quorate/core/cluster/ca-rotation';
 import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { createClusterCa } from '@quorate/pki/ca';
 import { readClusterCa } from '@quorate/pki/ca-files';
 import { readFormerCas } from '@quorate/pki/ca-trust';
 import type { ClusterCa } from '@quorate/pki/types';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { asAdmin } from '../../../platform/operations/testing/manual-operations';
 import { keys } from '../../../platform/store/keys';
 import { createRotatingCluster, type RotatingCluster } from './testing/rotating-cluster';
 
@@ -43,9 +46,18 @@ beforeEach(async () => {
 });
 afterEach(() => cluster?.remove());
 
-const start = (id = ID) =>
-  cluster.coordinator.start({ by: 'ada', confirm: cluster.replicas[0]?.ca().fingerprint ?? '', id }, NEVER);
-const phase = async () => (await cluster.store.get())?.value.phase;
+const start = async (key = ID, hold = false) => {
+  const { id } = await cluster.coordinator.start(
+    { confirm: cluster.replicas[0]?.ca().fingerprint ?? '', hold },
+    asAdmin(key),
+  );
+  return { id, ...CaRotationDataSchema.parse((await cluster.readLatest())?.data) };
+};
+/** Returns the step of the open rotation, or the state in which it has ended. */
+const phase = async () => {
+  const latest = await cluster.readLatest();
+  return latest && isTaskOpen(latest) ? latest.step : latest?.state;
+};
 
 /** Asserts that every running replica trusts the certificate issuer of every other running replica. */
 const expectAllTrusted = () => {
@@ -64,10 +76,10 @@ const runUntil = async (targetPhase: string, afterIteration: () => Promise<void>
     }
     await afterIteration();
     if ((await phase()) === targetPhase) return;
-    await cluster.coordinator.lead(NEVER);
+    await cluster.lead();
   }
   throw new Error(
-    `not ${targetPhase} after ${MAX_ITERATIONS} iterations: ${JSON.stringify(await cluster.coordinator.status(NEVER))}`,
+    `not ${targetPhase} after ${MAX_ITERATIONS} iterations: ${JSON.stringify(await cluster.readLatest())}`,
   );
 };
 const listCaFiles = (index: number) => readdir(dirname(cluster.replicas[index]?.files.certFile ?? ''));
@@ -76,7 +88,7 @@ describe('rotating the CA', () => {
   it('installs the new CA everywhere with two restarts per replica, without breaking trust', async () => {
     const oldCa = cluster.replicas[0]?.ca();
     const { to } = await start();
-    await runUntil('done');
+    await runUntil('succeeded');
     for (const [index, replica] of cluster.replicas.entries()) {
       await replica.step();
       expect(replica.trusts()).toEqual([to.fingerprint]);
@@ -97,7 +109,7 @@ describe('rotating the CA', () => {
     await start();
     for (let iteration = 0; iteration < 5; iteration += 1) {
       for (const replica of cluster.replicas) await replica.step({ mayRestart: false });
-      await cluster.coordinator.lead(NEVER);
+      await cluster.lead();
     }
     expect(cluster.replicas.map(({ restarts }) => restarts())).toEqual([0, 0, 0]);
     for (const replica of cluster.replicas) await replica.step();
@@ -106,7 +118,7 @@ describe('rotating the CA', () => {
 
   it('never writes a CA private key to etcd', async () => {
     await start();
-    await runUntil('done');
+    await runUntil('succeeded');
     const { kvs } = await server.client.range({ prefix: keys.root, limit: 100 });
     for (const { value } of kvs) expect(new TextDecoder().decode(value)).not.toContain('PRIVATE KEY');
   });
@@ -114,23 +126,19 @@ describe('rotating the CA', () => {
   it('pauses in trust-both on request, publishes both CAs, and continues when resumed', {
     tags: ['extended'],
   }, async () => {
-    const { from, to } = await cluster.coordinator.start(
-      { by: 'ada', confirm: cluster.replicas[0]?.ca().fingerprint ?? '', id: ID, hold: true },
-      NEVER,
-    );
+    const { id, from, to } = await start(ID, true);
     for (let iteration = 0; iteration < MAX_ITERATIONS; iteration += 1) {
       for (const replica of cluster.replicas) await replica.step();
-      await cluster.coordinator.lead(NEVER);
+      await cluster.lead();
     }
-    expect(await cluster.coordinator.status(NEVER)).toMatchObject({
-      phase: 'trust-both',
-      isHeld: true,
-      canAbort: true,
+    expect(await cluster.readLatest()).toMatchObject({
+      step: 'trust-both',
+      state: 'paused',
     });
     expect(cluster.replicas.map((replica) => replica.trusts().length)).toEqual([2, 2, 2]);
     expect(await cluster.coordinator.trusted(NEVER)).toEqual([from, to]);
-    await cluster.coordinator.resume(NEVER);
-    await runUntil('done');
+    await cluster.operations.api.resume({ id, allowDowntime: false }, asAdmin());
+    await runUntil('succeeded');
     expect(cluster.replicas.map((replica) => replica.issuer())).toEqual([
       to.fingerprint,
       to.fingerprint,
@@ -140,9 +148,9 @@ describe('rotating the CA', () => {
 
   it('supports a second rotation', { tags: ['extended'] }, async () => {
     await start();
-    await runUntil('done');
+    await runUntil('succeeded');
     const { to } = await start('00000000000000a2');
-    await runUntil('done');
+    await runUntil('succeeded');
     expect(cluster.replicas.map(({ issuer }) => issuer())).toEqual([to.fingerprint, to.fingerprint, to.fingerprint]);
     expect(await readFormerCas(cluster.replicas[1]?.files.certFile ?? '')).toHaveLength(2);
   });
@@ -161,14 +169,12 @@ describe('rotating the CA', () => {
       const { to } = await start();
       killAt = { replica, point };
       let waited = 0;
-      await runUntil('done', async () => {
+      await runUntil('succeeded', async () => {
         const dead = cluster.replicas.find(({ isUp }) => !isUp());
         if (dead === undefined) return;
         waited += 1;
-        if (waited < 5) {
-          expect((await cluster.coordinator.status(NEVER))?.now).toContain(dead.name);
-          return;
-        }
+        if (waited < 5) return;
+        expect((await cluster.readLatest())?.detail).toContain(dead.name);
         await dead.start();
         expectAllTrusted();
       });
@@ -187,30 +193,28 @@ describe('rotating the CA', () => {
     cluster.replicas[2]?.kill();
     for (let iteration = 0; iteration < 10; iteration += 1) {
       for (const replica of cluster.replicas) await replica.step();
-      await cluster.coordinator.lead(NEVER);
+      await cluster.lead();
     }
-    expect(await cluster.coordinator.status(NEVER)).toMatchObject({
-      phase: 'issue',
-      now: 'c is unreachable',
-      canAbort: false,
+    expect(await cluster.readLatest()).toMatchObject({
+      step: 'issue',
+      detail: 'c is unreachable',
     });
     await cluster.replicas[2]?.start();
-    await runUntil('done');
+    await runUntil('succeeded');
   });
 });
 
 describe('aborting a rotation', { tags: ['extended'] }, () => {
   it('leaves only the old CA on every replica, including those that already trusted both', async () => {
     const oldCa = cluster.replicas[0]?.ca().fingerprint;
-    await start();
+    const { id } = await start();
     // Run until one replica has restarted and trusts both CAs.
     while (!cluster.replicas.some(({ trusts }) => trusts().length === 2)) {
       for (const replica of cluster.replicas) await replica.step();
-      await cluster.coordinator.lead(NEVER);
+      await cluster.lead();
     }
-    expect(await cluster.coordinator.status(NEVER)).toMatchObject({ phase: 'trust-both', canAbort: true });
-    await cluster.coordinator.abort('ada', NEVER);
-    await runUntil('aborted');
+    await cluster.operations.api.cancel(id, asAdmin());
+    await runUntil('canceled');
     for (const [index, replica] of cluster.replicas.entries()) {
       await replica.step();
       expect([replica.trusts(), replica.issuer()]).toEqual([[oldCa], oldCa]);
@@ -220,13 +224,12 @@ describe('aborting a rotation', { tags: ['extended'] }, () => {
     expect(cluster.events).toEqual(['ca.rotation-started', 'ca.rotation-aborted']);
   });
 
-  it('fails if no rotation is in progress or certificates from the new CA are in use', async () => {
-    await expect(cluster.coordinator.abort('ada', NEVER)).rejects.toMatchObject({ code: 'NOT_FOUND' });
-    await start();
+  it('fails if certificates from the new CA are in use', async () => {
+    const { id } = await start();
     await runUntil('issue');
-    await expect(cluster.coordinator.abort('ada', NEVER)).rejects.toMatchObject({
+    await expect(cluster.operations.api.cancel(id, asAdmin())).rejects.toMatchObject({
       code: 'CONFLICT',
-      hint: expect.stringContaining('continues automatically'),
+      message: expect.stringContaining('while it is issuing certificates'),
     });
   });
 });
@@ -234,11 +237,11 @@ describe('aborting a rotation', { tags: ['extended'] }, () => {
 describe('starting a rotation', () => {
   it('requires the fingerprint of the current CA as confirmation', async () => {
     await expect(
-      cluster.coordinator.start({ by: 'ada', confirm: `sha256:${'0'.repeat(64)}`, id: ID }, NEVER),
+      cluster.coordinator.start({ confirm: `sha256:${'0'.repeat(64)}`, hold: false }, asAdmin()),
     ).rejects.toMatchObject({
       code: 'CONFIRMATION_REQUIRED',
     });
-    expect(await cluster.coordinator.status(NEVER)).toBeNull();
+    expect(await cluster.readLatest()).toBeUndefined();
   });
 
   it('fails while a replica is down, a replica is joining or another rotation is in progress', async () => {
@@ -250,21 +253,17 @@ describe('starting a rotation', () => {
     cluster.joins.count = 0;
     await start();
     await expect(start('00000000000000a3')).rejects.toMatchObject({
-      code: 'CONFLICT',
-      message: expect.stringContaining('already'),
+      code: 'OPERATION_IN_PROGRESS',
     });
   });
 
-  it('fails in the transaction if a replica is admitted concurrently', async () => {
+  it('fails while a replica is being admitted', async () => {
     await server.client.txn({
       compares: [],
       then: [{ kind: 'put', key: keys.admission, value: new TextEncoder().encode('x') }],
     });
     await expect(start()).rejects.toMatchObject({ code: 'CONFLICT' });
-    expect(await cluster.store.get()).toBeNull();
-    // The next iteration deletes the CA files that were created for the failed start.
-    await cluster.replicas[0]?.step();
-    expect((await listCaFiles(0)).sort()).toEqual(['cluster-ca.crt', 'cluster-ca.key']);
+    expect(await cluster.readLatest()).toBeUndefined();
   });
 
   it('rejects joins until the rotation is done', async () => {
@@ -274,7 +273,7 @@ describe('starting a rotation', () => {
       code: 'CONFLICT',
       hint: expect.stringContaining('create a new join token'),
     });
-    await runUntil('done');
+    await runUntil('succeeded');
     await cluster.coordinator.requireNoRotation(NEVER);
   });
 

@@ -1,23 +1,20 @@
 // Defines the API procedures for the cluster CA, its rotation and the certificate list.
 
 import {
-  CaRotationOutputSchema,
   CaSuccessorInputSchema,
   CaSuccessorOutputSchema,
   StartCaRotationInputSchema,
   TrustedCasSchema,
 } from '@quorate/core/api/ca-rotation';
 import { ListCertificatesOutputSchema } from '@quorate/core/api/certificates';
+import { TaskSchema } from '@quorate/core/api/tasks';
 import { t } from '../../../platform/rpc/init';
 import { adminProcedure, publicProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
 import type { CertificatesService } from './service';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
-    readonly ca: Pick<
-      CertificatesService['ca'],
-      'abort' | 'resume' | 'rotation' | 'start' | 'findSuccessor' | 'trusted'
-    >;
+    readonly ca: Pick<CertificatesService['ca'], 'start' | 'findSuccessor' | 'trusted'>;
     readonly certificates: Pick<CertificatesService, 'list'>;
   }
 }
@@ -50,19 +47,6 @@ const successor = publicProcedure
   .output(CaSuccessorOutputSchema)
   .query(async ({ ctx, input }) => ({ successor: await ctx.services.ca.findSuccessor(input.of) }));
 
-const rotation = viewerProcedure
-  .meta({
-    rest: {
-      method: 'GET',
-      path: '/v1/ca/rotation',
-      status: 200,
-      summary: 'Get the progress of the CA rotation on each replica',
-      tag: 'certificates',
-    },
-  })
-  .output(CaRotationOutputSchema)
-  .query(({ ctx, signal }) => ctx.services.ca.rotation(signal ?? ctx.closing));
-
 const start = adminProcedure
   .meta({
     rest: {
@@ -74,36 +58,10 @@ const start = adminProcedure
     },
   })
   .input(StartCaRotationInputSchema.strict())
-  .output(CaRotationOutputSchema)
+  .output(TaskSchema)
   .mutation(({ ctx, input, signal }) => ctx.services.ca.start(input, toMutationContext(ctx, signal)));
 
-const resume = adminProcedure
-  .meta({
-    rest: {
-      method: 'POST',
-      path: '/v1/ca/rotation/resume',
-      status: 202,
-      summary: 'Resume a paused CA rotation',
-      tag: 'certificates',
-    },
-  })
-  .output(CaRotationOutputSchema)
-  .mutation(({ ctx, signal }) => ctx.services.ca.resume(toMutationContext(ctx, signal)));
-
-const abort = adminProcedure
-  .meta({
-    rest: {
-      method: 'POST',
-      path: '/v1/ca/rotation/abort',
-      status: 202,
-      summary: 'Abort a CA rotation before any certificate from the new CA is in use',
-      tag: 'certificates',
-    },
-  })
-  .output(CaRotationOutputSchema)
-  .mutation(({ ctx, signal }) => ctx.services.ca.abort(toMutationContext(ctx, signal)));
-
-export const caRouter = t.router({ trusted, successor, rotation, start, resume, abort });
+export const caRouter = t.router({ trusted, successor, start });
 
 const listCertificates = viewerProcedure
   .meta({

@@ -4,6 +4,8 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { isTaskOpen } from '@quorate/core/api/tasks';
+import { type KeyRotation, KeyRotationSchema } from '@quorate/core/cluster/key-rotation';
 import { toRulesText } from '@quorate/core/cluster-backups/snapshots/rules-text';
 import { BackupRulesSchema } from '@quorate/core/config/backup-schema';
 import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
@@ -17,12 +19,13 @@ import {
   splitKeys,
 } from '@quorate/pki/cluster-key';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { type OperationDefinition, toOperation } from '../../../platform/operations/definition';
+import { asAdmin, createManualOperations } from '../../../platform/operations/testing/manual-operations';
 import { keys, keysForKind } from '../../../platform/store/keys';
 import { type CredentialsRecord, credentialsCodec } from '../../access/definitions/user';
 import { type ScheduleRecord, scheduleCodec } from '../../jobs/schedules/store';
 import { createClusterKeyStore } from './cluster-key-store';
-import { createKeyRotation, type KeyRotator } from './key-rotation';
-import { createKeyRotationStore } from './key-rotation-store';
+import { defineKeyRotation, readKeyLine } from './key-rotation';
 
 const NEVER = new AbortController().signal;
 const ID = '00000000000000b1';
@@ -38,7 +41,7 @@ afterAll(() => server?.stop());
 type Voter = {
   readonly name: string;
   readonly file: string;
-  rotator: KeyRotator;
+  rotator: OperationDefinition<KeyRotation>;
   activeKeys: StoredClusterKey;
   isUp: boolean;
 };
@@ -46,37 +49,41 @@ type Voter = {
 let dir = '';
 let voters: Voter[] = [];
 let initialKey: StoredClusterKey;
-let events: string[] = [];
+let engine: ReturnType<typeof createManualOperations>;
 /** The voter to kill and the failpoint at which to kill it. It is reset after one kill. */
 let killAt: { name: string; point: string } | null = null;
 
 const createVoter = (name: string, index: number): Voter => {
   const file = join(dir, name, 'cluster.key');
-  const voter: Voter = { name, file, activeKeys: initialKey, isUp: true, rotator: undefined as unknown as KeyRotator };
-  voter.rotator = createKeyRotation({
-    store: createKeyRotationStore(server.client),
+  const voter: Voter = {
+    name,
+    file,
+    activeKeys: initialKey,
+    isUp: true,
+    rotator: undefined as unknown as Voter['rotator'],
+  };
+  voter.rotator = defineKeyRotation({
+    etcd: server.client,
     file,
     self: () => ({ memberId: String(index + 1), name }),
     members: () =>
-      voters.map((candidate, position) => ({ id: String(position + 1), name: candidate.name, isVoter: true })),
+      voters.map((candidate, position) => ({ id: String(position + 1), name: candidate.name, role: 'voter' as const })),
     use: (next) => {
       voter.activeKeys = next;
     },
     fetchKey: async (keyId) => {
       for (const other of voters.filter((candidate) => candidate !== voter && candidate.isUp)) {
-        const line = await other.rotator.getKeyLine(keyId);
+        const line = await readKeyLine(other.file, keyId);
         if (line !== null) return line;
       }
       return null;
     },
-    clock: { now: Date.now },
     logger: silentLogger,
     failpoint: (point) => {
       if (killAt?.name !== name || killAt.point !== point) return;
       killAt = null;
       throw new Error('killed');
     },
-    recordEvent: ({ type }) => events.push(type),
   });
   return voter;
 };
@@ -199,7 +206,7 @@ beforeEach(async () => {
   await server.clear();
   dir = await mkdtemp(join(tmpdir(), 'quorate-key-rotation-'));
   initialKey = createClusterKey();
-  events = [];
+  engine = createManualOperations(server.client);
   killAt = null;
   voters = [];
   voters = ['a', 'b', 'c'].map(createVoter);
@@ -216,9 +223,16 @@ afterEach(() => rm(dir, { recursive: true, force: true }));
 const start = (id = ID) => {
   const [voter] = voters;
   if (voter === undefined) throw new Error('there is no voter');
-  return voter.rotator.start({ by: 'ada', id }, NEVER);
+  engine.operations.register(voter.rotator);
+  return engine.operations.api
+    .start({ kind: 'cluster-key.rotate', input: {} }, asAdmin(id))
+    .then(({ result }) => KeyRotationSchema.parse(result));
 };
-const getStatus = () => voters[0]?.rotator.status(NEVER);
+const getStatus = () => engine.readLatest();
+const follow = async ({ rotator }: Voter): Promise<void> => {
+  const latest = await engine.readLatest();
+  await rotator.follow?.(latest && isTaskOpen(latest) ? [toOperation(rotator, latest)] : [], NEVER);
+};
 
 /** Asserts that every running voter can decrypt what any running voter encrypts. */
 const expectAllCanDecrypt = () => {
@@ -233,15 +247,15 @@ const expectAllCanDecrypt = () => {
 const runUntilDone = async (afterIteration: (iteration: number) => Promise<void> | void = () => undefined) => {
   for (let iteration = 0; iteration < MAX_ITERATIONS; iteration += 1) {
     for (const voter of voters.filter(({ isUp }) => isUp)) {
-      await voter.rotator.follow(NEVER).catch((error: unknown) => {
+      await follow(voter).catch((error: unknown) => {
         if (!(error instanceof Error) || error.message !== 'killed') throw error;
         voter.isUp = false;
       });
       expectAllCanDecrypt();
     }
     await afterIteration(iteration);
-    if ((await getStatus())?.phase === 'done') return;
-    await voters.find(({ isUp }) => isUp)?.rotator.lead(NEVER);
+    if ((await getStatus())?.state === 'succeeded') return;
+    await engine.lead();
   }
   throw new Error(`not done after ${MAX_ITERATIONS} iterations: ${JSON.stringify(await getStatus())}`);
 };
@@ -259,12 +273,7 @@ describe('rotating the cluster key', () => {
       );
     }
     expect((await createClusterKeyStore(server.client).get())?.keyId).toBe(to);
-    expect(events).toEqual(['cluster-key.rotated']);
-    expect(await getStatus()).toMatchObject({
-      phase: 'done',
-      now: null,
-      replicas: [{ isStepComplete: true }, { isStepComplete: true }, { isStepComplete: true }],
-    });
+    expect(engine.events).toEqual(['cluster-key.rotated']);
   });
 
   it("re-encrypts the key of an RBD pool, and keeps the pool's other fields", async () => {
@@ -380,10 +389,10 @@ describe('rotating the cluster key', () => {
     const [, b] = voters;
     if (b !== undefined) b.isUp = false;
     for (let iteration = 0; iteration < 5; iteration += 1) {
-      for (const voter of voters.filter(({ isUp }) => isUp)) await voter.rotator.follow(NEVER);
-      await voters[0]?.rotator.lead(NEVER);
+      for (const voter of voters.filter(({ isUp }) => isUp)) await follow(voter);
+      await engine.lead();
     }
-    expect(await getStatus()).toMatchObject({ phase: 'distribute', now: 'waiting for b' });
+    expect(await getStatus()).toMatchObject({ step: 'distribute', detail: 'waiting for b' });
     expect(voters.map(({ activeKeys }) => activeKeys.key.keyId)).toEqual([
       initialKey.key.keyId,
       initialKey.key.keyId,
@@ -394,7 +403,7 @@ describe('rotating the cluster key', () => {
   it('is idempotent for the same ID, rejects a concurrent rotation and supports a second rotation', async () => {
     const firstRotation = await start();
     expect(await start()).toEqual(firstRotation);
-    await expect(start('00000000000000b2')).rejects.toMatchObject({ code: 'CONFLICT' });
+    await expect(start('00000000000000b2')).rejects.toMatchObject({ code: 'OPERATION_IN_PROGRESS' });
     await runUntilDone();
     const secondRotation = await start('00000000000000b2');
     await runUntilDone();

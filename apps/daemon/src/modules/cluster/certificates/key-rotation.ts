@@ -1,20 +1,16 @@
 /**
- * Rotates the cluster key: starts a rotation, updates this voter's key file, advances the phases on the leader, and
- * re-encrypts the stored secrets. It never stores a key in etcd and never discards an old key. See DESIGN.md in this
- * directory.
+ * The operation `cluster-key.rotate`. The leader advances its steps, and every voter updates its key file. No key is
+ * stored in etcd, and no old key is discarded. See DESIGN.md in this directory.
  */
-import type { KeyRotationStatus } from '@quorate/core/api/key-rotation';
+
 import {
-  hasCompletedKeyPhase,
-  isKeyRotating,
+  describePendingMembers,
   type KeyRotation,
   type KeyRotationReport,
-  planKeyRotation,
+  KeyRotationSchema,
 } from '@quorate/core/cluster/key-rotation';
+import type { Member } from '@quorate/core/cluster/member';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
-import type { RecordEvent } from '@quorate/core/events/event';
-import type { Clock } from '@quorate/kit/clock';
-import type { Failpoint } from '@quorate/kit/failpoint';
 import type { Logger } from '@quorate/kit/logger';
 import {
   createClusterKey,
@@ -27,132 +23,87 @@ import {
   withAddedKey,
   withCurrentKey,
 } from '@quorate/pki/cluster-key';
-import type { Stored } from '../../../platform/store/records';
-import type { KeyRotationStore } from './key-rotation-store';
+import type { ServiceContext } from '../../../platform/context';
+import type { Operation, OperationDefinition, Outcome } from '../../../platform/operations/definition';
+import type { RecordsEtcd } from '../../../platform/store/records';
+import { createKeyRotationStore } from './key-rotation-store';
+import type { Reencrypt } from './stored-secrets';
 
-export type KeyRotationDeps = {
-  readonly store: KeyRotationStore;
+export type KeyRotationDeps = Pick<ServiceContext, 'failpoint'> & {
+  readonly etcd: RecordsEtcd;
   readonly file: string;
   readonly self: () => { readonly memberId: string; readonly name: string };
-  readonly members: () => readonly { readonly id: string; readonly name: string; readonly isVoter: boolean }[];
+  readonly members: () => readonly Pick<Member, 'id' | 'name' | 'role'>[];
   /** Makes the running replica use these keys. */
   readonly use: (keys: StoredClusterKey) => void;
-  /**
-   * Fetches the key with this ID from another voter, as a line of the key file. Resolves to null if no voter provides
-   * it.
-   */
+  /** Fetches a key from another voter, as a line of the key file. Resolves to null if no voter provides it. */
   readonly fetchKey: (keyId: string, signal: AbortSignal) => Promise<string | null>;
-  readonly clock: Pick<Clock, 'now'>;
   readonly logger: Pick<Logger, 'info'>;
-  readonly failpoint: Failpoint;
-  readonly recordEvent: RecordEvent;
 };
 
-export const createKeyRotation = (deps: KeyRotationDeps) => {
-  const { store, file } = deps;
-
-  const save = async (keys: StoredClusterKey): Promise<StoredClusterKey> => {
-    await saveClusterKey(file, keys);
-    deps.use(keys);
-    return keys;
+export const defineKeyRotation = (deps: KeyRotationDeps): OperationDefinition<KeyRotation> => {
+  const store = createKeyRotationStore(deps.etcd);
+  const waitForMembers = async (
+    id: string,
+    inUse: string | null,
+    signal: AbortSignal,
+  ): Promise<Outcome<KeyRotation> | null> => {
+    const detail = describePendingMembers(
+      { members: deps.members(), reports: await store.reports({ signal }) },
+      { id, inUse },
+    );
+    return detail === null ? null : { kind: 'wait', detail };
   };
-  const status = async (signal: AbortSignal): Promise<KeyRotationStatus | null> => {
-    const stored = await store.get({ signal });
-    return stored === null
-      ? null
-      : toKeyRotationStatus(stored.value, { reports: await store.reports({ signal }), members: deps.members() });
-  };
-
   return {
-    status,
-
-    /**
-     * Creates the new key and starts the rotation. A retry with the same ID returns the existing rotation.
-     *
-     * @throws AppError `CONFLICT` if a rotation is in progress or a replica is joining.
-     * @throws AppError `CLUSTER_KEY_MISSING` if this replica does not have the cluster key.
-     */
-    start: async (
-      { by, id }: { readonly by: string; readonly id: string },
-      signal: AbortSignal,
-    ): Promise<KeyRotation> => {
-      const previous = await store.get({ signal });
-      if (previous?.value.id === id) return previous.value;
-      if (isKeyRotating(previous?.value ?? null))
-        throw new AppError('CONFLICT', { message: 'a cluster key rotation is already in progress' });
-      if (deps.members().some(({ isVoter }) => !isVoter))
-        throw new AppError('CONFLICT', {
-          message:
-            'cannot rotate the cluster key while a replica is joining; retry after the replica has become a voter',
-        });
-      const currentKeys = await requireLocalKeys(file);
-      const next = createClusterKey();
-      // Save the key before announcing it. If the start fails, the unused key does no harm.
-      await save(withAddedKey(currentKeys, next));
-      const rotation: KeyRotation = {
-        v: 1,
-        id,
-        phase: 'distribute',
-        from: currentKeys.key.keyId,
-        to: next.key.keyId,
-        startedAtMs: deps.clock.now(),
-        startedBy: by,
-      };
-      if (await store.begin(rotation, previous, { signal })) return rotation;
-      await save(currentKeys);
-      throw new AppError('CONFLICT', { message: 'a cluster key rotation is already in progress' });
+    kind: 'cluster-key.rotate',
+    group: 'keys',
+    access: { role: 'admin', scope: 'certificates', requiresUnscopedToken: true },
+    schema: KeyRotationSchema,
+    // Voters with different keys must never be left as they are.
+    isFinalError: () => false,
+    request: () => createNextKey(deps),
+    steps: {
+      distribute: {
+        title: 'distributing the new key to all voters',
+        run: async ({ id, data }, { signal }) =>
+          (await waitForMembers(id, null, signal)) ?? { kind: 'next', also: await store.planSwitch(data.to, signal) },
+      },
+      use: {
+        title: 'switching all voters to the new key',
+        cancel: 'never',
+        run: async ({ id, data }, { signal }) => (await waitForMembers(id, data.to, signal)) ?? { kind: 'next' },
+      },
+      reencrypt: {
+        title: 're-encrypting the stored secrets',
+        cancel: 'never',
+        run: async ({ id, data }, { signal }) => {
+          const waiting = await waitForMembers(id, data.to, signal);
+          if (waiting !== null) return waiting;
+          // Only a pass that finds nothing shows that concurrently modified records were converted too.
+          const count = await store.reencryptAll(await createReencrypt(deps.file, data.to), signal);
+          if (count > 0) return { kind: 'wait', detail: '' };
+          return { kind: 'next', notes: [`The new cluster key is ${data.to}. Create a new recovery kit.`] };
+        },
+      },
     },
-
-    /**
-     * Runs one iteration on a voter: fetches or activates the new key, and reports progress. Resolves to whether a
-     * rotation is in progress.
-     */
-    follow: async (signal: AbortSignal): Promise<boolean> => {
-      const rotation = (await store.get({ serializable: true, signal }))?.value ?? null;
-      if (rotation === null || !isKeyRotating(rotation)) return false;
-      let keys = await requireLocalKeys(file);
-      if (!listKeyIds(keys).includes(rotation.to)) {
-        const line = await deps.fetchKey(rotation.to, signal);
-        if (line !== null)
-          keys = await save(withAddedKey(keys, parseClusterKey(line, 'the response from another voter')));
-      }
-      if (rotation.phase !== 'distribute' && keys.key.keyId !== rotation.to) {
-        const next = withCurrentKey(keys, rotation.to);
-        if (next !== null) keys = await save(next);
-        deps.logger.info({ keyId: keys.key.keyId }, 'activated the cluster key');
-      }
-      const report = {
-        v: 1 as const,
-        rotationId: rotation.id,
-        ...deps.self(),
-        hasNewKey: listKeyIds(keys).includes(rotation.to),
-        uses: keys.key.keyId,
-      };
-      await store.report(report, { signal });
-      deps.failpoint(`key-rotation:${rotation.phase}`);
-      return true;
+    follow: async ([operation], signal) => {
+      if (operation === undefined) return;
+      await store.report(await updateKeyFile(deps, operation, signal), { signal });
+      deps.failpoint(`key-rotation:${operation.step}`);
     },
-
-    /** Runs one iteration on the leader, which advances the rotation if all voters are ready. */
-    lead: async (signal: AbortSignal): Promise<void> => {
-      const stored = await store.get({ signal });
-      if (stored === null || !isKeyRotating(stored.value)) return;
-      const rotation = stored.value;
-      const step = planKeyRotation({ rotation, members: deps.members(), reports: await store.reports({ signal }) });
-      if (step.kind === 'wait' || step.kind === 'done') return;
-      if (step.kind === 'advance')
-        return void (await store.change({ ...rotation, phase: step.phase }, stored, { signal }));
-      await reencryptAndFinish(deps, stored, signal);
+    toEvent: (_, { state, data, startedBy }) => {
+      const detail = `Replaced cluster key ${data.from}, as requested by ${startedBy}`;
+      return state === 'succeeded' ? { type: 'cluster-key.rotated', subject: data.to, detail } : null;
     },
-
-    /** Returns the key file line for this key ID, for another voter, or null if this replica does not have the key. */
-    getKeyLine: async (keyId: string): Promise<string | null> => {
-      const keys = await readClusterKey(file);
-      return keys === null ? null : (splitKeys(keys).find(({ key }) => key.keyId === keyId)?.text ?? null);
-    },
+    describe: ({ data }) => ({ result: data }),
   };
 };
-export type KeyRotator = ReturnType<typeof createKeyRotation>;
+
+/** Returns the key file line for this key ID, for another voter, or null if this replica does not have the key. */
+export const readKeyLine = async (file: string, keyId: string): Promise<string | null> => {
+  const keys = await readClusterKey(file);
+  return keys === null ? null : (splitKeys(keys).find(({ key }) => key.keyId === keyId)?.text ?? null);
+};
 
 const requireLocalKeys = async (file: string): Promise<StoredClusterKey> => {
   const stored = await readClusterKey(file);
@@ -161,59 +112,54 @@ const requireLocalKeys = async (file: string): Promise<StoredClusterKey> => {
   return stored;
 };
 
-/** Re-encrypts the stored secrets with the new key, and completes the rotation when none are left. */
-const reencryptAndFinish = async (
+const saveKeys = async ({ file, use }: KeyRotationDeps, keys: StoredClusterKey): Promise<StoredClusterKey> => {
+  await saveClusterKey(file, keys);
+  use(keys);
+  return keys;
+};
+
+/** @throws AppError `CONFLICT` while a replica is joining, or `CLUSTER_KEY_MISSING`. */
+const createNextKey = async (deps: KeyRotationDeps) => {
+  if (deps.members().some(({ role }) => role === 'learner'))
+    throw new AppError('CONFLICT', {
+      message: 'cannot rotate the cluster key while a replica is joining; retry after the replica has become a voter',
+    });
+  const current = await requireLocalKeys(deps.file);
+  const next = createClusterKey();
+  // The key is saved before it is announced. If the start fails, the unused key does no harm.
+  await saveKeys(deps, withAddedKey(current, next));
+  return { title: 'rotation of the cluster key', data: { from: current.key.keyId, to: next.key.keyId } };
+};
+
+/** Fetches or activates the new key on this voter, and returns its report. */
+const updateKeyFile = async (
   deps: KeyRotationDeps,
-  stored: Stored<KeyRotation>,
+  { id, step, data: { to } }: Operation<KeyRotation>,
   signal: AbortSignal,
-): Promise<void> => {
-  const { store, file } = deps;
-  const rotation = stored.value;
-  const { key } = await requireLocalKeys(file);
-  const reencrypt = (ciphertext: string, context: string): string => {
-    if (ciphertext.split('.')[1] === rotation.to) return ciphertext;
+): Promise<KeyRotationReport> => {
+  let keys = await requireLocalKeys(deps.file);
+  const line = listKeyIds(keys).includes(to) ? null : await deps.fetchKey(to, signal);
+  if (line !== null)
+    keys = await saveKeys(deps, withAddedKey(keys, parseClusterKey(line, 'the response from another voter')));
+  const activated = step === 'distribute' || keys.key.keyId === to ? null : withCurrentKey(keys, to);
+  if (activated !== null) {
+    keys = await saveKeys(deps, activated);
+    deps.logger.info({ keyId: to }, 'activated the cluster key');
+  }
+  const { memberId, name } = deps.self();
+  return { v: 1, rotationId: id, memberId, name, hasNewKey: listKeyIds(keys).includes(to), uses: keys.key.keyId };
+};
+
+const createReencrypt = async (file: string, keyId: string): Promise<Reencrypt> => {
+  const { cipher } = (await requireLocalKeys(file)).key;
+  return (ciphertext, context) => {
+    if (ciphertext.split('.')[1] === keyId) return ciphertext;
     try {
-      return key.cipher.encrypt(key.cipher.decrypt(ciphertext, context), context);
+      return cipher.encrypt(cipher.decrypt(ciphertext, context), context);
     } catch (error) {
       // An unreadable secret must block neither the rotation nor the other secrets of its record.
       if (isAppError(error, 'DECRYPTION_FAILED')) return ciphertext;
       throw error;
     }
-  };
-  // Finish only after a pass finds nothing to re-encrypt, so that concurrently modified records are processed too.
-  if ((await store.reencryptAll(reencrypt, signal)) > 0) return;
-  if (!(await store.change({ ...rotation, phase: 'done' }, stored, { signal }))) return;
-  deps.recordEvent({
-    type: 'cluster-key.rotated',
-    subject: rotation.to,
-    detail: `Replaced cluster key ${rotation.from}, as requested by ${rotation.startedBy}`,
-  });
-};
-
-const toKeyRotationStatus = (
-  rotation: KeyRotation,
-  view: { reports: readonly KeyRotationReport[]; members: ReturnType<KeyRotationDeps['members']> },
-): KeyRotationStatus => {
-  const step = planKeyRotation({ rotation, ...view });
-  return {
-    id: rotation.id,
-    phase: rotation.phase,
-    from: rotation.from,
-    to: rotation.to,
-    startedAt: new Date(rotation.startedAtMs).toISOString(),
-    startedBy: rotation.startedBy,
-    now: step.kind === 'wait' ? step.reason : step.kind === 'done' ? null : 'in progress',
-    replicas: view.members.map((member) => {
-      const report = view.reports.find(
-        ({ memberId, rotationId }) => memberId === member.id && rotationId === rotation.id,
-      );
-      return {
-        memberId: member.id,
-        name: member.name,
-        hasNewKey: report?.hasNewKey ?? false,
-        usesNewKey: report?.uses === rotation.to,
-        isStepComplete: hasCompletedKeyPhase(report, rotation),
-      };
-    }),
   };
 };

@@ -8,34 +8,29 @@ import type { WithClusterStores } from '../stores';
 import { createCertbot } from './acme/certbot';
 import type { AcmeLoopsContext } from './acme/loops';
 import { createAcmeService } from './acme/service';
-import { type CaRotationContext, createCaRotationService } from './ca-rotation-service';
+import { type CaRotationContext, createCaRotationService, fetchRotationKey } from './ca-rotation-service';
 import { listCertificates } from './certificates';
-import { createKeyRotationService, type KeyRotationContext } from './key-rotation-service';
+import { defineKeyRotation, type KeyRotationDeps } from './key-rotation';
 import { createRecoveryKitService, type KitStorageReader } from './recovery-kit';
 
 type CertificatesContext = CaRotationContext &
   AcmeLoopsContext &
-  KeyRotationContext &
   Pick<ServiceContext, 'generation' | 'proxySettings' | 'searchPath'> &
-  WithClusterStores & { readonly pkiDir: string };
+  WithClusterStores & { readonly pkiDir: string; readonly setClusterKey: KeyRotationDeps['use'] };
 
-type CertificatesServiceDeps = {
-  /** Returns whether a cluster restore is in progress. */
-  readonly isRestoring: () => boolean;
-  /** Returns whether an upgrade is restarting replicas. */
-  readonly isUpgrading: (signal: AbortSignal) => Promise<boolean>;
-  readonly kitStorage: KitStorageReader;
-};
-
-/** Creates the certificates service. The rotation loops do not run until `follow` is called. */
-export const createCertificatesService = (
-  context: CertificatesContext,
-  { kitStorage, ...activityChecks }: CertificatesServiceDeps,
-) => {
+/** Creates the certificates service. This replica takes no part in a CA rotation until `follow` is called. */
+export const createCertificatesService = (context: CertificatesContext, kitStorage: KitStorageReader) => {
   const { ca, clock, config, paths, observer } = context;
   const members = () => observer.feed.get().members;
-  const clusterKey = createKeyRotationService(context);
-  const caRotation = createCaRotationService(context, { ...activityChecks, getKeyLine: clusterKey.getKeyLine });
+  const keyRotation = defineKeyRotation({
+    ...context,
+    file: paths.clusterKeyFile,
+    members,
+    use: context.setClusterKey,
+    fetchKey: (keyId, signal) => fetchRotationKey(context, { kind: 'cluster-key', keyId }, signal),
+  });
+  context.operations.register(keyRotation);
+  const caRotation = createCaRotationService(context);
   const acme = createAcmeService(context, createCertbot({ ...context, workDir: join(paths.dataDir, 'acme') }));
   /** Lists the certificates on this replica's disk. */
   const listLocal = async () => {
@@ -49,7 +44,6 @@ export const createCertificatesService = (
   return {
     acme,
     ca: caRotation,
-    clusterKey,
     listLocal,
     /** Requests the current certificates from every replica. */
     list: (signal: AbortSignal) =>
@@ -76,7 +70,6 @@ export const createCertificatesService = (
     }),
     follow: (renewCertificates: () => Promise<void>): void => {
       caRotation.follow(renewCertificates);
-      clusterKey.follow();
       acme.follow();
     },
   };

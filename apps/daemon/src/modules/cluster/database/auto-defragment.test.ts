@@ -1,8 +1,7 @@
-import type { EnqueueJob } from '@quorate/core/api/jobs';
 import type { Member } from '@quorate/core/cluster/member';
 import { silentLogger } from '@quorate/kit/logger';
-import { describe, expect, it } from 'vitest';
-import { createAutoDefragment, planAutoDefragment } from './auto-defragment';
+import { describe, expect, it, vi } from 'vitest';
+import { createAutoDefragment, needsAutoDefragment } from './auto-defragment';
 import { fakeMember } from './testing/fake-member';
 
 const QUOTA = 1_000;
@@ -13,13 +12,13 @@ const threeMembers = (overrides: Partial<Member> = {}): Member[] => [
   fakeMember('n2', { dbSizeBytes: 500 }),
 ];
 
-describe('planAutoDefragment', () => {
-  it('selects all voters when one member reaches 80% of the quota', () => {
-    expect(planAutoDefragment(threeMembers(), QUOTA)).toEqual(['n0', 'n1', 'n2']);
+describe('needsAutoDefragment', () => {
+  it('is true when one member reaches 80% of the quota', () => {
+    expect(needsAutoDefragment(threeMembers(), QUOTA)).toBe(true);
   });
 
-  it('selects the only member of a single-member cluster', () => {
-    expect(planAutoDefragment(threeMembers().slice(0, 1), QUOTA)).toEqual(['n0']);
+  it('is true for a single-member cluster', () => {
+    expect(needsAutoDefragment(threeMembers().slice(0, 1), QUOTA)).toBe(true);
   });
 
   it.each([
@@ -27,68 +26,33 @@ describe('planAutoDefragment', () => {
     ['on a follower', threeMembers({ isLeader: false })],
     ['without a voter to spare', [...threeMembers().slice(0, 2), fakeMember('n2', { phase: 'unreachable' })]],
     ['while no size is known', threeMembers({ dbSizeBytes: null })],
-  ])('selects nothing %s', (_title, members) => {
-    expect(planAutoDefragment(members, QUOTA)).toBeNull();
+  ])('is false %s', (_title, members) => {
+    expect(needsAutoDefragment(members, QUOTA)).toBe(false);
   });
 });
 
-describe('createAutoDefragment', () => {
-  const setUp = () => {
-    const enqueued: { job: EnqueueJob; key: string }[] = [];
-    const state = { members: threeMembers(), atMs: 0, failsEnqueue: false, inUseBytes: 810n };
-    const tick = createAutoDefragment({
-      clock: { now: () => 1_000 * HOUR_MS + state.atMs, monotonic: () => state.atMs },
-      logger: silentLogger,
-      members: () => state.members,
-      quotaBytes: QUOTA,
-      inUseBytes: () => state.inUseBytes,
-      enqueue: async (job, key) => {
-        if (state.failsEnqueue) throw new Error('no');
-        enqueued.push({ job, key });
-        return `job${enqueued.length}0000000`;
-      },
-    });
-    return { enqueued, state, tick: () => tick(AbortSignal.timeout(1_000)) };
-  };
-
-  it('enqueues a compaction, followed by a defragmentation of each member', async () => {
-    const { enqueued, tick } = setUp();
-    await tick();
-    expect(enqueued.map(({ job, key }) => [key, job.kind, job.replica, job.after])).toEqual([
-      ['auto-reclaim/1000/cluster', 'maintenance.compact', undefined, []],
-      ['auto-reclaim/1000/n0', 'maintenance.defragment', 'n0', ['job10000000']],
-      ['auto-reclaim/1000/n1', 'maintenance.defragment', 'n1', ['job10000000']],
-      ['auto-reclaim/1000/n2', 'maintenance.defragment', 'n2', ['job10000000']],
-    ]);
-    expect(new Set(enqueued.map(({ job }) => job.uniqueKey)).size).toBe(4);
+it.each([
+  ['six hours if the space is in use', 810n, 6],
+  ['an hour if the file is mostly free', 100n, 1],
+])('retries a rejected start, and then waits for %s', async (_, inUseBytes, hours) => {
+  let nowMs = 0;
+  const start = vi.fn(async () => undefined).mockRejectedValueOnce(new Error('busy'));
+  const clock = { monotonic: () => nowMs };
+  const tick = createAutoDefragment({
+    clock,
+    logger: silentLogger,
+    members: threeMembers,
+    quotaBytes: QUOTA,
+    inUseBytes: () => inUseBytes,
+    start,
   });
-
-  it('enqueues nothing for the next six hours, even if the database stays large', async () => {
-    const { enqueued, state, tick } = setUp();
-    await tick();
-    state.atMs = 5 * HOUR_MS;
-    await tick();
-    expect(enqueued).toHaveLength(4);
-    state.atMs = 6 * HOUR_MS;
-    await tick();
-    expect(enqueued).toHaveLength(8);
-  });
-
-  it('runs again after an hour if the file is large but mostly free', async () => {
-    const { enqueued, state, tick } = setUp();
-    await tick();
-    Object.assign(state, { atMs: HOUR_MS, inUseBytes: 300n });
-    await tick();
-    expect(enqueued).toHaveLength(8);
-  });
-
-  it('reuses the idempotency keys when it retries after a failure', async () => {
-    const { enqueued, state, tick } = setUp();
-    state.failsEnqueue = true;
-    await expect(tick()).rejects.toThrow('no');
-    state.failsEnqueue = false;
-    state.atMs = 60_000;
-    await tick();
-    expect(enqueued.map(({ key }) => key)[0]).toBe('auto-reclaim/1000/cluster');
-  });
+  const { signal } = new AbortController();
+  await expect(tick(signal)).rejects.toThrow('busy');
+  await tick(signal);
+  nowMs = hours * HOUR_MS - 1;
+  await tick(signal);
+  expect(start).toHaveBeenCalledTimes(2);
+  nowMs += 1;
+  await tick(signal);
+  expect(start).toHaveBeenCalledTimes(3);
 });

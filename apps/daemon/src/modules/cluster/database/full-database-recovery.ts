@@ -1,16 +1,21 @@
 /**
- * Recovers from a full etcd database. A full database rejects all writes, so no job can be enqueued to free space.
- * Instead, the leader compacts and defragments directly. Any replica whose write is rejected does the same immediately,
- * and then retries the write.
+ * Recovers from a full etcd database. A full database rejects all writes, so no operation can be recorded. Instead, the
+ * leader compacts, defragments and clears the alarm directly, and reports its state from memory. Any replica whose write
+ * is rejected does the same immediately, and then retries the write.
  */
 
+import { TASK_DEFAULTS, type Task } from '@quorate/core/api/tasks';
+import type { ReclaimStatus } from '@quorate/core/cluster/defragmentation';
+import { type AppError, toAppError } from '@quorate/core/errors/app-error';
 import { raceAbort } from '@quorate/kit/abort';
 import { createBackoff } from '@quorate/kit/backoff';
 import { systemClock as clock } from '@quorate/kit/clock';
+import { randomHex } from '@quorate/kit/ids';
 import type { Logger } from '@quorate/kit/logger';
 import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../../platform/context';
-import type { DefragmentationRunner } from './defragmentation-runner';
+import { compactHistory, type DefragmentationDeps } from './defragmentation';
+import { planDefragmentation } from './plan-defragmentation';
 
 const CHECK_INTERVAL_MS = 2_000;
 /** If all space is in use, another attempt helps only after a user has deleted data. */
@@ -23,29 +28,75 @@ const ALARM_TIMEOUT_MS = 500;
 /** The delay after an attempt that had no effect, because another replica was defragmenting at the same time. */
 const RETRY_DELAY_MS = 5_000;
 
+type OnEnd = (error: AppError | null) => Promise<unknown>;
 type RecoveryContext = Pick<ServiceContext, 'etcd' | 'events' | 'observer' | 'self' | 'signal'> & {
   readonly logger: Logger;
 };
 
-/** Creates the recovery from etcd's NOSPACE alarm. */
-export const createFullDatabaseRecovery = (
-  { etcd, events, logger, observer, self, signal }: RecoveryContext,
-  runner: DefragmentationRunner,
-) => {
-  const startDefragmentation = (): void => {
-    logger.warn('the etcd database is full; starting compaction and defragmentation');
-    runner.start(async ({ phase }) => {
-      if (phase === 'done')
-        events.record({
-          type: 'database.defragmented',
-          subject: self().name,
-          detail: 'Started automatically because the database was full',
-        });
-    });
+/** Frees all space that no record uses. The quorum does not matter, because the database rejects writes anyway. */
+const reclaim = async (deps: DefragmentationDeps, signal: AbortSignal): Promise<void> => {
+  const { etcd } = deps;
+  await compactHistory(deps, 0n, signal);
+  for (const member of planDefragmentation(deps.members()).defragment)
+    await deps.defragment(member, randomHex(8), signal);
+  for (const alarm of await etcd.alarms({ signal })) if (alarm.kind === 'NOSPACE') await etcd.disarm(alarm, { signal });
+};
+
+const describeReclaim = ({ startedAt, endedAt, error }: ReclaimStatus): Task => {
+  const whenEnded = error === null ? 'succeeded' : 'failed';
+  return {
+    ...TASK_DEFAULTS,
+    id: `reclaim-${Date.parse(startedAt)}`,
+    type: 'operation',
+    kind: 'database.reclaim',
+    title: 'Defragmentation of the full database',
+    state: endedAt === null ? 'running' : whenEnded,
+    failure: error && { ...error, log: '' },
+    startedAt,
+    endedAt,
   };
-  const isRunning = (): boolean =>
-    runner.state().phase === 'running' ||
-    observer.members().some(({ id }) => observer.getPeerReport(id)?.status.reclaim?.phase === 'running');
+};
+
+/** Runs at most one attempt at a time, on all replicas as far as their reports show. */
+const createAttempts = ({ events, logger, observer, self, signal }: RecoveryContext, deps: DefragmentationDeps) => {
+  let own: ReclaimStatus | null = null;
+  const listAll = (): ReclaimStatus[] =>
+    [own, ...observer.members().map(({ id }) => observer.getPeerReport(id)?.status.reclaim ?? null)]
+      .filter((status) => status !== null)
+      .sort((a, b) => b.startedAt.localeCompare(a.startedAt));
+  const findRunning = () => listAll().find(({ endedAt }) => endedAt === null);
+  const run = async (startedAt: string, onEnd?: OnEnd): Promise<void> => {
+    logger.warn('the etcd database is full; starting compaction and defragmentation');
+    const error = await reclaim(deps, signal).then(() => null, toAppError);
+    const endedAt = new Date(clock.now()).toISOString();
+    own = { startedAt, endedAt, error: error && { code: error.code, message: error.message, hint: error.hint } };
+    if (error !== null) logger.error({ err: error }, 'failed to compact and defragment the etcd database');
+    else events.record({ type: 'database.defragmented', subject: self().name, detail: 'The database was full' });
+    await onEnd?.(error);
+  };
+  return {
+    reportedState: (): ReclaimStatus | null => own,
+    isRunning: (): boolean => findRunning() !== undefined,
+    /** Returns the latest attempt of any replica, or null. */
+    describe: (): Task | null => listAll().map(describeReclaim)[0] ?? null,
+    /** Starts an attempt, or returns the one in progress. `onEnd` is called if this call has started one. */
+    begin: (onEnd?: OnEnd): Task => {
+      const running = findRunning();
+      if (running !== undefined) return describeReclaim(running);
+      own = { startedAt: new Date(clock.now()).toISOString(), endedAt: null, error: null };
+      run(own.startedAt, onEnd).catch((err: unknown) =>
+        logger.warn({ err }, 'failed to record the result of the defragmentation'),
+      );
+      return describeReclaim(own);
+    },
+  };
+};
+
+/** Creates the recovery from etcd's NOSPACE alarm. */
+export const createFullDatabaseRecovery = (context: RecoveryContext, deps: DefragmentationDeps) => {
+  const { etcd, logger, observer, self, signal } = context;
+  const attempts = createAttempts(context, deps);
+  const { begin, isRunning } = attempts;
   // A member that is restarting with a larger quota does not respond, so an error counts as "still full".
   const isFull = async (): Promise<boolean> =>
     (await etcd.alarms({ signal, timeoutMs: ALARM_TIMEOUT_MS }).catch(() => [{ kind: 'NOSPACE' }])).some(
@@ -59,7 +110,7 @@ export const createFullDatabaseRecovery = (
       if (clock.monotonic() >= deadline) return false;
       if (!isRunning() && clock.monotonic() >= notBefore) {
         notBefore = clock.monotonic() + RETRY_DELAY_MS;
-        startDefragmentation();
+        begin();
       }
       await clock.sleep(ALARM_POLL_INTERVAL_MS, signal);
     }
@@ -68,6 +119,7 @@ export const createFullDatabaseRecovery = (
   let pending: Promise<boolean> | null = null;
 
   return {
+    ...attempts,
     /**
      * Frees space, and resolves to true when etcd accepts writes again, or to false on timeout. Concurrent callers
      * share one attempt.
@@ -90,7 +142,7 @@ export const createFullDatabaseRecovery = (
         }
         if (leaderId !== self().memberId || isRunning() || clock.monotonic() < notBefore) return;
         notBefore = clock.monotonic() + backoff.next();
-        startDefragmentation();
+        begin();
       };
       runLoop({ name: 'full database recovery', everyMs: CHECK_INTERVAL_MS, signal, logger, run });
     },

@@ -1,16 +1,13 @@
 /** The API procedures that show the usage of the etcd database and defragment it. */
 import { DatabaseUsageSchema } from '@quorate/core/api/database';
-import { DefragmentStatusSchema } from '@quorate/core/cluster/defragmentation';
+import { TaskSchema } from '@quorate/core/api/tasks';
 import { t } from '../../../platform/rpc/init';
 import { operatorProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
 import type { MaintenanceService } from './service';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
-    readonly database: Pick<
-      MaintenanceService,
-      'startDefragmentation' | 'defragmentationState' | 'waitForSpace' | 'usage'
-    >;
+    readonly database: Pick<MaintenanceService, 'startDefragmentation' | 'describeReclaim' | 'waitForSpace' | 'usage'>;
   }
 }
 
@@ -44,22 +41,9 @@ const defragment = operatorProcedure
     trustsCachedAccess: true,
     writes: () => 0,
   })
-  .output(DefragmentStatusSchema)
-  .mutation(({ ctx }) =>
-    ctx.services.database.startDefragmentation({ actor: ctx.actor, from: ctx.from, requestId: ctx.requestId }),
+  .output(TaskSchema)
+  .mutation(({ ctx: { actor, from, requestId, services, closing }, signal }) =>
+    services.database.startDefragmentation({ actor, from, requestId }, signal ?? closing),
   );
 
-const defragmentStatus = viewerProcedure
-  .meta({
-    rest: {
-      method: 'GET',
-      path: '/v1/cluster/database/defragment',
-      status: 200,
-      summary: 'Get the progress of the latest defragmentation',
-      tag: 'cluster',
-    },
-  })
-  .output(DefragmentStatusSchema)
-  .query(({ ctx }) => ctx.services.database.defragmentationState());
-
-export const databaseRouter = t.router({ usage, defragment, defragmentStatus });
+export const databaseRouter = t.router({ usage, defragment });

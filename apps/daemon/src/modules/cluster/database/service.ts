@@ -4,28 +4,27 @@
  */
 
 import type { BudgetUsage, DatabaseUsage } from '@quorate/core/api/database';
-import type { DefragmentResult, DefragmentStatus } from '@quorate/core/cluster/defragmentation';
+import type { Task } from '@quorate/core/api/tasks';
+import type { DefragmentResult } from '@quorate/core/cluster/defragmentation';
 import type { Member } from '@quorate/core/cluster/member';
-import { isAppError } from '@quorate/core/errors/app-error';
-import { type ErrorCode, isErrorCode } from '@quorate/core/errors/codes';
+import { type AppError, isAppError } from '@quorate/core/errors/app-error';
+import type { ErrorCode } from '@quorate/core/errors/codes';
 import type { EtcdStopReason } from '@quorate/core/exit-reasons/exit-reasons';
 import { getDatabaseBudgets, getReservedBytes, getStartupQuota } from '@quorate/core/health/database-space';
 import { type DefragmentRequest, type DefragmentResponse, DefragmentResponseSchema } from '@quorate/core/join/wire';
-import { formatBytes } from '@quorate/core/text/format';
 import type { CallOptions } from '@quorate/etcd/api';
 import { requireVoter } from '@quorate/etcd/require-voter';
 import { systemClock } from '@quorate/kit/clock';
-import { randomHex } from '@quorate/kit/ids';
 import { runLoop } from '@quorate/kit/loop';
 import type { PeerIdentity } from '@quorate/pki/types';
 import type { AuditDraft } from '../../../platform/audit/records';
 import type { ServiceContext } from '../../../platform/context';
+import { actAs } from '../../../platform/operations/definition';
 import type { CommitOptions } from '../../../platform/store/txn';
-import type { EnqueueOne } from '../../jobs/service';
 import type { WithClusterStores } from '../stores';
 import { createAutoDefragment } from './auto-defragment';
 import { createBudgetReader } from './budget-usage';
-import { createDefragmentationRunner, type DefragmentationRunner } from './defragmentation-runner';
+import { beginDefragmentation, type DefragmentationDeps, defineDefragmentation } from './defragmentation';
 import { createFamilySizes, type FamilySizes } from './family-sizes';
 import { createFullDatabaseRecovery } from './full-database-recovery';
 import { createLocalDefragmenter } from './local-defragment';
@@ -43,7 +42,7 @@ const READY_TIMEOUT_MS = 500;
 
 type MaintenanceContext = Pick<
   ServiceContext,
-  'client' | 'clock' | 'config' | 'etcd' | 'events' | 'logger' | 'observer' | 'self' | 'signal'
+  'client' | 'clock' | 'config' | 'etcd' | 'events' | 'logger' | 'observer' | 'operations' | 'self' | 'signal'
 > &
   WithClusterStores & {
     /**
@@ -83,34 +82,35 @@ export const createMaintenanceService = (context: MaintenanceContext, deps: Main
     clock,
     raiseQuotaIfFull: (bytes) => raiseQuotaIfFull(context, deps, bytes),
   });
-  const defragment = (member: Member, callSignal: AbortSignal): Promise<DefragmentResult> => {
-    const run = randomHex(8);
-    return pollUntilDone(
-      () => (member.isSelf ? localDefragmenter.poll(run, callSignal) : pollPeer(context, { member, run }, callSignal)),
-      callSignal,
+  const defragmentation: DefragmentationDeps = {
+    etcd,
+    members,
+    defragment: (member, run, callSignal) =>
+      pollUntilDone(
+        () =>
+          member.isSelf ? localDefragmenter.poll(run, callSignal) : pollPeer(context, { member, run }, callSignal),
+        callSignal,
+      ),
+    acquireLock: (callSignal) =>
+      context.stores.maintenance.acquireLock(
+        { ttlSeconds: LOCK_TTL_SECONDS, by: `defragment ${self().name}` },
+        callSignal,
+      ),
+  };
+  const runs = context.operations.register(defineDefragmentation(defragmentation));
+  const fullRecovery = createFullDatabaseRecovery({ ...context, logger }, defragmentation);
+  /** Starts the operation, or returns the one in progress. Throws `OPERATION_IN_PROGRESS` or `MEMBERSHIP_NOT_STABLE`. */
+  const startOperation = async (by: string, callSignal: AbortSignal): Promise<Task> => {
+    const [open] = await runs.listOpen({ signal: callSignal });
+    return runs.toTask(
+      open ?? (await runs.start({ mutation: actAs(by, callSignal) }, async () => beginDefragmentation(members()))),
     );
   };
-  const lockOwner = `reclaim ${self().name}`;
-  const acquireLock = (callSignal: AbortSignal) =>
-    context.stores.maintenance.acquireLock({ ttlSeconds: LOCK_TTL_SECONDS, by: lockOwner }, callSignal);
-  const runner = createDefragmentationRunner({
-    etcd,
-    clock,
-    logger,
-    replica: self().name,
-    quotaBytes,
-    members,
-    defragment,
-    acquireLock,
-    signal,
-  });
-  const fullRecovery = createFullDatabaseRecovery(
-    { etcd, events: context.events, logger, observer, self, signal },
-    runner,
-  );
   return {
-    /** Returns the defragmentation state to report to other replicas, or null if no run has been started here. */
-    reportedState: runner.reportedState,
+    startOperation,
+    reportedState: fullRecovery.reportedState,
+    /** Returns the latest attempt to free the space of a full database, which has no record in etcd. */
+    describeReclaim: fullRecovery.describe,
     /**
      * Reports the database usage by key family. This scans the local member, and returns a partial result on timeout.
      */
@@ -119,30 +119,27 @@ export const createMaintenanceService = (context: MaintenanceContext, deps: Main
      * Starts a cluster-wide defragmentation, or returns the state of the one in progress. Works while the database is
      * full.
      */
-    startDefragmentation: (requester: DefragmentRequester): DefragmentStatus => {
-      const latest = getLatestState(context, runner);
-      if (latest.phase === 'running' && latest.replica !== self().name) return latest;
-      return runner.start((finalState) =>
-        recordResult(context, { requester, finalState, appendAudit: deps.appendAudit }),
-      );
+    startDefragmentation: async (requester: DefragmentRequester, callSignal: AbortSignal): Promise<Task> => {
+      const audit = (error: AppError | null) =>
+        deps.appendAudit(toAuditRecord(requester, error), { signal, totalMs: AUDIT_TIMEOUT_MS });
+      if ((await etcd.alarms({ signal: callSignal })).some(({ kind }) => kind === 'NOSPACE'))
+        return fullRecovery.begin(audit);
+      const task = await startOperation(requester.actor.name, callSignal);
+      await audit(null);
+      return task;
     },
-    /** Returns the state of the latest defragmentation on any replica. */
-    defragmentationState: (): DefragmentStatus => getLatestState(context, runner),
     /**
      * Called after a write was rejected because the database is full. Resolves to true when the write can be retried.
      */
     waitForSpace: async (callSignal: AbortSignal): Promise<boolean> =>
       config.maintenance.auto_defragment && (await fullRecovery.waitForSpace(callSignal)),
     /** Starts automatic defragmentation, if the configuration enables it. */
-    startAutoDefragment: (enqueue: EnqueueOne): void => {
+    startAutoDefragment: (): void => {
       if (!config.maintenance.auto_defragment) return;
-      const enqueueOnce = async (
-        ...[job, idempotencyKey, callSignal]: Parameters<Parameters<typeof createAutoDefragment>[0]['enqueue']>
-      ): Promise<string> =>
-        (await enqueue(job, { by: 'quorate', identity: 'auto-reclaim', idempotencyKey, signal: callSignal })).job.id;
       fullRecovery.start();
       const inUseBytes = () => observer.etcdStatus()?.dbInUseBytes ?? null;
-      const run = createAutoDefragment({ clock, logger, members, quotaBytes, inUseBytes, enqueue: enqueueOnce });
+      const start = (callSignal: AbortSignal) => startOperation('quorate', callSignal);
+      const run = createAutoDefragment({ clock, logger, members, quotaBytes, inUseBytes, start });
       runLoop({ name: 'automatic defragmentation', everyMs: AUTO_DEFRAGMENT_INTERVAL_MS, signal, logger, run });
     },
     /**
@@ -279,64 +276,18 @@ const toDatabaseUsage = (
   };
 };
 
-/**
- * Returns the most recently started defragmentation, among this replica's and those that other replicas have reported.
- */
-const getLatestState = ({ observer }: MaintenanceContext, runner: DefragmentationRunner): DefragmentStatus => {
-  const reported = observer.members().flatMap(({ id }) => observer.getPeerReport(id)?.status.reclaim ?? []);
-  return reported.reduce(
-    (newest, state) => ((state.startedAt ?? '') > (newest.startedAt ?? '') ? state : newest),
-    runner.state(),
-  );
-};
-
-type FinishedRun = Pick<MaintenanceDeps, 'appendAudit'> & {
-  readonly requester: DefragmentRequester;
-  readonly finalState: DefragmentStatus;
-};
-
-/** Records the event and the audit entry of a finished run. If etcd still rejects writes, the runner logs the error. */
-const recordResult = async (
-  { events, self, signal }: MaintenanceContext,
-  { requester, finalState, appendAudit }: FinishedRun,
-): Promise<void> => {
-  const { actor, from, requestId } = requester;
-  const { kind, name, id, role } = actor;
-  if (finalState.phase === 'done')
-    events.record({
-      type: 'database.defragmented',
-      subject: self().name,
-      detail: `Requested by ${name}. ${formatSummary(finalState) === '' ? 'No member was defragmented.' : `Database size on ${formatSummary(finalState)}`}`,
-    });
-  const record = {
-    actor: { kind, name, id, role },
-    from,
-    action: 'database.defragment',
-    target: '',
-    input: '{}',
-    requestId,
-    before: null,
-  };
-  const result = finalState.phase === 'done' ? ('done' as const) : ('failed' as const);
-  await appendAudit(
-    {
-      ...record,
-      after: JSON.stringify({ summary: formatSummary(finalState) }),
-      result,
-      code: getErrorCode(finalState),
-    },
-    { signal, totalMs: AUDIT_TIMEOUT_MS },
-  );
-};
-
-const getErrorCode = ({ error }: DefragmentStatus): ErrorCode | null =>
-  error !== null && isErrorCode(error.code) ? error.code : null;
-
-const formatSummary = ({ steps }: DefragmentStatus): string =>
-  steps
-    .flatMap(({ action, member, bytesBefore, bytesAfter }) =>
-      action === 'defragment' && bytesBefore !== null && bytesAfter !== null
-        ? [`${member}: ${formatBytes(bytesBefore)} → ${formatBytes(bytesAfter)}`]
-        : [],
-    )
-    .join(', ');
+const toAuditRecord = (
+  { actor: { kind, name, id, role }, from, requestId }: DefragmentRequester,
+  error: AppError | null,
+) => ({
+  actor: { kind, name, id, role },
+  from,
+  action: 'database.defragment',
+  target: '',
+  input: '{}',
+  requestId,
+  before: null,
+  after: null,
+  result: error === null ? ('done' as const) : ('failed' as const),
+  code: error?.code ?? null,
+});

@@ -5,7 +5,7 @@
 
 import { X509Certificate } from 'node:crypto';
 import type { Certificate } from '@quorate/core/api/certificates';
-import type { DefragmentStatus } from '@quorate/core/cluster/defragmentation';
+import type { ReclaimStatus } from '@quorate/core/cluster/defragmentation';
 import type { Disk } from '@quorate/core/cluster/disk';
 import type { JoinPhase } from '@quorate/core/cluster/join-saga';
 import type { PeerLink } from '@quorate/core/cluster/links';
@@ -52,7 +52,7 @@ export type ReplicaHandlersDeps = ClusterSideDeps & {
   /** Returns the Raft connections of this member. */
   readonly links: () => readonly PeerLink[];
   readonly certificates: () => Promise<readonly Certificate[]>;
-  readonly reclaim: () => DefragmentStatus | null;
+  readonly reclaim: () => ReclaimStatus | null;
   readonly disks: () => readonly Disk[];
   /** Returns the reason why etcd does not respond, or null if no reason is known. */
   readonly getEtcdFailure: () => AppError | null;

@@ -42,7 +42,7 @@ export const cleanUpRestoredData = async (etcd: Pick<EtcdClient, 'txn'>, signal:
 
 /**
  * Switches restored data to another cluster key because the original key is lost. Deletes the data that only the lost
- * key can decrypt (2FA secrets and stored idempotency responses) and any key rotation record. Call it only on a private
+ * key can decrypt (2FA secrets and stored idempotency responses). Call it only on a private
  * etcd that has no other clients.
  *
  * @returns The names of the users whose 2FA was disabled.
@@ -55,10 +55,7 @@ export const dropEncryptedData = async (
   const names: string[] = [];
   const put = (key: string, value: Uint8Array): Op => ({ kind: 'put', key, value });
   const clusterKey = put(keys.clusterKey, createCodec(ClusterKeyRecordSchema).encode({ v: 1, ...record }));
-  await etcd.txn(
-    { compares: [], then: [clusterKey, deletePrefix(keys.storedResponses), { kind: 'delete', key: keys.keyRotation }] },
-    { signal },
-  );
+  await etcd.txn({ compares: [], then: [clusterKey, deletePrefix(keys.storedResponses)] }, { signal });
   for (const kv of (await etcd.range({ prefix: keys.credentials('') }, { signal })).kvs) {
     const { value: credentials } = credentialsCodec.decode(kv);
     if (credentials.twoFactor === null && credentials.pending === null) continue;

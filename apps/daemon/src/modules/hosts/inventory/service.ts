@@ -17,7 +17,6 @@ import {
   getRunningVersion,
   type ListClusterHosts,
 } from '../../nodes/host-service/cluster-hosts';
-import type { HostLockStore } from '../../nodes/host-service/lock';
 import { createReportsStore, type HostRecord } from '../../nodes/host-service/reports';
 import { findHostProblems } from './problems';
 
@@ -25,7 +24,6 @@ type InventoryContext = Pick<ServiceContext, 'clock' | 'etcd' | 'logger' | 'obse
 type InventoryDeps = {
   readonly calls: HostCalls;
   readonly listHosts: ListClusterHosts;
-  readonly lock: Pick<HostLockStore, 'get'>;
   readonly publishProblems: (problems: Partial<HostFacts>) => void;
 };
 type Observation = Pick<HostRecord, 'report' | 'problem'>;
@@ -41,7 +39,7 @@ const NO_SERVICE = 'the host service has not reported; it does not run in the la
 
 /** Starts the loops. The functions that take a name throw `NOT_FOUND` for an unknown host. */
 export const startInventory = (context: InventoryContext, deps: InventoryDeps) => {
-  const { calls, listHosts, lock } = deps;
+  const { calls, listHosts } = deps;
   const store = createReportsStore(context.etcd);
   const { prefix } = keysForKind('hosts/reports');
   const mirror = createMirror(context.etcd, { prefix, pageSize: 100, keep: (kv) => tryDecode(store.codec, kv) });
@@ -82,8 +80,8 @@ export const startInventory = (context: InventoryContext, deps: InventoryDeps) =
     refresh,
     api: {
       list: async (signal: AbortSignal): Promise<ListHostsOutput> => {
-        const [hosts, records, holder] = await Promise.all([listHosts(signal), readRecords(signal), lock.get(signal)]);
-        return { items: hosts.map((host) => describeHost(host, records.get(host.name))), lock: holder };
+        const [hosts, records] = await Promise.all([listHosts(signal), readRecords(signal)]);
+        return { items: hosts.map((host) => describeHost(host, records.get(host.name))) };
       },
       /** Asks the host for a new report, and falls back to the stored one. */
       get: async (name: string, signal: AbortSignal): Promise<Host> => {

@@ -1,13 +1,14 @@
 // Tests the decision to commit against simulated host services. The drills `host-network` use real hosts.
 
 import { exampleHostReport } from '@quorate/core/api/example-host-report';
+import { isTaskOpen } from '@quorate/core/api/tasks';
 import type { Member } from '@quorate/core/cluster/member';
 import { AppError } from '@quorate/core/errors/app-error';
 import { HostNetworkConfigSchema } from '@quorate/core/hosts/network/config';
 import type { NetworkProbe, NetworkTrial } from '@quorate/core/hosts/network/report';
 import { expect, it } from 'vitest';
-import type { CommittingRun } from '../../jobs/job-kind';
-import { type ChangeDeps, changeHost } from './change-host';
+import { createOperationInMemory } from '../../../platform/operations/testing/manual-operations';
+import { type ChangeDeps, defineNetworkChange } from './change-host';
 
 /** The change affects only a storage network. The cluster's address and the gateway are on an unmanaged NIC. */
 const config = HostNetworkConfigSchema.parse({
@@ -19,13 +20,11 @@ type Options = {
   readonly names?: readonly string[];
   /** Returns true if the probe from this host fails. `isApplied` is false before the change. */
   readonly fails?: (from: string, probe: NetworkProbe, isApplied: boolean) => boolean;
-  /** The trial of an earlier attempt. */
+  /** The trial that a previous leader has started. */
   readonly trial?: NetworkTrial;
   readonly confirmsAtMs?: number;
   /** When the host services start. */
   readonly startsAtMs?: number;
-  /** Returns true if the cluster is shutting down after these steps. */
-  readonly isShuttingDown?: (steps: readonly string[]) => boolean;
 };
 
 /** Changes n1, whose service reverts the trial after 90 simulated seconds. `steps` lists the effects in order. */
@@ -51,16 +50,18 @@ const runChange = (options: Options) => {
     steps.push(name);
     if (name === 'applyNetwork') trial = { ...PENDING, needsConfirmation: input.needsConfirmation };
     if (name === 'applyNetwork') return trial;
+    if (name === 'revertNetwork' || trial?.phase === 'committed') return trial;
     trial = { ...PENDING, phase: 'committed' };
     throw new AppError('HOST_SERVICE_UNREACHABLE', { message: 'the response to the commit was lost' });
   };
   const deps = {
     config: {},
-    clock: {
-      monotonic: () => nowMs,
-      sleep: async (ms: number) => {
-        nowMs += ms;
-      },
+    clock: { now: () => nowMs },
+    refresh: async () => undefined,
+    ha: {
+      suspend: async () => steps.push('suspend HA'),
+      waitUntilActive: async () => undefined,
+      resume: async () => steps.push('resume HA'),
     },
     calls: (host: string) => ({ call: (name: string, input: never) => call(host, name, input) }),
     listHosts: async () =>
@@ -70,34 +71,32 @@ const runChange = (options: Options) => {
       }),
     readRecords: async () => new Map(names.map((name) => [name, { report: exampleHostReport(name) }])),
   } as unknown as ChangeDeps;
-  const run = {
-    id: PENDING.id,
-    attempt: earlier ? 2 : 1,
-    signal: new AbortController().signal,
-    log: () => undefined,
-    commit: async () => steps.push('commit point') > 0,
-  } as unknown as CommittingRun;
-  const protectVms = async () => void steps.push('suspend HA');
-  const requireNoShutdown = async () => {
-    if (options.isShuttingDown?.(steps)) throw new AppError('CLUSTER_SHUTTING_DOWN', { message: 'on battery' });
+  const change = { config, baseRevision: 'empty' };
+  const stored = earlier ? { ...change, needsConfirmation: false, witnessNames: [], excused: [] } : null;
+  const data = { hosts: ['n1'], change, timeoutSeconds: 90, trial: stored };
+  const operation = createOperationInMemory(
+    defineNetworkChange(deps),
+    { step: earlier ? 'verify' : 'prepare', data },
+    () => nowMs,
+  );
+  const run = async (): Promise<void> => {
+    for (; isTaskOpen(operation.record); nowMs += 1_000) await operation.advance();
+    const { failure } = operation.record;
+    if (failure !== null) throw Object.assign(new Error(failure.message), { code: failure.code });
   };
-  const request = { name: 'n1', change: { config, baseRevision: 'empty' }, timeoutSeconds: 90, protectVms };
-  return { steps, done: changeHost(deps, { ...request, requireNoShutdown, report: () => undefined }, run) };
+  return { steps, done: run() };
 };
 
-it('suspends HA before the trial, and passes the commit point before the host commits', async () => {
+it('suspends HA before the trial, and repeats a commit whose response was lost', async () => {
   const { steps, done } = runChange({});
   await done;
-  expect(steps).toEqual(['suspend HA', 'applyNetwork', 'commit point', 'commitNetwork']);
+  expect(steps).toEqual(['suspend HA', 'applyNetwork', 'commitNetwork', 'commitNetwork', 'resume HA']);
 });
 
-it.each<[string, string[]]>([
-  ['before', []],
-  ['during', ['suspend HA']],
-])('starts no trial if a cluster shutdown begins %s the preparation', async (_, expected) => {
-  const { steps, done } = runChange({ isShuttingDown: ({ length }) => length === expected.length });
-  await expect(done).rejects.toMatchObject({ code: 'CLUSTER_SHUTTING_DOWN' });
-  expect(steps).toEqual(expected);
+it('resumes HA if the host never returns', async () => {
+  const { steps, done } = runChange({ trial: PENDING, startsAtMs: Number.POSITIVE_INFINITY });
+  await expect(done).rejects.toThrow('the outcome of the network change on n1 is unknown');
+  expect(steps).toEqual(['resume HA']);
 });
 
 it.each<[string, NonNullable<Options['fails']>]>([
@@ -113,15 +112,12 @@ it.each<[string, NonNullable<Options['fails']>]>([
     code: 'HOST_NETWORK_REVERTED',
     message: expect.stringContaining('lost 10.'),
   });
-  expect(steps).not.toContain('commit point');
+  expect(steps).toEqual(['suspend HA', 'applyNetwork', 'revertNetwork', 'resume HA']);
 });
 
-it('ignores a path that failed before the change, except in an attempt that does not know that', async () => {
+it('ignores a path that failed before the change', async () => {
   const fails = (_: string, { address }: NetworkProbe) => address === '10.0.0.13';
   await runChange({ fails }).done;
-  const resumed = runChange({ fails, trial: PENDING });
-  await expect(resumed.done).rejects.toMatchObject({ code: 'HOST_NETWORK_REVERTED' });
-  expect(resumed.steps).toEqual([]);
 });
 
 it('resumes a trial after waiting for a host service that is still starting', async () => {

@@ -1,178 +1,262 @@
-/** Changes the network of one host: starts a trial, verifies it, and commits it. See DESIGN.md. */
+/** The operation `host.network`, which changes the networks of hosts, one after the other. See DESIGN.md. */
+
+import type { LanInput } from '@quorate/core/api/host-networks';
+import { networkKind } from '@quorate/core/api/networks';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
+import { HostNetworkConfigSchema } from '@quorate/core/hosts/network/config';
 import type { NetworkPlan } from '@quorate/core/hosts/network/plan';
-import { isTrialOpen, type NetworkTrial } from '@quorate/core/hosts/network/report';
+import type { NetworkTrial } from '@quorate/core/hosts/network/report';
 import { REVERT_CAUSES } from '@quorate/core/hosts/network/text';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
+import { z } from 'zod';
 import type { ServiceContext } from '../../../platform/context';
-import type { CommittingRun, JobRun } from '../../jobs/job-kind';
+import {
+  actAs,
+  type Operation,
+  type OperationDefinition,
+  type Outcome,
+  type StepContext,
+} from '../../../platform/operations/definition';
+import { isHostAway } from '../../nodes/host-service/calls';
+import type { ResourceService } from '../../resources/api/service';
+import type { HaSuspension } from '../../vms/ha-suspension/operations';
 import { canVerify, listChecks, runChecks } from './checks';
-import { chooseWitnesses, type NetworkChange, type PeersDeps, planChange, readNeighborhood } from './peers';
+import { type PeersDeps, planChange, readNeighborhood } from './peers';
 
-export type ChangeDeps = PeersDeps & Pick<ServiceContext, 'clock'>;
+export type ChangeDeps = PeersDeps &
+  Pick<ServiceContext, 'clock'> & {
+    readonly networks: Pick<ResourceService<typeof networkKind>, 'create' | 'get'>;
+    /** Stores the current report of a host. */
+    readonly refresh: (name: string, signal: AbortSignal) => Promise<unknown>;
+    readonly ha: Pick<HaSuspension, 'suspend' | 'waitUntilActive' | 'resume'>;
+  };
 
-type HostChange = {
-  readonly name: string;
-  readonly change: NetworkChange;
-  readonly timeoutSeconds: number;
-  /** Ensures that no VM is powered off if the host loses its connection to the cluster or to a storage pool. */
-  readonly protectVms: () => Promise<void>;
-  /** Throws `CLUSTER_SHUTTING_DOWN` during a cluster shutdown. */
-  readonly requireNoShutdown: () => Promise<void>;
-  readonly report: (message: string) => void;
-};
-/** `excused` has the keys of the checks that already failed before the change. */
-type Baseline = { readonly witnessNames: readonly string[]; readonly excused: ReadonlySet<string> };
+const ConfigChangeSchema = z.object({ config: HostNetworkConfigSchema, baseRevision: z.string() });
+const TrialSchema = ConfigChangeSchema.extend({
+  needsConfirmation: z.boolean(),
+  witnessNames: z.array(z.string()),
+  /** The keys of the checks that already failed before the change. */
+  excused: z.array(z.string()),
+});
 
-const POLL_MS = 1_000;
+// @stored operations/host.network
+export const NetworkOperationSchema = z.object({
+  /** The hosts that have not committed the change yet. The first one is the current one. */
+  hosts: z.array(z.string()),
+  change: z.union([ConfigChangeSchema, z.object({ lanBridge: z.string() })]),
+  /** The VM network to create for `lanBridge`, after every host has the bridge. */
+  network: z.string().optional(),
+  timeoutSeconds: z.number(),
+  /** What the current host applies. It is stored before the host may start the trial, which has the operation's ID. */
+  trial: TrialSchema.nullable(),
+});
+export type NetworkOperation = z.infer<typeof NetworkOperationSchema>;
+
+type Result = Promise<Outcome<NetworkOperation>>;
+type NetworkStep = (
+  deps: ChangeDeps,
+  operation: Operation<NetworkOperation>,
+  context: StepContext<NetworkOperation>,
+) => Result;
+
 /** After its deadline, a host needs time to revert the change, or to boot, and to reconnect. */
-const RETURN_WAIT_SECONDS = 120;
+const RETURN_WAIT_MS = 120_000;
+const PREPARE_TIMEOUT_MS = 180_000;
 const ROUND_TIMEOUT_MS = 30_000;
 const MAX_QUOTED_PROBLEMS = 3;
 
-/**
- * Runs or resumes the change. The trial has the ID of the job.
- *
- * @throws AppError `HOST_NETWORK_REVERTED`, `HOST_SERVICE_UNREACHABLE`, `CLUSTER_SHUTTING_DOWN`, and the errors of
- *   `planChange`.
- */
-export const changeHost = async (deps: ChangeDeps, request: HostChange, run: CommittingRun): Promise<void> => {
-  const { name, timeoutSeconds } = request;
-  const { id, signal } = run;
-  const observe = () => deps.calls(name).call('observeNetwork', {}, signal);
-  // An earlier attempt may have started a trial that has disconnected the host.
-  const report = await (run.attempt > 1 ? retryWhileUnreachable(deps, { timeoutSeconds, signal }, observe) : observe());
-  if (report.trial?.id === id) {
-    // The results from before the change are lost, so every check must pass, including those of offline hosts.
-    const others = (await deps.listHosts(signal)).filter((host) => host.name !== name);
-    const witnessNames = report.trial.needsConfirmation ? [] : chooseWitnesses(others);
-    return finishTrial(deps, { ...request, witnessNames, excused: new Set() }, run);
-  }
-  const neighborhood = await readNeighborhood(deps, { name }, signal);
-  const plan = planChange(deps, request.change, { ...neighborhood, report });
-  if (plan === null || plan.changes.length === 0) return run.log(`${name} already has this configuration.`);
-  logPlan(plan, run);
-  await request.requireNoShutdown();
-  await request.protectVms();
+export const defineNetworkChange = (deps: ChangeDeps): OperationDefinition<NetworkOperation> => ({
+  kind: 'host.network',
+  group: 'hosts',
+  access: { role: 'admin', scope: 'cluster', requiresUnscopedToken: true },
+  schema: NetworkOperationSchema,
+  steps: {
+    prepare: {
+      title: 'suspending HA and testing the connections',
+      timeoutMs: PREPARE_TIMEOUT_MS,
+      run: prepare.bind(null, deps),
+    },
+    apply: { title: 'applying the change', run: withDeadline(apply).bind(null, deps) },
+    verify: { title: 'verifying the change', run: withDeadline(verify).bind(null, deps) },
+    commit: { title: 'committing the change', cancel: 'never', run: withDeadline(commitTrial).bind(null, deps) },
+    finish: { title: 'resuming HA', cancel: 'never', run: finish.bind(null, deps) },
+    revert: { title: 'reverting the change', run: revert.bind(null, deps) },
+  },
+  undo: { step: 'revert' },
+  describe: ({
+    data: {
+      hosts: [name],
+    },
+  }) => (name === undefined ? {} : { subject: { type: 'host', name } }),
+});
 
-  request.report(`testing the connections of ${name}`);
+/** Returns true if the VM network exists. Throws AppError `CONFLICT` if it does not use the bridge. */
+export const hasLanNetwork = async (
+  { networks }: Pick<ChangeDeps, 'networks'>,
+  { bridge, network }: LanInput,
+  signal: AbortSignal,
+): Promise<boolean> => {
+  const found = await networks
+    .get(network, signal)
+    .catch((error: unknown) => (isAppError(error, 'NOT_FOUND') ? null : Promise.reject(error)));
+  if (found === null || found.spec.bridge === bridge) return found !== null;
+  throw new AppError('CONFLICT', {
+    message: `the network ${network} already exists, and does not use the bridge ${bridge}`,
+    hint: 'Choose another name for the network.',
+  });
+};
+
+const toHaHolder = (id: string): string => `network-change/${id}`;
+
+const getHost = ({ hosts }: NetworkOperation): string => hosts[0] ?? '';
+
+const requireTrial = ({ trial }: NetworkOperation) => {
+  if (trial === null) throw new AppError('INTERNAL', { message: 'the network change has no trial' });
+  return trial;
+};
+
+const toNextHost = ({ hosts: [, ...hosts] }: NetworkOperation, note: string): Outcome<NetworkOperation> => ({
+  kind: 'continue',
+  step: hosts.length === 0 ? 'finish' : 'prepare',
+  changes: { hosts, trial: null },
+  notes: [note],
+});
+
+/** Waits for a host that the change may have disconnected, but not forever, because HA must not stay suspended. */
+const withDeadline =
+  (step: NetworkStep): NetworkStep =>
+  async (deps, operation, context) => {
+    const { data, stepAtMs } = operation;
+    const outcome = await step(deps, operation, context).catch((error: unknown) => {
+      if (!isHostAway(error)) throw error;
+      return { kind: 'wait', detail: toAppError(error).message } as const;
+    });
+    if (outcome.kind !== 'wait' || deps.clock.now() - stepAtMs <= 1_000 * data.timeoutSeconds + RETURN_WAIT_MS)
+      return outcome;
+    const name = getHost(data);
+    return {
+      kind: 'fail',
+      code: 'HOST_SERVICE_UNREACHABLE',
+      message: `the outcome of the network change on ${name} is unknown: ${outcome.detail}`,
+      hint: `The host reverts an unverified change, also at its next boot. Check that it is running, and then run "quorate host network show ${name}".`,
+    };
+  };
+
+const prepare: NetworkStep = async (deps, { id, title, startedBy, data }, { signal }) => {
+  const [name] = data.hosts;
+  if (name === undefined) return { kind: 'continue', step: 'finish' };
+  const report = await deps.calls(name).call('observeNetwork', {}, signal);
+  const neighborhood = await readNeighborhood(deps, { name }, signal);
+  const plan = planChange(deps, data.change, { ...neighborhood, report });
+  if (plan === null || plan.changes.length === 0) return toNextHost(data, `${name} already has this configuration.`);
+  await deps.ha.suspend({ holder: toHaHolder(id), reason: title }, { signal, actor: { name: startedBy } });
+  // A node without heartbeats has already lost its connection, whatever this change does.
+  await deps.ha.waitUntilActive({ signal, ignoresLostNodes: true });
+
   const checks = listChecks(neighborhood, report.links);
   const suspects = await runChecks(deps.calls, checks, signal);
   // One lost packet must not exempt a path from the verification.
-  const repeated = checks.filter(({ key }) => suspects.some((failed) => failed.key === key));
+  const repeated = checks.filter(({ key }) => suspects.some((suspect) => suspect.key === key));
   const failed = await runChecks(deps.calls, repeated, signal);
-  for (const { message } of failed) run.log(`Not verified, because it fails before the change: ${message}.`);
-  const excused = new Set(failed.map(({ key }) => key));
-  const needsConfirmation = !canVerify(neighborhood, excused);
-
-  request.report(`applying the change on ${name}`);
-  const input = { id, config: plan.config, baseRevision: plan.baseRevision, needsConfirmation, timeoutSeconds };
-  await retryWhileUnreachable(deps, { timeoutSeconds, signal }, async () => {
-    // The suspension of HA, the checks and the retries can take minutes.
-    await request.requireNoShutdown();
-    return deps.calls(name).call('applyNetwork', input, signal);
-  });
-  const witnessNames = neighborhood.witnesses.map((peer) => peer.name);
-  await finishTrial(deps, { ...request, witnessNames, excused }, run);
+  const excused = failed.map(({ key }) => key);
+  const trial = {
+    config: plan.config,
+    baseRevision: plan.baseRevision,
+    needsConfirmation: !canVerify(neighborhood, new Set(excused)),
+    witnessNames: neighborhood.witnesses.map((peer) => peer.name),
+    excused,
+  };
+  const notes = [
+    ...describePlan(plan),
+    ...failed.map(({ message }) => `Not verified, because it fails before the change: ${message}.`),
+  ];
+  return { kind: 'next', changes: { trial }, notes };
 };
 
-/** Reverts the job's trial on a host, if it is open. A host that stays unreachable reverts it without this call. */
-export const revertHost = async (
-  deps: ChangeDeps,
-  { name, timeoutSeconds }: Pick<HostChange, 'name' | 'timeoutSeconds'>,
-  { id, signal }: JobRun,
-): Promise<void> => {
-  const revert = () => deps.calls(name).call('revertNetwork', { id }, signal);
-  await retryWhileUnreachable(deps, { timeoutSeconds, signal, extraSeconds: 0 }, revert).catch(() =>
-    signal.throwIfAborted(),
-  );
-};
-
-const logPlan = ({ host, changes }: NetworkPlan, run: JobRun): void => {
-  for (const { name, action, settings } of changes) {
+const describePlan = ({ host, changes }: NetworkPlan): string[] =>
+  changes.map(({ name, action, settings }) => {
     const details = settings.map(({ setting, before, after }) => `${setting}: ${before || '-'} -> ${after || '-'}`);
-    run.log([`${host}: ${action} ${name}`, ...details].join('; '));
-  }
-};
-
-const retryWhileUnreachable = async <T>(
-  { clock }: ChangeDeps,
-  limit: { readonly timeoutSeconds: number; readonly extraSeconds?: number; readonly signal: AbortSignal },
-  call: () => Promise<T>,
-): Promise<T> => {
-  const deadline = clock.monotonic() + 1_000 * (limit.timeoutSeconds + (limit.extraSeconds ?? RETURN_WAIT_SECONDS));
-  for (;;) {
-    try {
-      return await call();
-    } catch (error) {
-      // The host service has no socket while it restarts, or before it has started after a boot.
-      const isAway = isAppError(error, 'HOST_SERVICE_UNREACHABLE') || isAppError(error, 'HOST_NOT_MANAGED');
-      if (!isAway || clock.monotonic() > deadline) throw error;
-    }
-    await clock.sleep(POLL_MS, limit.signal);
-  }
-};
-
-/** Repeats the verification until the trial passes it, or until the host has reverted the trial. */
-const finishTrial = async (deps: ChangeDeps, request: HostChange & Baseline, run: CommittingRun): Promise<void> => {
-  const { name, timeoutSeconds } = request;
-  const { id, signal } = run;
-  const deadline = deps.clock.monotonic() + 1_000 * (timeoutSeconds + RETURN_WAIT_SECONDS);
-  let lastProblems: readonly string[] = [];
-  while (deps.clock.monotonic() < deadline) {
-    const round = await verifyOnce(deps, { ...request, id }, signal);
-    if (round.trial !== null && isTrialOpen(round.trial) && round.problems.length === 0) {
-      await run.commit();
-      // If the response is lost, the next round shows the outcome.
-      round.trial = await deps
-        .calls(name)
-        .call('commitNetwork', { id }, signal)
-        .catch(() => round.trial);
-    }
-    if (round.trial?.phase === 'committed') return run.log(`${name} has committed the change.`);
-    if (round.trial?.phase === 'reverted') {
-      const details =
-        round.trial.revertCause === 'timeout' && lastProblems.length > 0 ? `: ${lastProblems.join('; ')}` : '';
-      throw new AppError('HOST_NETWORK_REVERTED', {
-        // The failed checks of an earlier attempt are only in the log.
-        ...(run.attempt > 1 && details === ''
-          ? { hint: `Run "quorate job logs ${id}" to see the failed checks.` }
-          : {}),
-        message: `${name} reverted the network change, because ${REVERT_CAUSES[round.trial.revertCause ?? 'timeout']}${details}`,
-      });
-    }
-    const problems = round.problems.slice(0, MAX_QUOTED_PROBLEMS);
-    if (problems.join() !== lastProblems.join() && problems.length > 0) {
-      run.log(`Waiting: ${problems.join('; ')}.`);
-      request.report(`verifying the change: ${problems[0]}`);
-      lastProblems = problems;
-    }
-    await deps.clock.sleep(POLL_MS, signal);
-  }
-  throw new AppError('HOST_SERVICE_UNREACHABLE', {
-    message: `the outcome of the network change on ${name} is unknown: ${lastProblems.join('; ')}`,
-    hint: `The host reverts an unverified change, also at its next boot. Check that it is running, and then run "quorate host network show ${name}".`,
+    return [`${host}: ${action} ${name}`, ...details].join('; ');
   });
+
+const apply: NetworkStep = async ({ calls }, { id, data }, { signal }) => {
+  const { config, baseRevision, needsConfirmation } = requireTrial(data);
+  const input = { id, config, baseRevision, needsConfirmation, timeoutSeconds: data.timeoutSeconds };
+  await calls(getHost(data)).call('applyNetwork', input, signal);
+  return { kind: 'next' };
 };
 
-/** `trial` is null if the host does not respond. */
-const verifyOnce = async (
-  deps: ChangeDeps,
-  { id, name, witnessNames, excused }: Pick<HostChange, 'name'> & Baseline & { readonly id: string },
-  jobSignal: AbortSignal,
-): Promise<{ trial: NetworkTrial | null; readonly problems: readonly string[] }> => {
-  const signal = withTimeout(jobSignal, ROUND_TIMEOUT_MS);
+/** Repeats the checks until the trial passes them, or until the host has reverted it. */
+const verify: NetworkStep = async (deps, operation, { signal: stepSignal }) => {
+  const { id, data } = operation;
+  const name = getHost(data);
+  const { witnessNames, excused } = requireTrial(data);
+  const signal = withTimeout(stepSignal, ROUND_TIMEOUT_MS);
+  const waitFor = (problems: readonly string[]) =>
+    ({ kind: 'wait', detail: problems.slice(0, MAX_QUOTED_PROBLEMS).join('; ') }) as const;
   try {
     const { trial, links, problems } = await deps.calls(name).call('verifyNetwork', { id }, signal);
-    if (!isTrialOpen(trial) || problems.length > 0) return { trial, problems };
+    if (trial.phase === 'reverted') return toRevertFailure(operation, trial);
+    if (trial.phase === 'committed') return { kind: 'next' };
+    if (problems.length > 0) return waitFor(problems);
     const neighborhood = await raceAbort(readNeighborhood(deps, { name, witnessNames }, signal), signal);
-    const checks = listChecks(neighborhood, links).filter(({ key }) => !excused.has(key));
+    const checks = listChecks(neighborhood, links).filter(({ key }) => !excused.includes(key));
     const failures = (await runChecks(deps.calls, checks, signal)).map(({ message }) => message);
-    const isUnconfirmed = trial.needsConfirmation && trial.phase !== 'confirmed';
-    const confirmation = `an administrator must confirm it with "quorate host network confirm ${name}"`;
-    return { trial, problems: [...failures, ...(isUnconfirmed ? [confirmation] : [])] };
+    if (trial.needsConfirmation && trial.phase !== 'confirmed')
+      failures.push(`an administrator must confirm it with "quorate host network confirm ${name}"`);
+    return failures.length > 0 ? waitFor(failures) : { kind: 'next' };
   } catch (error) {
-    jobSignal.throwIfAborted();
-    return { trial: null, problems: [toAppError(error).message] };
+    stepSignal.throwIfAborted();
+    // A wrong change can cause any error, and only the host knows whether the trial is still open.
+    return waitFor([toAppError(error).message]);
   }
+};
+
+/** `detail` still names the checks that failed in the previous round. */
+const toRevertFailure = (
+  { data, detail }: Operation<NetworkOperation>,
+  { revertCause }: NetworkTrial,
+): Outcome<NetworkOperation> => {
+  const cause = revertCause ?? 'timeout';
+  const details = cause === 'timeout' && detail !== null ? `: ${detail}` : '';
+  const message = `${getHost(data)} reverted the network change, because ${REVERT_CAUSES[cause]}${details}`;
+  return { kind: 'fail', code: 'HOST_NETWORK_REVERTED', message };
+};
+
+const commitTrial: NetworkStep = async (deps, operation, { signal }) => {
+  const name = getHost(operation.data);
+  const trial = await deps.calls(name).call('commitNetwork', { id: operation.id }, signal);
+  if (trial.phase === 'reverted') return toRevertFailure(operation, trial);
+  // The checks of the next host use this host's new addresses and MTU.
+  await deps.refresh(name, signal);
+  return toNextHost(operation.data, `${name} has committed the change.`);
+};
+
+const finish: NetworkStep = async (deps, { id, startedBy, data: { change, network } }, { signal }) => {
+  if (network !== undefined && 'lanBridge' in change) {
+    const bridge = change.lanBridge;
+    const input = networkKind.createSchema.parse({ metadata: { name: network }, spec: { type: 'bridge', bridge } });
+    if (!(await hasLanNetwork(deps, { bridge, network }, signal)))
+      await deps.networks.create(input, actAs(startedBy, signal));
+  }
+  await deps.ha.resume({ holder: toHaHolder(id) }, { signal });
+  return { kind: 'next' };
+};
+
+/** Reverts an open trial, and resumes HA. A host that stays unreachable reverts its trial without this call. */
+const revert: NetworkStep = async (deps, { id, data, stepAtMs }, { signal }) => {
+  const name = getHost(data);
+  const notes: string[] = [];
+  try {
+    if (data.trial !== null) await deps.calls(name).call('revertNetwork', { id }, signal);
+  } catch (error) {
+    signal.throwIfAborted();
+    const { message } = toAppError(error);
+    if (isHostAway(error) && deps.clock.now() - stepAtMs < 1_000 * data.timeoutSeconds)
+      return { kind: 'wait', detail: message };
+    notes.push(`${name} has not confirmed the revert: ${message}.`);
+  }
+  await deps.ha.resume({ holder: toHaHolder(id) }, { signal });
+  if (data.trial !== null) await deps.refresh(name, signal);
+  return { kind: 'finish', notes };
 };

@@ -3,12 +3,12 @@
 import {
   ApplyHostNetworkInputSchema,
   ConnectLanInputSchema,
-  HostNetworkJobSchema,
   HostTrialInputSchema,
   LanInputSchema,
   LanPlanSchema,
   PlanHostNetworkInputSchema,
 } from '@quorate/core/api/host-networks';
+import { TaskSchema } from '@quorate/core/api/tasks';
 import { NetworkPlanSchema } from '@quorate/core/hosts/network/plan';
 import { NetworkTrialSchema } from '@quorate/core/hosts/network/report';
 import { t } from '../../../platform/rpc/init';
@@ -17,7 +17,7 @@ import type { HostNetworksService } from './service';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
-    readonly hostNetworks: HostNetworksService['api'];
+    readonly hostNetworks: Omit<HostNetworksService, 'find'>;
   }
 }
 
@@ -40,7 +40,7 @@ export const hostNetworksRouter = t.router({
       rest: { ...rest, status: 202, path: PATH, summary: 'Change the network of a host, with automatic revert' },
     })
     .input(ApplyHostNetworkInputSchema)
-    .output(HostNetworkJobSchema)
+    .output(TaskSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.hostNetworks.change(input, toMutationContext(ctx, signal))),
 
   confirm: adminProcedure
@@ -71,6 +71,6 @@ export const hostNetworksRouter = t.router({
       },
     })
     .input(ConnectLanInputSchema)
-    .output(HostNetworkJobSchema)
+    .output(TaskSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.hostNetworks.connectLan(input, toMutationContext(ctx, signal))),
 });

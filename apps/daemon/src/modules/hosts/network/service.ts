@@ -9,24 +9,17 @@ import type {
 } from '@quorate/core/api/host-networks';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import type { NetworkPlan } from '@quorate/core/hosts/network/plan';
+import type { ServiceContext } from '../../../platform/context';
 import type { MutationContext } from '../../../platform/store/txn';
-import { findRetriedJob, toEnqueueOptions } from '../../jobs/queue/job-factory';
 import { findHost } from '../../nodes/host-service/cluster-hosts';
-import { buildVmJob } from '../../resources/vm-job';
-import {
-  createNetworkJobKind,
-  hasLanNetwork,
-  type JobDeps,
-  NETWORK_JOB,
-  type NetworkPayload,
-  toLockHolder,
-} from './job';
+import { type ChangeDeps, defineNetworkChange, hasLanNetwork, type NetworkOperation } from './change-host';
 import { type NetworkChange, planChange, readNeighborhood } from './peers';
 
 const CONCURRENT_PLANS = 8;
 
 /** The functions that take the name of a host throw `NOT_FOUND` and the errors of a call to that host. */
-export const createHostNetworksService = (deps: JobDeps) => {
+export const createHostNetworksService = (deps: ChangeDeps & Pick<ServiceContext, 'operations'>) => {
+  const changes = deps.operations.register(defineNetworkChange(deps));
   const planHost = async (name: string, change: NetworkChange, signal: AbortSignal) => {
     const neighborhood = await readNeighborhood(deps, { name }, signal);
     const report = await deps.calls(name).call('observeNetwork', {}, signal);
@@ -55,17 +48,15 @@ export const createHostNetworksService = (deps: JobDeps) => {
     return result;
   };
 
-  /** `prepare` validates the request. It does not run for a retry, because the job may have changed the host. */
-  const enqueue = async (mutation: MutationContext, prepare: () => Promise<Omit<NetworkPayload, 'by'>>) => {
-    const { jobFactory } = deps.queue;
-    const earlier = await findRetriedJob(jobFactory, NETWORK_JOB, mutation);
-    if (earlier !== null) return { jobId: earlier.id };
-    const payload = { ...(await prepare()), by: mutation.actor.name };
-    // The job acquires the lock. This rejects the request early if the lock is held.
-    await deps.lock.planAcquire(toLockHolder('', payload), mutation.signal);
-    const job = { ...buildVmJob(NETWORK_JOB, JSON.parse(JSON.stringify(payload))), queue: 'cluster-maintenance' };
-    return { jobId: (await jobFactory.enqueue(job, toEnqueueOptions(NETWORK_JOB, mutation))).job.id };
-  };
+  /** `prepare` validates the request. It does not run for a retry, because the operation may have changed the host. */
+  const start = async (
+    mutation: MutationContext,
+    title: string,
+    prepare: () => Promise<Omit<NetworkOperation, 'trial'>>,
+  ) =>
+    changes.toTask(
+      await changes.start({ mutation }, async () => ({ title, data: { ...(await prepare()), trial: null } })),
+    );
 
   const decide = async (
     call: 'confirmNetwork' | 'revertNetwork',
@@ -85,35 +76,35 @@ export const createHostNetworksService = (deps: JobDeps) => {
   };
 
   return {
-    kind: createNetworkJobKind(deps),
-    api: {
-      /** Throws `CONFLICT`, `HOST_NETWORK_READ_ONLY` or `HOST_NETWORK_INVALID`. */
-      plan,
-      /** Enqueues the change. Throws like `plan`, and `HOST_BUSY`. */
-      change: ({ timeoutSeconds, ...input }: ApplyHostNetworkInput, mutation: MutationContext) =>
-        enqueue(mutation, async () => {
-          const { config, baseRevision } = await plan(input, mutation.signal);
-          return { name: input.name, hosts: [input.name], change: { config, baseRevision }, timeoutSeconds };
-        }),
-      confirm: (input: HostTrialInput, signal: AbortSignal) => decide('confirmNetwork', input, signal),
-      revert: (input: HostTrialInput, signal: AbortSignal) => decide('revertNetwork', input, signal),
-      /** Throws `CONFLICT` if a network with the name exists and does not use the bridge. */
-      planLan,
-      /** Enqueues the changes of all nodes. Throws like `planLan`, `HOST_NETWORK_INVALID` and `HOST_BUSY`. */
-      connectLan: ({ timeoutSeconds, ...lan }: ConnectLanInput, mutation: MutationContext) =>
-        enqueue(mutation, async () => {
-          const { plans, connected, blocked } = await planLan(lan, mutation.signal);
-          const reasons = blocked.map(({ host, reason }) => `${host}: ${reason}`);
-          if (plans.length + connected.length + blocked.length === 0) reasons.push('the cluster has no nodes');
-          if (reasons.length > 0)
-            throw new AppError('HOST_NETWORK_INVALID', {
-              message: `cannot connect VMs to the LAN: ${reasons.slice(0, 5).join('; ')}`,
-              hint: `Nothing was changed. Fix the cause, or create the bridge ${lan.bridge} on those nodes with their own tools.`,
-            });
-          const hosts = plans.map(({ host }) => host);
-          return { hosts, change: { lanBridge: lan.bridge }, network: lan.network, timeoutSeconds };
-        }),
-    },
+    /** Returns a change, or null if its record is no longer kept. */
+    find: async (id: string, signal: AbortSignal) =>
+      (await changes.list(signal)).find((other) => other.id === id) ?? null,
+    /** Throws `CONFLICT`, `HOST_NETWORK_READ_ONLY` or `HOST_NETWORK_INVALID`. */
+    plan,
+    /** Starts the change. Throws like `plan`, and `OPERATION_IN_PROGRESS`. */
+    change: ({ timeoutSeconds, ...input }: ApplyHostNetworkInput, mutation: MutationContext) =>
+      start(mutation, `network change of ${input.name}`, async () => {
+        const { config, baseRevision } = await plan(input, mutation.signal);
+        return { hosts: [input.name], change: { config, baseRevision }, timeoutSeconds };
+      }),
+    confirm: (input: HostTrialInput, signal: AbortSignal) => decide('confirmNetwork', input, signal),
+    revert: (input: HostTrialInput, signal: AbortSignal) => decide('revertNetwork', input, signal),
+    /** Throws `CONFLICT` if a network with the name exists and does not use the bridge. */
+    planLan,
+    /** Starts the changes of all nodes. Throws like `planLan`, `HOST_NETWORK_INVALID` and `OPERATION_IN_PROGRESS`. */
+    connectLan: ({ timeoutSeconds, ...lan }: ConnectLanInput, mutation: MutationContext) =>
+      start(mutation, 'connection of VMs to the LAN', async () => {
+        const { plans, connected, blocked } = await planLan(lan, mutation.signal);
+        const reasons = blocked.map(({ host, reason }) => `${host}: ${reason}`);
+        if (plans.length + connected.length + blocked.length === 0) reasons.push('the cluster has no nodes');
+        if (reasons.length > 0)
+          throw new AppError('HOST_NETWORK_INVALID', {
+            message: `cannot connect VMs to the LAN: ${reasons.slice(0, 5).join('; ')}`,
+            hint: `Nothing was changed. Fix the cause, or create the bridge ${lan.bridge} on those nodes with their own tools.`,
+          });
+        const hosts = plans.map(({ host }) => host);
+        return { hosts, change: { lanBridge: lan.bridge }, network: lan.network, timeoutSeconds };
+      }),
   };
 };
 export type HostNetworksService = ReturnType<typeof createHostNetworksService>;

@@ -1,10 +1,8 @@
 /** The API operations on nodes: list, get, drain, cordon, uncordon, trust and delete. */
 
 import type { NodeLinks } from '@quorate/agent/client/links';
-import type { LogQuery, ReadLogOutput } from '@quorate/core/api/diagnostics';
-import { nodeLogCall } from '@quorate/core/api/diagnostics';
+import { type LogQuery, nodeLogCall, type ReadLogOutput } from '@quorate/core/api/diagnostics';
 import {
-  type DrainNodeOutput,
   type DrainPlan,
   type Node,
   nodeKind,
@@ -33,11 +31,10 @@ import { type NodeRecord, type NodesStore, nodeResource } from '../../resources/
 import { createVmsStore } from '../../resources/definitions/vm';
 import type { PoolsService } from '../../storage/pools/service';
 import type { VmBackupsService } from '../../vm-backups/service';
-import type { DrainRequest } from '../../vms/migration/drain';
 import type { VmsService } from '../../vms/service';
 
 type OtherServices = Pick<VmsService, 'countUnmanagedVms'> &
-  Pick<VmsService['drains'], 'drain' | 'planDrain' | 'requireDrainConsent'> &
+  Pick<VmsService['drains'], 'planDrain'> &
   Pick<PoolsService, 'getPoolsByNode' | 'imagesOnlyOn' | 'warnAboutExposedBackups'> &
   Pick<NetworksService, 'getNetworksByNode' | 'describeNodeNetwork'> &
   Pick<VmBackupsService, 'backupsOn'>;
@@ -97,13 +94,9 @@ export const createNodesApi = (deps: Deps) => {
       if (!(await store.list(signal)).some(({ name }) => name === node)) return null;
       return deps.links.call({ node, call: nodeLogCall }, query, { signal: withTimeout(signal, LOG_TIMEOUT_MS) });
     },
-    /** Puts a node into maintenance mode and moves its VMs. Throws `DOWNTIME_NOT_ALLOWED` before anything changes. */
-    drain: async (input: DrainRequest, mutation: AuditedMutationContext): Promise<DrainNodeOutput> => {
-      await deps.requireDrainConsent(input, mutation.signal);
-      await setScheduling(input.name, markDrained, mutation);
-      const started = await deps.drain(input, mutation);
-      return { ...started, node: await service.get(input.name, mutation.signal) };
-    },
+    /** Puts a node into maintenance mode, without moving its VMs. */
+    markDrained: (name: string, mutation: AuditedMutationContext): Promise<void> =>
+      setScheduling(name, markDrained, mutation),
     /** Stops placing new VMs on a node, without migrating its VMs. */
     cordon: (name: string, mutation: AuditedMutationContext): Promise<Node> =>
       setScheduling(name, markCordoned, mutation).then(() => service.get(name, mutation.signal)),

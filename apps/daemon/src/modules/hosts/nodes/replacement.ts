@@ -16,7 +16,6 @@ import type { ServiceContext } from '../../../platform/context';
 import type { PlanWrite } from '../../../platform/resources/resource-store';
 import { commit, type Txn } from '../../../platform/store/txn';
 import { buildRevokeOps } from '../../cluster/certificates/revocations-store';
-import type { JobRun } from '../../jobs/job-kind';
 import type { JobQueue } from '../../jobs/service';
 import { serialForKey } from '../../nodes/admission';
 import type { NodeRecord, NodesStore } from '../../resources/definitions/node';
@@ -35,6 +34,7 @@ type Deps = Pick<ServiceContext, 'clock' | 'etcd' | 'generation' | 'resources'> 
   readonly store: NodesStore;
   readonly links: NodeLinks;
   readonly pools: Pick<PoolsService, 'known' | 'imagesOnlyOn' | 'reattach'>;
+  readonly isVmBusy: VmsService['drains']['isBusy'];
   readonly lostVms: VmsService['lostVms'];
   readonly queue: Pick<JobQueue, 'jobFactory' | 'jobs'>;
 };
@@ -45,6 +45,9 @@ type Restore = {
   readonly by: string;
   readonly warn: (message: string) => void;
 };
+
+/** `report` stores the progress. It is never called concurrently. */
+type RestoreRun = { readonly signal: AbortSignal; readonly report: (detail: string) => Promise<void> };
 
 const DELETE_BATCH_SIZE = 50;
 
@@ -87,13 +90,21 @@ export const createNodeReplacement = (deps: Deps) => ({
     return warnings;
   },
   /** Restores the VMs that the node lacks on that node. `failures` names each VM that has failed, with the reason. */
-  restoreVms: (restore: Restore, run: JobRun) => restoreVms(deps, restore, run),
+  restoreVms: (restore: Restore, run: RestoreRun) => restoreVms(deps, restore, run),
+  /** Returns true while a job is restoring one of the node's VMs. */
+  isRestoring: async (name: string, signal: AbortSignal): Promise<boolean> => {
+    const recovering = (await listRecords(deps, name, signal)).filter(({ task }) => task?.kind === 'vm.recover');
+    return (await Promise.all(recovering.map((record) => deps.isVmBusy(record, signal)))).includes(true);
+  },
   /**
    * Lists the backups again that the new host has in its pools, for example on a disk from the old host. Returns a
    * sentence for each location that could not be scanned.
    */
-  scanBackups: async (by: string, { id, fence, signal }: JobRun): Promise<string[]> => {
-    const options = { by, idempotencyKey: `${id}-${fence}-scan`, signal };
+  scanBackups: async (
+    { by, key }: { readonly by: string; readonly key: string },
+    signal: AbortSignal,
+  ): Promise<string[]> => {
+    const options = { by, idempotencyKey: `${key}-scan`, signal };
     const { job } = await deps.queue.jobFactory.enqueue(buildVmJob('vm.backup-scan', {}), options);
     const { errors } = VmBackupScanResultSchema.parse(await waitForJob(deps.queue, job.id, signal));
     return errors.map((error) => `The scan for VM backups is incomplete: ${error}`);
@@ -211,7 +222,7 @@ const unlistLocalData = async (deps: Deps, name: string, signal: AbortSignal): P
   }
 };
 
-const restoreVms = async (deps: Deps, restore: Restore, run: JobRun) => {
+const restoreVms = async (deps: Deps, restore: Restore, run: RestoreRun) => {
   const { name: node } = restore;
   const { signal } = run;
   // The records are read first, so that a VM that is created during this call does not appear to be missing.
@@ -221,16 +232,17 @@ const restoreVms = async (deps: Deps, restore: Restore, run: JobRun) => {
   );
   const missing = records.filter((record) => !present.has(record.spec.id) && needsRestore(deps, record));
   const result = { restoredVms: 0, failures: [] as string[] };
+  let reported = Promise.resolve();
   const work = async (record: VmRecord): Promise<void> => {
     const { name } = record.spec;
     const message = `restoring VM ${name} (${result.restoredVms} of ${missing.length} restored)`;
-    run.progress({ percent: Math.floor((100 * result.restoredVms) / missing.length), message });
+    reported = reported.then(() => run.report(message));
+    await reported;
     try {
       if (await restoreVm(deps, { ...restore, record }, signal)) result.restoredVms += 1;
     } catch (error) {
       signal.throwIfAborted();
       result.failures.push(`${name} (${toAppError(error).message})`);
-      run.log(`Failed to restore VM ${result.failures.at(-1)}.`, 'err');
     }
   };
   await restoreInTurns(missing, { getSpec: ({ spec }) => spec, restore: work, signal });

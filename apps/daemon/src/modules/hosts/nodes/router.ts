@@ -2,13 +2,13 @@
 
 import {
   DrainNodeInputSchema,
-  DrainNodeOutputSchema,
   DrainPlanSchema,
   nodeKind,
   RemoveNodeInputSchema,
   RemoveNodeOutputSchema,
   SetNodeTrustInputSchema,
 } from '@quorate/core/api/nodes';
+import { TaskSchema } from '@quorate/core/api/tasks';
 import { t } from '../../../platform/rpc/init';
 import {
   adminProcedure,
@@ -17,11 +17,11 @@ import {
   viewerProcedure,
 } from '../../../platform/rpc/procedures';
 import { createResourceRoutes } from '../../resources/api/routes';
-import type { NodesApi } from './api';
+import type { NodeOperations } from './service';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
-    readonly nodes: NodesApi;
+    readonly nodes: Omit<NodeOperations['api'], 'markDrained'>;
   }
 }
 
@@ -58,13 +58,14 @@ export const nodesRouter = t.router({
       rest: {
         ...rest,
         method: 'POST',
+        status: 202,
         path: '/v1/nodes/{name}/drain',
         summary:
           'Drain a node by marking it unschedulable and migrating its VMs, without downtime unless it is accepted',
       },
     })
     .input(DrainNodeInputSchema.strict())
-    .output(DrainNodeOutputSchema)
+    .output(TaskSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.nodes.drain(input, toMutationContext(ctx, signal))),
 
   cordon: operatorProcedure

@@ -8,10 +8,11 @@ import type { VmBackupsModule } from '../../vm-backups/module';
 import type { VmsModule } from '../../vms/module';
 import { createNodesApi, type NodesApi } from './api';
 import { watchDepartures } from './departed-replicas';
+import { registerDrain } from './drain';
 import { createNodeReplacement } from './replacement';
 
 export type NodeOperationsContext = ContextOf<typeof watchDepartures> &
-  Pick<ServiceContext, 'clock' | 'etcd' | 'events' | 'generation' | 'resources' | 'signal'>;
+  Pick<ServiceContext, 'clock' | 'etcd' | 'events' | 'generation' | 'operations' | 'resources' | 'signal'>;
 export type NodeOperationsDeps = {
   readonly networks: NetworksModule;
   readonly nodes: NodesModule;
@@ -39,8 +40,9 @@ export const startNodeOperations = (
     getNetworksByNode: services.networks.getNetworksByNode,
     describeNodeNetwork: services.networks.describeNodeNetwork,
   });
-  const api: NodesApi = {
+  const api: NodesApi & { readonly drain: ReturnType<typeof registerDrain> } = {
     ...unguarded,
+    drain: registerDrain({ ...context, drains: vms.drains, nodes: unguarded, queue }),
     // A user cannot delete a node that replicated storage needs.
     delete: async (input, mutation) => {
       await requireNoStorage(input.name, mutation.signal, { isForced: input.force === true });
@@ -51,7 +53,15 @@ export const startNodeOperations = (
     api,
     /** Deletes a node of a lost site, also if replicated storage used it. */
     removeLostNode: unguarded.delete,
-    replacement: createNodeReplacement({ ...context, links, store, pools, lostVms: vms.lostVms, queue }),
+    replacement: createNodeReplacement({
+      ...context,
+      links,
+      store,
+      pools,
+      isVmBusy: vms.drains.isBusy,
+      lostVms: vms.lostVms,
+      queue,
+    }),
   };
 };
 export type NodeOperations = ReturnType<typeof startNodeOperations>;

@@ -1,14 +1,10 @@
-/** What the host operations use from the replica and from lower modules. */
-import { randomBytes } from 'node:crypto';
 import type { HealthView } from '@quorate/core/health/health-view';
 import type { ServiceContext } from '../../../platform/context';
-import type { AuditedMutationContext } from '../../../platform/store/txn';
 import type { DutiesService } from '../../cluster/duties/service';
 import type { UpgradeService } from '../../cluster/upgrade/service';
 import type { createSnapshotBeforeUpgrade } from '../../cluster-backups/snapshots/safety-snapshots';
 import type { HostCalls } from '../../nodes/host-service/calls';
 import type { ListClusterHosts } from '../../nodes/host-service/cluster-hosts';
-import type { HostLockStore } from '../../nodes/host-service/lock';
 import type { NodesModule } from '../../nodes/module';
 import type { PublishProblems } from '../../resources/definitions/problems';
 import type { StorageModule } from '../../storage/module';
@@ -27,6 +23,7 @@ export type OperationsContext = Pick<
   | 'generation'
   | 'logger'
   | 'observer'
+  | 'operations'
   | 'resources'
   | 'self'
   | 'signal'
@@ -40,6 +37,7 @@ export type OperationsDeps = OperationsContext & {
   readonly publishProblems: PublishProblems;
   readonly findMigrationSource: VmsModule['drains']['findMigrationSource'];
   readonly isVmBusy: VmsModule['drains']['isBusy'];
+  readonly startDrainJobs: VmsModule['drains']['drain'];
   readonly links: NodesModule['links'];
   readonly listNodes: NodesModule['all'];
   readonly listPools: StorageModule['pools']['known'];
@@ -47,17 +45,8 @@ export type OperationsDeps = OperationsContext & {
   readonly duties: Pick<DutiesService, 'beginMaintenance' | 'checkRestart' | 'endMaintenance'>;
   readonly inventory: Pick<Inventory, 'readRecords' | 'refresh'>;
   readonly listHosts: ListClusterHosts;
-  readonly lock: HostLockStore;
   readonly storage: StorageReader;
   readonly storageGuards: Pick<StorageGuards, 'findBlockers'>;
   readonly snapshots: ReturnType<typeof createSnapshotBeforeUpgrade>;
   readonly upgrades: Pick<UpgradeService, 'fetchPrograms' | 'restart'>;
 };
-
-/** Returns the context for a change that an operation makes on behalf of its user. The user's request was audited. */
-export const actAs = (name: string, signal: AbortSignal): AuditedMutationContext => ({
-  actor: { name },
-  idempotency: { seed: () => randomBytes(32), isRetry: false },
-  audit: { change: () => undefined },
-  signal,
-});

@@ -3,13 +3,11 @@
 import {
   CheckHostUpdatesInputSchema,
   CheckHostUpdatesOutputSchema,
-  HostOperationOutputSchema,
   HostOperationPlanSchema,
-  NamedHostOperationSchema,
   PlanHostOperationInputSchema,
-  ResumeHostOperationInputSchema,
   StartHostOperationInputSchema,
 } from '@quorate/core/api/host-operations';
+import { TaskSchema } from '@quorate/core/api/tasks';
 import { t } from '../../../platform/rpc/init';
 import { adminProcedure, toMutationContext } from '../../../platform/rpc/procedures';
 import type { HostOperations } from './service';
@@ -36,13 +34,6 @@ export const hostOperationsRouter = t.router({
     .output(HostOperationPlanSchema)
     .query(({ ctx, input, signal }) => ctx.services.hostOperations.plan(input, signal ?? ctx.closing)),
 
-  get: adminProcedure
-    .meta({
-      rest: { ...get, path: '/v1/host-operation', summary: 'Get the latest maintenance, reboot, update or upgrade' },
-    })
-    .output(HostOperationOutputSchema)
-    .query(({ ctx, signal }) => ctx.services.hostOperations.get(signal ?? ctx.closing)),
-
   start: adminProcedure
     .meta({
       rest: {
@@ -52,28 +43,8 @@ export const hostOperationsRouter = t.router({
       },
     })
     .input(StartHostOperationInputSchema.strict())
-    .output(HostOperationOutputSchema)
+    .output(TaskSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.hostOperations.start(input, toMutationContext(ctx, signal))),
-
-  end: adminProcedure
-    .meta({
-      rest: { ...post, path: '/v1/host-operation/{id}/end', summary: "End a host's maintenance, and return its VMs" },
-    })
-    .input(NamedHostOperationSchema)
-    .output(HostOperationOutputSchema)
-    .mutation(({ ctx, input, signal }) => ctx.services.hostOperations.end(input, toMutationContext(ctx, signal))),
-
-  resume: adminProcedure
-    .meta({ rest: { ...post, path: '/v1/host-operation/{id}/resume', summary: 'Resume a failed host operation' } })
-    .input(ResumeHostOperationInputSchema.strict())
-    .output(HostOperationOutputSchema)
-    .mutation(({ ctx, input, signal }) => ctx.services.hostOperations.resume(input, toMutationContext(ctx, signal))),
-
-  cancel: adminProcedure
-    .meta({ rest: { ...post, path: '/v1/host-operation/{id}/cancel', summary: 'Cancel a host operation' } })
-    .input(NamedHostOperationSchema)
-    .output(HostOperationOutputSchema)
-    .mutation(({ ctx, input, signal }) => ctx.services.hostOperations.cancel(input, toMutationContext(ctx, signal))),
 
   checkUpdates: adminProcedure
     .meta({ rest: { ...post, path: '/v1/host-update-checks', summary: 'Refresh the package lists of hosts' } })

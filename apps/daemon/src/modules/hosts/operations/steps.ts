@@ -1,4 +1,5 @@
 /** The steps that take one host out of service and back. See "Operations" in ../DESIGN.md. */
+
 import type { HostStep } from '@quorate/core/api/host-operations';
 import { isUp } from '@quorate/core/cluster/member';
 import { toAppError } from '@quorate/core/errors/app-error';
@@ -6,17 +7,20 @@ import { hasPendingRelease } from '@quorate/core/hosts/updates';
 import { poolCalls } from '@quorate/core/storage/pool-calls';
 import { downtimeError, listUnconfirmed } from '@quorate/core/vms/downtime';
 import { withTimeout } from '@quorate/kit/abort';
+import { actAs, type Step as OperationStep } from '../../../platform/operations/definition';
+import { isHostAway } from '../../nodes/host-service/calls';
 import { type ClusterHost, getRunningVersion } from '../../nodes/host-service/cluster-hosts';
-import { isAtLastHost, type OperationRecord } from '../../nodes/host-service/operation';
-import { actAs, type OperationsDeps } from './deps';
+import { type HostOperationData, isAtLastHost } from '../../nodes/host-service/operation';
+import type { OperationsDeps } from './deps';
 import { checkHost } from './plan';
-import type { Step, StepInput, StepOutcome } from './step';
+import type { HostOperation, Step, StepInput, StepOutcome } from './step';
 import { extendDuringRecovery, findMissingDaemons, observeCeph, recover } from './storage-steps';
 import { backUp, restartReplicas } from './upgrade';
 import { drain, returnVms } from './vm-steps';
 
-/** `timeoutHint` is added to the message of a timeout. */
-type StepDefinition = { readonly run: Step; readonly timeoutMs: number; readonly timeoutHint?: string };
+type StepDefinition = Pick<OperationStep<HostOperationData>, 'cancel' | 'timeoutHint' | 'timeoutMs'> & {
+  readonly run: Step;
+};
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
@@ -24,14 +28,14 @@ const REPLICA_MAINTENANCE_MS = 24 * HOUR_MS;
 /** A replica that still leads after this time transfers its leadership when it stops. */
 const HAND_OVER_MS = 20_000;
 const PROBE_TIMEOUT_MS = 15_000;
-/** A canceled operation waits this long for a run of apt, because a run that hangs must not keep the lock forever. */
+/** A canceled operation waits this long for a run of apt, because a run that hangs must not block other operations forever. */
 export const APT_GRACE_MS = 30 * MINUTE_MS;
 const MAX_DETAIL_LENGTH = 200;
 
 const APT_IS_RUNNING = { kind: 'wait', detail: 'waiting for apt to finish' } as const;
 
 /** Returns the name under which an operation holds the suspension of HA. */
-export const getHaHolder = ({ id }: OperationRecord): string => `host-operation/${id}`;
+export const getHaHolder = ({ id }: Pick<HostOperation, 'id'>): string => `host-operation/${id}`;
 
 /** Polls a run of apt. Returns null once it has succeeded. */
 const runApt = async (
@@ -65,7 +69,7 @@ const download: Step = async (deps, input) => {
 };
 
 /** Returns the outcome for a host that must not go down now, or null if it may. */
-const findObstacle = (record: OperationRecord, safety: Awaited<ReturnType<typeof checkHost>>): StepOutcome | null => {
+const findObstacle = (record: HostOperation, safety: Awaited<ReturnType<typeof checkHost>>): StepOutcome | null => {
   if (safety.blockers.length > 0) return { kind: 'wait', detail: safety.blockers.join(' ') };
   if (safety.losesQuorum && !record.allowQuorumLoss)
     return { kind: 'fail', message: 'the cluster would lose its quorum without the host, which was not accepted' };
@@ -157,10 +161,14 @@ const prepare: Step = async (deps, input) => {
 const hold: Step = async (deps, input) => {
   const { host, signal } = input;
   await markReplica(deps, input);
-  if (!host.isOnline) return { kind: 'wait', detail: '' };
+  if (!host.isOnline) return { kind: 'pause', detail: 'the host is offline' };
   const { blockers, drain: vms } = await checkHost(deps, host, signal);
   const running = vms.length === 0 ? [] : [`These VMs run on the host: ${vms.map(({ name }) => name).join(', ')}.`];
-  return { kind: 'wait', detail: [...blockers, ...running].join(' ') };
+  const reasons = [...blockers, ...running].join(' ');
+  return {
+    kind: 'pause',
+    detail: reasons === '' ? 'the host can be shut down' : `the host must not be shut down now. ${reasons}`,
+  };
 };
 
 const install: Step = async (deps, input) => (await runApt(deps, input, 'install')) ?? toReboot(deps, input);
@@ -171,11 +179,17 @@ const installQuorate: Step = async (deps, input) => {
   return (await runApt(deps, input, 'install-quorate')) ?? verifyNext;
 };
 
+/** Returns null while the host or its service is down. */
+const observeIfReachable = ({ calls }: OperationsDeps, { host, signal }: StepInput) =>
+  calls(host.name)
+    .call('observe', {}, signal)
+    .catch((error: unknown) => (isHostAway(error) ? null : Promise.reject(error)));
+
 const reboot: Step = async (deps, input) => {
   const { visit, host, signal } = input;
   const { call } = deps.calls(host.name);
   const waiting = { kind: 'wait', detail: 'waiting for the host to boot' } as const;
-  const report = await call('observe', {}, signal).catch(() => null);
+  const report = await observeIfReachable(deps, input);
   if (report === null) return waiting;
   const { bootId } = report.system;
   if (bootId !== visit.bootId) return { kind: 'continue', step: 'verify' };
@@ -218,13 +232,11 @@ const verify: Step = async (deps, input) => {
 };
 
 /** An installation can still be running after its step has failed, for example with a timeout. */
-const isStillInstalling = async ({ calls, clock }: OperationsDeps, { record, visit, host, signal }: StepInput) => {
+const isStillInstalling = async (deps: OperationsDeps, input: StepInput) => {
+  const { record, visit } = input;
   const mayHaveStarted = record.kind === 'upgrade' || (record.kind === 'update' && visit.before !== null);
-  if (!mayHaveStarted || visit.isVerified || clock.now() - visit.stepAtMs > APT_GRACE_MS) return false;
-  const report = await calls(host.name)
-    .call('observe', {}, signal)
-    .catch(() => null);
-  return report?.updates.isBusy === true;
+  if (!mayHaveStarted || visit.isVerified || deps.clock.now() - visit.stepAtMs > APT_GRACE_MS) return false;
+  return (await observeIfReachable(deps, input))?.updates.isBusy === true;
 };
 
 /** Ends the replica's maintenance mode, or returns to the period that a user had chosen. */
@@ -269,20 +281,20 @@ const returnHost: Step = async (deps, input) => {
   return done;
 };
 
-/** The steps with the time after which each one fails. A migration of large local disks can take hours. */
+/** A migration of large local disks can take hours. A host that is installing or rebooting finishes despite a cancellation. */
 export const STEPS: Readonly<Record<HostStep, StepDefinition>> = {
   download: { run: download, timeoutMs: 2 * HOUR_MS },
   check: { run: check, timeoutMs: 10 * MINUTE_MS },
   drain: { run: drain, timeoutMs: 24 * HOUR_MS },
   prepare: { run: prepare, timeoutMs: 10 * MINUTE_MS },
-  hold: { run: hold, timeoutMs: Number.POSITIVE_INFINITY },
-  install: { run: install, timeoutMs: 2 * HOUR_MS },
+  hold: { run: hold },
+  install: { run: install, timeoutMs: 2 * HOUR_MS, cancel: 'later' },
   'back-up': { run: backUp, timeoutMs: 2 * HOUR_MS },
-  'install-quorate': { run: installQuorate, timeoutMs: 2 * HOUR_MS },
-  reboot: { run: reboot, timeoutMs: 30 * MINUTE_MS },
-  verify: { run: verify, timeoutMs: 10 * MINUTE_MS },
-  return: { run: returnHost, timeoutMs: 24 * HOUR_MS },
-  recover: { run: recover, timeoutMs: Number.POSITIVE_INFINITY },
+  'install-quorate': { run: installQuorate, timeoutMs: 2 * HOUR_MS, cancel: 'later' },
+  reboot: { run: reboot, timeoutMs: 30 * MINUTE_MS, cancel: 'later' },
+  verify: { run: verify, timeoutMs: 10 * MINUTE_MS, cancel: 'later' },
+  return: { run: returnHost, timeoutMs: 24 * HOUR_MS, cancel: 'later' },
+  recover: { run: recover, cancel: 'later' },
   'restart-replicas': {
     run: restartReplicas,
     timeoutMs: 30 * MINUTE_MS,

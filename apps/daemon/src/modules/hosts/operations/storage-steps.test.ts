@@ -109,7 +109,7 @@ it('verifies a host only when its daemons have returned', async () => {
 it('finishes with a host only when Ceph has recovered, or when the operation is canceled', async () => {
   expect(await run('return', catchingUp)).toMatchObject({ kind: 'continue', step: 'recover' });
   for (const state of [catchingUp, null]) expect(await run('recover', state)).toMatchObject({ kind: 'wait' });
-  expect(STEPS.recover.timeoutMs).toBe(Number.POSITIVE_INFINITY);
+  expect(STEPS.recover.timeoutMs).toBeUndefined();
   expect(await run('recover', healthy)).toMatchObject({ kind: 'finish' });
   expect(await run('recover', catchingUp, { isCanceled: true })).toMatchObject({ kind: 'finish' });
 });
@@ -118,7 +118,7 @@ it.each(['check', 'prepare'] as const)(
   'restarts the timeout of %s only while a recovery makes progress',
   async (step) => {
     const copying = exampleCephState({ data: { clean: 16, recovering: 16, recoveredPerSecond: 5 } });
-    expect(await run(step, copying, { minutes: 9 })).toMatchObject({ kind: 'wait', changes: { stepAtMs: 0 } });
+    expect(await run(step, copying, { minutes: 9 })).toMatchObject({ kind: 'wait', hasProgressed: true });
     expect(await run(step, catchingUp, { minutes: 9 })).toEqual({ kind: 'wait', detail: expect.any(String) });
   },
 );

@@ -32,7 +32,7 @@ export const extendDuringRecovery = async (
   if (obstacle.kind !== 'wait' || clock.now() - visit.stepAtMs < RENEW_MS) return obstacle;
   const state = (await storage.read(signal))?.state;
   const isCopying = state?.data && state.data.recoveredPerSecond > 0 && findStopBlockers(state, host.name).length > 0;
-  return isCopying ? { ...obstacle, changes: { stepAtMs: clock.now() } } : obstacle;
+  return isCopying ? { ...obstacle, hasProgressed: true } : obstacle;
 };
 
 /** Says which of the host's Ceph daemons worked before the operation and have not returned, or returns null. */
@@ -49,7 +49,7 @@ export const findMissingDaemons = async (
 };
 
 /**
- * Keeps the host lock until the data has three copies again, so that no other host can go down before then. A Ceph that
+ * Keeps the operation open until the data has three copies again, so that no other host can go down before then. A Ceph that
  * did not work before gets only a limited time to start, because it may need the reboot of the next host.
  */
 export const recover: Step = async ({ clock, storage }, { record, visit, signal }) => {

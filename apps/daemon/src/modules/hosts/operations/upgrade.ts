@@ -5,7 +5,8 @@
 import { isUp, type Member } from '@quorate/core/cluster/member';
 import { isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { HealthCheckCode } from '@quorate/core/health/codes';
-import type { OperationRecord } from '../../nodes/host-service/operation';
+import type { Operation } from '../../../platform/operations/definition';
+import type { HostOperationData } from '../../nodes/host-service/operation';
 import type { OperationsDeps } from './deps';
 import type { Step } from './step';
 import {
@@ -16,13 +17,7 @@ import {
   type UpgradeView,
 } from './upgrade-plan';
 
-const BLOCKING_CHECKS: readonly HealthCheckCode[] = [
-  'ALARM_NOSPACE',
-  'ALARM_CORRUPT',
-  'MEMBER_CORRUPT',
-  'RESTORE_RUNNING',
-  'CA_ROTATION_RUNNING',
-];
+const BLOCKING_CHECKS: readonly HealthCheckCode[] = ['ALARM_NOSPACE', 'ALARM_CORRUPT', 'MEMBER_CORRUPT'];
 
 /** Requests a new report from every replica, because the cached cluster status can miss a restart. */
 const observeReplicas = async ({ observer, upgrades }: OperationsDeps, signal: AbortSignal): Promise<UpgradeView> => {
@@ -78,17 +73,16 @@ export const restartReplicas: Step = async (deps, { record: { version = '' }, vi
   const { name, programs } = decision.replica;
   const isManual = programs.quorate.isNew && programs.quorate.restarts === 'manual';
   const detail = isManual ? `Restart quorated on ${name} manually.` : `${name} is restarting.`;
-  const changes = name === visit.restarting ? {} : { restarting: name, stepAtMs: deps.clock.now() };
-  return { kind: 'wait', detail, changes };
+  return { kind: 'wait', detail, changes: { restarting: name }, hasProgressed: name !== visit.restarting };
 };
 
 /** Restarts this replica if the record selects it. The checks are repeated, because the selection can be old. */
 export const restartIfSelected = async (
   deps: OperationsDeps,
-  { version = '', visit, isCanceled }: OperationRecord,
+  { data: { version = '', visit }, isCanceled }: Pick<Operation<HostOperationData>, 'data' | 'isCanceled'>,
   signal: AbortSignal,
 ): Promise<void> => {
-  const selected = visit?.restarting;
+  const selected = visit.restarting;
   if (isCanceled || selected !== deps.self().name) return;
   const decision = decideRestart(await observeReplicas(deps, signal), { version, selected });
   if (decision.kind === 'restart' && decision.replica.name === selected)

@@ -4,9 +4,10 @@ import { isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { pluralize } from '@quorate/core/text/format';
 import { downtimeError, listDowntime, listUnconfirmed } from '@quorate/core/vms/downtime';
 import { createStartBarrier } from '@quorate/core/vms/start-order';
+import { actAs } from '../../../platform/operations/definition';
 import type { DisplacedVm } from '../../nodes/host-service/operation';
 import { createVmsStore, type VmResource } from '../../resources/definitions/vm';
-import { actAs, type OperationsDeps } from './deps';
+import type { OperationsDeps } from './deps';
 import { planDrain } from './plan';
 import type { Step, StepInput, StepOutcome } from './step';
 
@@ -76,8 +77,10 @@ export const drain: Step = async (deps, { record, visit, host, signal }) => {
     return { kind: 'fail', message: `these VMs could not leave the host: ${reasons.join(', ')}` };
   }
   // Only a VM that was recorded as stopped may be stopped, because the others would not be started again.
-  const request = { name: host.name, confirmed: listDowntime(idle), liveOnly: true, runningOnly: true };
-  await deps.nodes.drain(request, actAs(record.startedBy, signal));
+  const request = { name: host.name, confirmed: listDowntime(idle), runningOnly: true };
+  const context = actAs(record.startedBy, signal);
+  await deps.nodes.markDrained(host.name, context);
+  await deps.startDrainJobs(request, context);
   return { kind: 'wait', detail, changes: { drainRounds: visit.drainRounds + 1 } };
 };
 

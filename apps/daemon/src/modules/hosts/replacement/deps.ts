@@ -1,8 +1,10 @@
-/** The dependencies that the files of host replacement share. */
+/** The dependencies and the stored data that the files of host replacement share. */
+
+import { OldNetworkSchema } from '@quorate/core/hosts/network/takeover';
+import { z } from 'zod';
 import type { ServiceContext } from '../../../platform/context';
 import type { ClusterModule } from '../../cluster/module';
 import type { WithClusterStores } from '../../cluster/stores';
-import type { JobsModule } from '../../jobs/module';
 import type { HostCalls } from '../../nodes/host-service/calls';
 import type { ListClusterHosts } from '../../nodes/host-service/cluster-hosts';
 import type { PublishProblems } from '../../resources/definitions/problems';
@@ -12,13 +14,9 @@ import type { VmsModule } from '../../vms/module';
 import type { Inventory } from '../inventory/service';
 import type { HostNetworksService } from '../network/service';
 import type { NodeOperations } from '../nodes/service';
-import type { ReplacementsStore } from './store';
 
 export type ReplacementContext = WithClusterStores &
-  Pick<
-    ServiceContext,
-    'clock' | 'etcd' | 'events' | 'failpoint' | 'gate' | 'logger' | 'observer' | 'signal' | 'untilServing'
-  >;
+  Pick<ServiceContext, 'clock' | 'failpoint' | 'gate' | 'observer' | 'operations'>;
 
 export type ReplacementServices = {
   readonly calls: HostCalls;
@@ -30,9 +28,33 @@ export type ReplacementServices = {
   readonly pools: StorageModule['services']['pools'];
   readonly inventory: Inventory;
   readonly listHosts: ListClusterHosts;
-  readonly networks: HostNetworksService['api'];
-  readonly queue: Pick<JobsModule['queue'], 'jobFactory' | 'jobs'>;
+  readonly networks: HostNetworksService;
   readonly storageGuards: Pick<StorageGuards, 'listReplacementWarnings'>;
 };
 
-export type ReplacementDeps = ReplacementContext & ReplacementServices & { readonly store: ReplacementsStore };
+export type ReplacementDeps = ReplacementContext & ReplacementServices;
+
+// @stored operations/host.replace
+export const ReplacementSchema = z.object({
+  name: z.string(),
+  replica: z.enum(['voter', 'standby']).nullable(),
+  isNode: z.boolean(),
+  /** The old host's etcd member. No other member is ever removed. */
+  memberId: z.string().nullable(),
+  /** True if the old host stored VM backups, which the new host may have on a surviving disk. */
+  hadBackups: z.boolean(),
+  /** Copied from the report of the old host, which the new host overwrites. Removed once it is taken over. */
+  network: OldNetworkSchema.optional(),
+  /** What the request `finish` has chosen. Null until then. */
+  setUp: z
+    .object({
+      by: z.string(),
+      networkTaskId: z.string().nullable(),
+      restoreVms: z.boolean(),
+      fallbackPool: z.string().optional(),
+    })
+    .nullable(),
+  /** True once the new node was uncordoned. A later run only restores VMs, and must not end a maintenance. */
+  isInService: z.boolean(),
+});
+export type Replacement = z.infer<typeof ReplacementSchema>;

@@ -3,18 +3,17 @@ import { DEFAULT_TRIAL_SECONDS } from '@quorate/core/api/host-networks';
 import type { FinishHostReplacementInput } from '@quorate/core/api/host-replacements';
 import { AppError } from '@quorate/core/errors/app-error';
 import { mapTakeover, type OldNetwork, planTakeover } from '@quorate/core/hosts/network/takeover';
+import { getOperationId } from '../../../platform/operations/start';
 import type { MutationContext } from '../../../platform/store/txn';
-import { findRetriedJob } from '../../jobs/queue/job-factory';
-import { NETWORK_JOB } from '../network/job';
 import type { ReplacementDeps } from './deps';
 
 /**
- * Enqueues the network change, and returns the ID of its job. Returns null if there is nothing to change.
+ * Starts the network change, and returns the ID of its task. Returns null if there is nothing to change.
  *
  * @throws AppError `CONFIRMATION_REQUIRED`, `INVALID_INPUT`, and the errors of a network change.
  */
 export const takeOverNetwork = async (
-  { calls, networks, queue }: ReplacementDeps,
+  { calls, networks }: ReplacementDeps,
   { name, nics, keepNetwork, network }: FinishHostReplacementInput & { readonly network: OldNetwork | undefined },
   mutation: MutationContext,
 ): Promise<string | null> => {
@@ -28,10 +27,10 @@ export const takeOverNetwork = async (
       message: `the network configuration of the old host ${name} requires confirmation of how its NICs map to the new ones`,
       hint: 'Send the request again with "nics", or with "keepNetwork" to leave the network of the new host unchanged.',
     });
-  const retried = await findRetriedJob(queue.jobFactory, NETWORK_JOB, mutation);
+  const retried = await networks.find(getOperationId('host.network', mutation), mutation.signal);
   if (retried !== null) return retried.id;
   const { links, revision } = await calls(name).call('observeNetwork', {}, mutation.signal);
   const change = { name, config: mapTakeover(planTakeover(network, links), nics), baseRevision: revision };
   if ((await networks.plan(change, mutation.signal)).changes.length === 0) return null;
-  return (await networks.change({ ...change, timeoutSeconds: DEFAULT_TRIAL_SECONDS }, mutation)).jobId;
+  return (await networks.change({ ...change, timeoutSeconds: DEFAULT_TRIAL_SECONDS }, mutation)).id;
 };

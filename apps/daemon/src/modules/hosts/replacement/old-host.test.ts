@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
+import type { Operation } from '../../../platform/operations/definition';
 import { toRejoinTokenName } from '../../cluster/membership/rejoins';
-import type { ReplacementDeps } from './deps';
+import type { Replacement, ReplacementDeps } from './deps';
 import { removeOldHost } from './old-host';
-import type { ReplacementRecord } from './store';
 
 it('revokes the token of an approved rejoin of the old host, and no other token', async () => {
   const revoked: string[] = [];
@@ -16,7 +16,10 @@ it('revokes the token of an approved rejoin of the old host, and no other token'
     revocations: { add: async () => undefined },
   };
   const deps = { cluster: { join: { tokens } }, stores, failpoint: () => undefined } as unknown as ReplacementDeps;
-  const record = { name: 'n2', replica: 'voter', isNode: false, memberId: null, by: 'ada' } as ReplacementRecord;
+  const record = {
+    startedBy: 'ada',
+    data: { name: 'n2', replica: 'voter', isNode: false, memberId: null },
+  } as Operation<Replacement>;
   await removeOldHost(deps, record, new AbortController().signal);
   expect(revoked).toEqual(['n2']);
 });

@@ -1,18 +1,20 @@
 /** Finds the dead host that a replacement concerns, and removes it. See DESIGN.md. */
 import type { HostReplacementPlan } from '@quorate/core/api/host-replacements';
+import { isTaskOpen } from '@quorate/core/api/tasks';
 import { withMaintenance } from '@quorate/core/cluster/duties';
 import { isUp } from '@quorate/core/cluster/member';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { type OldNetwork, toOldNetwork } from '@quorate/core/hosts/network/takeover';
 import { nodeSerial } from '@quorate/pki/names';
+import type { Operation } from '../../../platform/operations/definition';
+import type { AuditedMutationContext } from '../../../platform/store/txn';
 import { toRejoinTokenName } from '../../cluster/membership/rejoins';
 import { findHost } from '../../nodes/host-service/cluster-hosts';
 import { toJobMutation } from '../../resources/api/writer';
-import type { ReplacementDeps } from './deps';
-import { isOpen, type ReplacementRecord } from './store';
+import type { Replacement, ReplacementDeps } from './deps';
 
-type OldHost = Pick<ReplacementRecord, 'name' | 'replica' | 'isNode' | 'memberId'>;
-type Lookup = { readonly name: string; readonly earlier: ReplacementRecord | null };
+type OldHost = Pick<Replacement, 'name' | 'replica' | 'isNode' | 'memberId'>;
+type Lookup = { readonly name: string; readonly earlier: Operation<Replacement> | null };
 
 /**
  * Returns the roles of a host that can be replaced. `earlier` is its latest replacement.
@@ -27,8 +29,8 @@ export const findOldHost = async (
   const hosts = await deps.listHosts(signal);
   const { member = null, node = null, isOnline = false } = hosts.find((host) => host.name === name) ?? {};
   const isNodeTaken = node !== null && !(await deps.nodeReplacement.isVacant(name, signal));
-  const isMemberTaken = member !== null && member.id !== earlier?.memberId;
-  if (earlier !== null && isOpen(earlier) && (isMemberTaken || (isNodeTaken && earlier.phase === 'invited')))
+  const isMemberTaken = member !== null && member.id !== earlier?.data.memberId;
+  if (earlier !== null && isTaskOpen(earlier) && (isMemberTaken || (isNodeTaken && earlier.step !== 'remove')))
     throw new AppError('CONFLICT', {
       message: `a new host has already joined as ${name}`,
       hint: `Run "quorate host replacement finish ${name}". To replace the new host too, cancel this replacement first.`,
@@ -46,8 +48,8 @@ export const findOldHost = async (
       memberId: member.id,
     };
   }
-  if (earlier !== null && earlier.phase !== 'finished' && !isNodeTaken)
-    return { name, replica: earlier.replica, isNode: node !== null, memberId: earlier.memberId };
+  if (earlier !== null && earlier.state !== 'succeeded' && !isNodeTaken)
+    return { name, replica: earlier.data.replica, isNode: node !== null, memberId: earlier.data.memberId };
   // An administrator, or a standby that took its vote, may have removed the member already.
   const isStandby = deps.observer.duties().standbys?.some((standby) => standby.name === name) === true;
   if (!isStandby) findHost(hosts, name);
@@ -61,16 +63,15 @@ export const readOldNetwork = async (
   { name, earlier }: Lookup,
   signal: AbortSignal,
 ): Promise<OldNetwork | undefined> =>
-  toOldNetwork((await inventory.readRecords(signal)).get(name)?.report?.network) ?? earlier?.network;
+  toOldNetwork((await inventory.readRecords(signal)).get(name)?.report?.network) ?? earlier?.data.network;
 
 /** Describes the replacement without changing anything. Throws like `findOldHost`. */
 export const planReplacement = async (
   deps: ReplacementDeps,
-  name: string,
+  { name, earlier }: Lookup,
   signal: AbortSignal,
 ): Promise<HostReplacementPlan> => {
   const { nodeReplacement } = deps;
-  const earlier = await deps.store.get(name, signal);
   const { replica, isNode } = await findOldHost(deps, { name, earlier }, signal);
   const down = deps.observer.feed
     .get()
@@ -85,7 +86,7 @@ export const planReplacement = async (
   if ((await readOldNetwork(deps, { name, earlier }, signal)) === undefined)
     warnings.push('Quorate did not manage the network of the old host, so the new host keeps its own configuration.');
   const vms = isNode ? await nodeReplacement.listVms(name, { onlyLost: false }, signal) : [];
-  return { name, replica, isNode, isInProgress: earlier !== null && isOpen(earlier), vms, warnings };
+  return { name, replica, isNode, isInProgress: earlier !== null && isTaskOpen(earlier), vms, warnings };
 };
 
 /**
@@ -95,11 +96,11 @@ export const planReplacement = async (
  */
 export const removeOldHost = async (
   deps: ReplacementDeps,
-  record: ReplacementRecord,
+  { data: record, startedBy: by }: Operation<Replacement>,
   signal: AbortSignal,
 ): Promise<void> => {
   const { clock, cluster, stores } = deps;
-  const { name, memberId, by } = record;
+  const { name, memberId } = record;
   if (record.isNode) await deps.nodeReplacement.vacate(name, signal);
   // The user has confirmed that the host is off, so a suspension of HA no longer has to keep its VMs from failing over.
   if (record.isNode) await deps.ha.confirmOff({ name, confirm: name }, { actor: { name: by }, signal });
@@ -126,4 +127,23 @@ export const removeOldHost = async (
   await cluster.membership.removeMember({ id: memberId, force: true }, { name: by }, signal).catch((error: unknown) => {
     if (!isAppError(error, 'MEMBER_NOT_FOUND')) throw error;
   });
+};
+
+/** Returns true if a new host is online with all roles of the old one. */
+export const hasJoined = async ({ listHosts }: ReplacementDeps, record: Replacement, signal: AbortSignal) => {
+  const host = (await listHosts(signal)).find(({ name }) => name === record.name);
+  const hasReplica = record.replica === null || (host?.member != null && host.member.id !== record.memberId);
+  return host?.isOnline === true && hasReplica && (!record.isNode || host.node?.isAlive === true);
+};
+
+/** Revokes the invitations for a host's name, except the token with the ID `except`. */
+export const revokeInvitations = async (
+  { cluster: { join } }: ReplacementDeps,
+  { name, except }: { readonly name: string; readonly except?: string },
+  { actor, signal }: AuditedMutationContext,
+): Promise<void> => {
+  // A join that is rolled back returns its use, so an exhausted token can become active again.
+  for (const { id, replaces, state } of await join.tokens.list(signal))
+    if (replaces === name && id !== except && state !== 'expired')
+      await join.tokens.revoke(id, toJobMutation(actor.name, signal));
 };

@@ -9,14 +9,14 @@ import {
   StartHostReplacementOutputSchema,
 } from '@quorate/core/api/host-replacements';
 import { NamedHostSchema } from '@quorate/core/api/hosts';
-import { SiteTaskSchema } from '@quorate/core/api/site';
+import { TaskSchema } from '@quorate/core/api/tasks';
 import { t } from '../../../platform/rpc/init';
 import { adminProcedure, toMutationContext } from '../../../platform/rpc/procedures';
 import type { HostReplacements } from './service';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
-    readonly hostReplacements: HostReplacements['api'];
+    readonly hostReplacements: HostReplacements;
   }
 }
 
@@ -68,21 +68,6 @@ export const hostReplacementsRouter = t.router({
       },
     })
     .input(FinishHostReplacementInputSchema)
-    .output(SiteTaskSchema)
+    .output(TaskSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.hostReplacements.finish(input, toMutationContext(ctx, signal))),
-
-  cancel: adminProcedure
-    .meta({
-      rest: {
-        ...read,
-        method: 'POST',
-        path: `${path}/cancel`,
-        summary: 'Cancel a replacement and revoke its invitation',
-      },
-    })
-    .input(NamedHostSchema)
-    .output(HostReplacementSchema)
-    .mutation(({ ctx, input, signal }) =>
-      ctx.services.hostReplacements.cancel(input.name, toMutationContext(ctx, signal)),
-    ),
 });

@@ -1,180 +1,181 @@
 /** Replaces a dead host with a blank one. See DESIGN.md. */
 import {
   type FinishHostReplacementInput,
-  HOST_REPLACEMENT_STATES,
   type HostReplacement,
-  HostReplacementResultSchema,
   isReplacementOpen,
   type StartHostReplacementInput,
   type StartHostReplacementOutput,
 } from '@quorate/core/api/host-replacements';
 import { JOIN_TOKEN_TTL_MS } from '@quorate/core/api/join-tokens';
-import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { isTaskOpen, type Task } from '@quorate/core/api/tasks';
+import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
+import { isErrorCode } from '@quorate/core/errors/codes';
 import { planTakeover } from '@quorate/core/hosts/network/takeover';
-import { isJobSettled } from '@quorate/core/jobs/phase';
 import { withTimeout } from '@quorate/kit/abort';
-import { runLoop } from '@quorate/kit/loop';
+import type { Operation } from '../../../platform/operations/definition';
+import type { OperationKind } from '../../../platform/operations/service';
+import { createObstacleError, getOperationId } from '../../../platform/operations/start';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
-import { findRetriedJob, toEnqueueOptions } from '../../jobs/queue/job-factory';
+import { isHostAway } from '../../nodes/host-service/calls';
 import { toJobMutation } from '../../resources/api/writer';
-import { buildVmJob } from '../../resources/vm-job';
-import type { ReplacementContext, ReplacementDeps, ReplacementServices } from './deps';
-import { createReplaceJobKind, REPLACE_JOB } from './job';
+import { defineReplacement } from './definition';
+import type { Replacement, ReplacementContext, ReplacementDeps, ReplacementServices } from './deps';
 import { takeOverNetwork } from './network';
-import { findOldHost, planReplacement, readOldNetwork, removeOldHost } from './old-host';
-import { createReplacementsStore, isOpen, type ReplacementRecord } from './store';
+import { findOldHost, hasJoined, planReplacement, readOldNetwork, revokeInvitations } from './old-host';
 
-const HEALTH_INTERVAL_MS = 10_000;
+type Deps = ReplacementDeps & { readonly replacements: OperationKind<Replacement> };
+
 const REPORT_TIMEOUT_MS = 5_000;
-const MAX_REQUEST_IDS = 16;
+const REMOVAL_TIMEOUT_MS = 40_000;
+const REMOVAL_POLL_MS = 200;
 
-/** Creates the service, and starts the loop of its health check. */
+/** Registers the operation, and returns the API. */
 export const startHostReplacements = (context: ReplacementContext, services: ReplacementServices) => {
-  const deps: ReplacementDeps = { ...context, ...services, store: createReplacementsStore(context.etcd) };
-  const { logger, observer, store } = deps;
-  const publish = async (signal: AbortSignal): Promise<void> => {
-    await deps.untilServing(signal);
-    const open = await Promise.all(
-      (await store.list(signal)).filter(isOpen).map((record) => describe(deps, record, signal)),
-    );
-    const facts = open.map(({ name, state }) => ({ host: name, reason: HOST_REPLACEMENT_STATES[state] }));
-    deps.publishProblems({ HOST_REPLACEMENT_UNFINISHED: facts });
-  };
-  const { idleMarker } = observer;
-  runLoop({
-    name: 'host-replacements',
-    everyMs: HEALTH_INTERVAL_MS,
-    idleMarker,
-    signal: deps.signal,
-    logger,
-    run: publish,
-  });
+  const base = { ...context, ...services };
+  const deps: Deps = { ...base, replacements: context.operations.register(defineReplacement(base)) };
   return {
-    kind: createReplaceJobKind(deps),
-    api: {
-      /** Lists the replacements that are in progress, or that have left VMs to restore. */
-      list: async (signal: AbortSignal) => {
-        const all = await Promise.all((await store.list(signal)).map((record) => describe(deps, record, signal)));
-        return { items: all.filter((replacement) => isReplacementOpen(replacement) || replacement.vms.length > 0) };
-      },
-      /** Returns the latest replacement of a host. Throws `NOT_FOUND`. */
-      get: async (name: string, signal: AbortSignal) =>
-        describe(deps, requireRecord(name, await store.get(name, signal)), signal),
-      /** Throws like `findOldHost`. */
-      plan: (name: string, signal: AbortSignal) => planReplacement(deps, name, signal),
-      /**
-       * Removes the old host and creates the invitation, or continues an earlier request. Throws like `findOldHost`,
-       * `CONFIRMATION_REQUIRED` and `CLONE_SUSPENDED`.
-       */
-      start: (input: StartHostReplacementInput, mutation: AuditedMutationContext) => start(deps, input, mutation),
-      /** Enqueues the job that sets up the new host. Throws `NOT_FOUND`, or `CONFLICT` if the host has not joined. */
-      finish: (input: FinishHostReplacementInput, mutation: AuditedMutationContext) => finish(deps, input, mutation),
-      /** Revokes the invitation. The old host stays removed. Throws `NOT_FOUND`, or `CONFLICT` while the job runs. */
-      cancel: (name: string, mutation: AuditedMutationContext) => cancel(deps, name, mutation),
+    /** Lists the replacements that are in progress, or that have left VMs to restore. */
+    list: async (signal: AbortSignal) => {
+      const all = await deps.replacements.list(signal);
+      const latest = all.filter(({ id, data }) => all.find((other) => other.data.name === data.name)?.id === id);
+      const described = await Promise.all(latest.map((operation) => describe(deps, operation, signal)));
+      return { items: described.filter((replacement) => isReplacementOpen(replacement) || replacement.vms.length > 0) };
     },
+    /** Returns the latest replacement of a host. Throws `NOT_FOUND`. */
+    get: async (name: string, signal: AbortSignal) => describe(deps, await requireLatest(deps, name, signal), signal),
+    /** Throws like `findOldHost`. */
+    plan: async (name: string, signal: AbortSignal) =>
+      planReplacement(deps, { name, earlier: await findLatest(deps, name, signal) }, signal),
+    /**
+     * Starts or continues a replacement, waits until the old host is removed, and creates the invitation. Throws like
+     * `findOldHost`, `CONFIRMATION_REQUIRED`, `OPERATION_IN_PROGRESS` and `CLONE_SUSPENDED`.
+     */
+    start: (input: StartHostReplacementInput, mutation: AuditedMutationContext) => start(deps, input, mutation),
+    /** Starts the steps that set up the new host. Throws `NOT_FOUND`, or `CONFLICT` if the host has not joined. */
+    finish: (input: FinishHostReplacementInput, mutation: AuditedMutationContext) => finish(deps, input, mutation),
   };
 };
 export type HostReplacements = ReturnType<typeof startHostReplacements>;
 
-const requireRecord = (name: string, record: ReplacementRecord | null): ReplacementRecord => {
-  if (record !== null) return record;
+const findLatest = async ({ replacements }: Deps, name: string, signal: AbortSignal) =>
+  (await replacements.list(signal)).find(({ data }) => data.name === name) ?? null;
+
+const requireLatest = async (deps: Deps, name: string, signal: AbortSignal): Promise<Operation<Replacement>> => {
+  const latest = await findLatest(deps, name, signal);
+  if (latest !== null) return latest;
   throw new AppError('NOT_FOUND', {
     message: `host ${name} has no replacement`,
     hint: `To replace a dead host, run "quorate host replace ${name}".`,
   });
 };
 
-/** Returns true if a new host is online with all roles of the old one. */
-const hasJoined = async ({ listHosts }: ReplacementDeps, record: ReplacementRecord, signal: AbortSignal) => {
-  const host = (await listHosts(signal)).find(({ name }) => name === record.name);
-  const hasReplica = record.replica === null || (host?.member != null && host.member.id !== record.memberId);
-  return host?.isOnline === true && hasReplica && (!record.isNode || host.node?.isAlive === true);
+const getState = async (
+  deps: Deps,
+  operation: Operation<Replacement>,
+  signal: AbortSignal,
+): Promise<HostReplacement['state']> => {
+  const { state, step, data } = operation;
+  if (!isTaskOpen(operation) || operation.isCanceled) return state === 'succeeded' ? 'finished' : 'canceled';
+  if (step === 'remove') return 'removing';
+  if (step !== 'join' && state !== 'stopped') return 'finishing';
+  return (await hasJoined(deps, data, signal)) ? 'joined' : 'waiting';
 };
 
 const describe = async (
-  deps: ReplacementDeps,
-  record: ReplacementRecord,
+  deps: Deps,
+  operation: Operation<Replacement>,
   signal: AbortSignal,
 ): Promise<HostReplacement> => {
-  const { name, phase, replica, isNode, network, jobId = null } = record;
-  const ignoreMissing = (error: unknown) => (isAppError(error, 'NOT_FOUND') ? null : Promise.reject(error));
-  const job = jobId === null ? null : await deps.queue.jobs.show(jobId, signal).catch(ignoreMissing);
-  const getState = async (): Promise<HostReplacement['state']> => {
-    if (job !== null && !isJobSettled(job.phase)) return 'finishing';
-    if (phase !== 'invited') return phase;
-    return (await hasJoined(deps, record, signal)) ? 'joined' : 'waiting';
-  };
-  const state = await getState();
+  const { name, replica, isNode, network } = operation.data;
+  const state = await getState(deps, operation, signal);
   // The stored report can still be that of the old host.
-  const readNewLinks = () => deps.calls(name).call('observeNetwork', {}, withTimeout(signal, REPORT_TIMEOUT_MS));
+  const readNewLinks = () =>
+    deps
+      .calls(name)
+      .call('observeNetwork', {}, withTimeout(signal, REPORT_TIMEOUT_MS))
+      .catch((error: unknown) =>
+        isHostAway(error) || isAppError(toAppError(error), 'TIMEOUT') ? null : Promise.reject(error),
+      );
   const canMap = network !== undefined && (state === 'joined' || state === 'canceled');
-  const report = canMap ? await readNewLinks().catch(() => null) : null;
+  const report = canMap ? await readNewLinks() : null;
   return {
     name,
     replica,
     isNode,
     state,
+    taskId: operation.id,
     network: network === undefined ? null : planTakeover(network, report?.links ?? []),
-    startedBy: record.by,
-    startedAt: new Date(record.startedAtMs).toISOString(),
     vms: isNode ? await deps.nodeReplacement.listVms(name, { onlyLost: true }, signal) : [],
-    jobId,
-    failure: job?.phase === 'failed' ? (job.error?.message ?? null) : null,
-    warnings: HostReplacementResultSchema.safeParse(job?.result).data?.warnings ?? [],
   };
 };
 
-const start = async (
-  deps: ReplacementDeps,
+const toTitle = (name: string): string => `replacement of ${name}`;
+
+/** Returns the open replacement of a host, which is started or resumed if necessary. */
+const openReplacement = async (
+  deps: Deps,
   { name, confirm }: StartHostReplacementInput,
   mutation: AuditedMutationContext,
-): Promise<StartHostReplacementOutput> => {
-  const { clock, events, store } = deps;
-  const { actor, audit, idempotency } = mutation;
+) => {
+  const { replacements } = deps;
   // A restored copy of a cluster sees all hosts of the original as offline.
   const signal = deps.gate.pass(mutation.signal);
-  const requestId = idempotency.seed('host replacement').toString('hex').slice(0, 32);
-  const begin = async (earlier: ReplacementRecord | null) => {
-    const isRetry = earlier?.requestIds.includes(requestId) === true;
-    if (earlier !== null && isRetry && earlier.phase !== 'removing') return { value: earlier };
-    const host = await findOldHost(deps, { name, earlier }, signal);
-    if (confirm !== name)
-      throw new AppError('CONFIRMATION_REQUIRED', {
-        message: `replacing host ${name} permanently locks it out of the cluster, and requires confirmation that it is off`,
-        hint: 'Power off the host. Then send the request again with "confirm" set to its name.',
-      });
-    const requestIds = [...(earlier?.requestIds ?? []), requestId].slice(-MAX_REQUEST_IDS);
-    if (earlier !== null && isOpen(earlier)) return { value: { ...earlier, requestIds } };
+  const earlier = await findLatest(deps, name, signal);
+  if (earlier?.id === getOperationId('host.replace', mutation)) return earlier;
+  const host = await findOldHost(deps, { name, earlier }, signal);
+  if (confirm !== name)
+    throw new AppError('CONFIRMATION_REQUIRED', {
+      message: `replacing host ${name} permanently locks it out of the cluster, and requires confirmation that it is off`,
+      hint: 'Power off the host. Then send the request again with "confirm" set to its name.',
+    });
+  if (earlier !== null && isTaskOpen(earlier))
+    return replacements.update(
+      earlier.id,
+      ({ state, step }) => (state === 'stopped' && step === 'remove' ? { step } : null),
+      signal,
+    );
+  return replacements.start({ mutation, subject: { type: 'host', name } }, async () => {
     const network = await readOldNetwork(deps, { name, earlier }, signal);
-    const detail = `Started by ${actor.name}, who confirmed that the host is off`;
-    const event = await events.toPut({ type: 'host.replacement-started', subject: name, detail }, signal);
-    // A canceled replacement has already removed the old host.
-    const canceled = earlier?.phase === 'canceled' ? earlier : null;
-    const hadBackups = canceled?.hadBackups || (await deps.nodeReplacement.hasLocalBackups(name, signal));
-    const value = {
-      v: 1,
-      ...host,
-      hadBackups,
-      network,
-      requestIds,
-      phase: 'removing',
-      by: actor.name,
-      startedAtMs: clock.now(),
-    } as const;
-    return { value, extraOps: [event] };
-  };
-  let record = await store.change(name, begin, signal);
-  if (record.phase === 'removing') {
-    await removeOldHost(deps, record, signal);
-    const markRemoved = async (found: ReplacementRecord | null) => {
-      const value = requireRecord(name, found);
-      return { value: value.phase === 'removing' ? { ...value, phase: 'invited' as const } : value };
-    };
-    record = await store.change(name, markRemoved, signal);
+    // A canceled or interrupted replacement has already removed the old host.
+    const unfinished = earlier?.state === 'succeeded' ? null : earlier;
+    const hadBackups = unfinished?.data.hadBackups || (await deps.nodeReplacement.hasLocalBackups(name, signal));
+    return { title: toTitle(name), data: { ...host, hadBackups, network, setUp: null, isInService: false } };
+  });
+};
+
+/** Throws the failure of the removal, `TIMEOUT`, or `CONFLICT` if the replacement has ended. */
+const waitForRemoval = async (deps: Deps, first: Operation<Replacement>, signal: AbortSignal) => {
+  const { name } = first.data;
+  const deadlineMs = deps.clock.monotonic() + REMOVAL_TIMEOUT_MS;
+  let operation = first;
+  while (operation.step === 'remove' && operation.state === 'running' && deps.clock.monotonic() < deadlineMs) {
+    await deps.clock.sleep(REMOVAL_POLL_MS, signal);
+    operation = await requireLatest(deps, name, signal);
   }
-  if (record.phase !== 'invited')
-    throw new AppError('CONFLICT', { message: `the replacement of host ${name} was ${record.phase} in the meantime` });
-  const { replica, isNode } = record;
+  const { step, failure, detail } = operation;
+  if (!isTaskOpen(operation) || operation.isCanceled)
+    throw new AppError('CONFLICT', { message: `the replacement of host ${name} has ended in the meantime` });
+  if (step !== 'remove') return operation;
+  const hint = `Run "quorate host replace ${name}" again.`;
+  if (failure === null)
+    throw new AppError('TIMEOUT', {
+      message: `the old host is still being removed${detail ? `: ${detail}` : ''}`,
+      hint,
+    });
+  throw new AppError(isErrorCode(failure.code) ? failure.code : 'OPERATION_FAILED', {
+    message: failure.message,
+    hint: failure.hint ?? hint,
+  });
+};
+
+const start = async (
+  deps: Deps,
+  input: StartHostReplacementInput,
+  mutation: AuditedMutationContext,
+): Promise<StartHostReplacementOutput> => {
+  const { actor, audit, idempotency, signal } = mutation;
+  const operation = await waitForRemoval(deps, await openReplacement(deps, input, mutation), signal);
+  const { name, replica, isNode } = operation.data;
   const { token, invitation, joinCommand, installCommand } = await deps.cluster.join.tokens.create(
     { kind: replica === null ? 'node' : 'cluster', standby: replica === 'standby', ttl: JOIN_TOKEN_TTL_MS.max },
     { ...toJobMutation(actor.name, signal), idempotency },
@@ -182,81 +183,39 @@ const start = async (
   );
   await revokeInvitations(deps, { name, except: token.id }, mutation);
   audit.change({ target: name, after: { replica, isNode, joinTokenId: token.id } });
-  const replacement = await describe(deps, record, signal);
+  const replacement = await describe(deps, operation, signal);
   return { replacement, invitation, expiresAt: token.expiresAt, joinCommand, installCommand };
 };
 
-const revokeInvitations = async (
-  { cluster: { join } }: ReplacementDeps,
-  { name, except }: { readonly name: string; readonly except?: string },
-  { actor, signal }: AuditedMutationContext,
-): Promise<void> => {
-  // A join that is rolled back returns its use, so an exhausted token can become active again.
-  for (const { id, replaces, state } of await join.tokens.list(signal))
-    if (replaces === name && id !== except && state !== 'expired')
-      await join.tokens.revoke(id, toJobMutation(actor.name, signal));
-};
-
-const finish = async (deps: ReplacementDeps, input: FinishHostReplacementInput, mutation: AuditedMutationContext) => {
-  const { queue, store } = deps;
-  const { name, fallbackPool } = input;
-  const { signal } = mutation;
-  const record = requireRecord(name, await store.get(name, signal));
-  const enqueue = async () => {
-    const { state } = await describe(deps, record, deps.gate.pass(signal));
-    if (state === 'finishing') throw jobRunningError(record);
-    if (state === 'removing' || !(await hasJoined(deps, record, signal)))
-      throw new AppError('CONFLICT', {
-        message: `the new host ${name} has not joined yet, or is not ready`,
-        hint: `Run the command of the invitation on the new host. For a new invitation, run "quorate host replace ${name}".`,
-      });
-    if (fallbackPool !== undefined) await deps.pools.get(fallbackPool, signal);
-    const { restoreVms } = input;
-    const { startedAtMs, network } = record;
-    const networkJobId = await takeOverNetwork(deps, { ...input, network }, mutation);
-    const payload = {
-      name,
-      restoreVms,
-      ...(fallbackPool && { fallbackPool }),
-      networkJobId,
-      startedAtMs,
-      by: mutation.actor.name,
-    };
-    // The job waits for other jobs, so it must not use a slot of their queues.
-    const job = { ...buildVmJob(REPLACE_JOB, payload), queue: 'backup', uniqueKey: `host-${name}` };
-    return (await queue.jobFactory.enqueue(job, toEnqueueOptions(REPLACE_JOB, mutation))).job;
-  };
-  const retried = await findRetriedJob(queue.jobFactory, REPLACE_JOB, mutation);
-  // A late retry must not hide a later job.
-  if (retried !== null && isJobSettled(retried.phase)) return { jobId: retried.id };
-  const { id: jobId } = retried ?? (await enqueue());
-  await store.change(name, async (found) => ({ value: { ...requireRecord(name, found), jobId } }), signal);
-  return { jobId };
-};
-
-const jobRunningError = ({ name, jobId }: ReplacementRecord): AppError =>
-  new AppError('CONFLICT', {
-    message: `job ${jobId} is already setting up the new host ${name}`,
-    hint: `Wait with "quorate job wait ${jobId}", or stop the job with "quorate job cancel ${jobId}".`,
-  });
-
-const cancel = async (
-  deps: ReplacementDeps,
-  name: string,
+const finish = async (
+  deps: Deps,
+  input: FinishHostReplacementInput,
   mutation: AuditedMutationContext,
-): Promise<HostReplacement> => {
-  const { actor, idempotency, signal } = mutation;
-  const requestId = idempotency.seed('host replacement').toString('hex').slice(0, 32);
-  const close = async (found: ReplacementRecord | null) => {
-    const value = requireRecord(name, found);
-    if (!isOpen(value) || value.requestIds.includes(requestId)) return { value };
-    if ((await describe(deps, value, signal)).state === 'finishing') throw jobRunningError(value);
-    const detail = `Canceled by ${actor.name}`;
-    const event = await deps.events.toPut({ type: 'host.replacement-canceled', subject: name, detail }, signal);
-    const requestIds = [...value.requestIds, requestId].slice(-MAX_REQUEST_IDS);
-    return { value: { ...value, requestIds, phase: 'canceled' as const }, extraOps: [event] };
-  };
-  const record = await deps.store.change(name, close, signal);
-  if (!isOpen(record)) await revokeInvitations(deps, { name }, mutation);
-  return describe(deps, record, signal);
+): Promise<Task> => {
+  const { replacements } = deps;
+  const { name, restoreVms, fallbackPool } = input;
+  const signal = deps.gate.pass(mutation.signal);
+  const latest = await requireLatest(deps, name, signal);
+  const state = await getState(deps, latest, signal);
+  if (state === 'finishing' && mutation.idempotency.isRetry) return replacements.toTask(latest);
+  if (state === 'finishing') throw createObstacleError(latest);
+  if (state === 'removing' || !(await hasJoined(deps, latest.data, signal)))
+    throw new AppError('CONFLICT', {
+      message: `the new host ${name} has not joined yet, or is not ready`,
+      hint: `Run the command of the invitation on the new host. For a new invitation, run "quorate host replace ${name}".`,
+    });
+  if (fallbackPool !== undefined) await deps.pools.get(fallbackPool, signal);
+  const networkTaskId = await takeOverNetwork(deps, { ...input, network: latest.data.network }, mutation);
+  const setUp = { by: mutation.actor.name, networkTaskId, restoreVms, fallbackPool };
+  const step = 'network';
+  if (isTaskOpen(latest)) {
+    const proceed = (current: Operation<Replacement>) =>
+      current.state === 'stopped' || current.step === 'join' ? { step, changes: { setUp } } : null;
+    return replacements.toTask(await replacements.update(latest.id, proceed, signal));
+  }
+  // The VMs can also be restored after the replacement has ended.
+  const beginning = { title: toTitle(name), step, data: { ...latest.data, setUp } };
+  return replacements.toTask(
+    await replacements.start({ mutation, subject: { type: 'host', name } }, async () => beginning),
+  );
 };

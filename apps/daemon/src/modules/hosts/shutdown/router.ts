@@ -1,11 +1,8 @@
-// The routes that plan, start and cancel a cluster shutdown.
+// The routes that plan and start a cluster shutdown.
 
-import {
-  CancelShutdownInputSchema,
-  GetShutdownOutputSchema,
-  StartShutdownInputSchema,
-} from '@quorate/core/api/cluster-shutdown';
-import { ClusterShutdownSchema, ShutdownPlanSchema } from '@quorate/core/hosts/shutdown';
+import { StartShutdownInputSchema } from '@quorate/core/api/cluster-shutdown';
+import { TaskSchema } from '@quorate/core/api/tasks';
+import { ShutdownPlanSchema } from '@quorate/core/hosts/shutdown';
 import { t } from '../../../platform/rpc/init';
 import { adminProcedure, toMutationContext } from '../../../platform/rpc/procedures';
 import type { ShutdownService } from './service';
@@ -21,11 +18,6 @@ const get = { method: 'GET', status: 200, tag: 'hosts' } as const;
 const post = { ...get, method: 'POST' } as const;
 
 export const clusterShutdownRouter = t.router({
-  get: adminProcedure
-    .meta({ rest: { ...get, path: PATH, summary: 'Get the current or the last cluster shutdown' } })
-    .output(GetShutdownOutputSchema)
-    .query(({ ctx, signal }) => ctx.services.clusterShutdown.get(signal ?? ctx.closing)),
-
   plan: adminProcedure
     .meta({ rest: { ...get, path: `${PATH}/plan`, summary: 'Show what a cluster shutdown would stop' } })
     .output(ShutdownPlanSchema)
@@ -34,14 +26,6 @@ export const clusterShutdownRouter = t.router({
   start: adminProcedure
     .meta({ rest: { ...post, path: PATH, summary: 'Shut down all guests, and then power off all hosts' } })
     .input(StartShutdownInputSchema)
-    .output(ClusterShutdownSchema)
+    .output(TaskSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.clusterShutdown.start(input, toMutationContext(ctx, signal))),
-
-  cancel: adminProcedure
-    .meta({ rest: { ...post, path: `${PATH}/cancel`, summary: 'Cancel a cluster shutdown while the guests stop' } })
-    .input(CancelShutdownInputSchema)
-    .output(ClusterShutdownSchema)
-    .mutation(({ ctx, input, signal }) =>
-      ctx.services.clusterShutdown.cancel(input.id, toMutationContext(ctx, signal)),
-    ),
 });

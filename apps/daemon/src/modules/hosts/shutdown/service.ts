@@ -1,54 +1,48 @@
-/** Plans, requests and cancels a cluster shutdown. `loop.ts` carries it out. See DESIGN.md. */
+/** Plans and requests a cluster shutdown. `definition.ts` carries it out. See DESIGN.md. */
 import type { StartShutdownInput } from '@quorate/core/api/cluster-shutdown';
+import { isTaskOpen, type Task } from '@quorate/core/api/tasks';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
-import { type ClusterShutdown, isShuttingDown, MAX_LISTED_VMS, type ShutdownPlan } from '@quorate/core/hosts/shutdown';
+import { isShuttingDown, MAX_LISTED_VMS, type ShutdownPlan } from '@quorate/core/hosts/shutdown';
 import { isOutdated, type RunningGuest } from '@quorate/core/hosts/shutdown-plan';
-import { formatDuration } from '@quorate/core/text/duration';
+import type { Contender } from '@quorate/core/tasks/exclusion';
+import type { Operation } from '../../../platform/operations/definition';
+import type { OperationKind } from '../../../platform/operations/service';
+import { getOperationId } from '../../../platform/operations/start';
+import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
 import { commit, type MutationContext, type Txn } from '../../../platform/store/txn';
-import { createShutdownStore, type ShutdownRecord } from '../../resources/definitions/shutdown';
-import {
-  type Found,
-  findBoots,
-  LOCK_ID,
-  type ShutdownContext,
-  type ShutdownDeps,
-  type ShutdownServices,
-  updateShutdown,
-} from './deps';
-import { startShutdownLoop } from './loop';
+import { SHUTDOWN_KIND, type ShutdownData, toShutdown } from '../../resources/definitions/shutdown';
+import { defineShutdown } from './definition';
+import { findBoots, type ShutdownContext, type ShutdownDeps, type ShutdownServices } from './deps';
 
-/** Starts the loop, and returns the API. Every function also throws the errors of etcd. */
+type Deps = ShutdownDeps & {
+  readonly shutdowns: OperationKind<ShutdownData>;
+  readonly observe: (id: string | null) => void;
+};
+
+const CONTENDER: Contender = { group: 'shutdown', subject: null };
+
+/** Registers the operation, and returns the API. Every function also throws the errors of etcd. */
 export const startShutdownService = (context: ShutdownContext, services: ShutdownServices) => {
-  const store = createShutdownStore(context);
   /** The ID of the shutdown that this process found at its first read, or null. Undefined before that read. */
   let inheritedId: string | null | undefined;
-  const read: typeof store.read = async (signal) => {
-    const found = await store.read(signal);
-    if (inheritedId === undefined) inheritedId = found.shutdown?.id ?? null;
-    return found;
+  const observe = (id: string | null): void => {
+    if (inheritedId === undefined) inheritedId = id;
   };
-  const isWitness = ({ id }: ShutdownRecord): boolean => id !== inheritedId;
-  const deps: ShutdownDeps = { ...context, ...services, store: { ...store, read }, isWitness };
-  const wake = startShutdownLoop(deps);
+  const base: ShutdownDeps = {
+    ...context,
+    ...services,
+    isWitness: ({ id }) => inheritedId !== undefined && id !== inheritedId,
+  };
+  const deps: Deps = { ...base, observe, shutdowns: context.operations.register(defineShutdown(base, observe)) };
   return {
-    /** Returns the current or the last shutdown, or null. */
-    get: async (signal: AbortSignal): Promise<{ shutdown: ClusterShutdown | null }> => ({
-      shutdown: (await read(signal)).shutdown,
-    }),
     plan: (signal: AbortSignal): Promise<ShutdownPlan> => planShutdown(deps, signal),
     /**
      * Starts a shutdown, or returns the one in progress, which an emergency can shorten.
      *
-     * @throws AppError `CLONE_SUSPENDED`. Except in an emergency, also `HOST_BUSY` and `HOST_NOT_MANAGED`.
+     * @throws AppError `CLONE_SUSPENDED`. Except in an emergency, also `OPERATION_IN_PROGRESS` and `HOST_NOT_MANAGED`.
      */
-    start: (input: StartShutdownInput, mutation: MutationContext): Promise<ClusterShutdown> =>
-      requestShutdown(deps, input, mutation).finally(wake),
-    /**
-     * Cancels the shutdown with this ID, and starts the stopped VMs again.
-     *
-     * @throws AppError `NOT_FOUND`, or `CONFLICT` for an emergency and once the hosts are being powered off.
-     */
-    cancel: (id: string, { signal }: MutationContext): Promise<ClusterShutdown> => cancelShutdown(deps, id, signal),
+    start: async (input: StartShutdownInput, mutation: MutationContext): Promise<Task> =>
+      deps.shutdowns.toTask(await requestShutdown(deps, input, mutation)),
   };
 };
 export type ShutdownService = ReturnType<typeof startShutdownService>;
@@ -72,18 +66,17 @@ const listUnmanagedReplicas = (hosts: ShutdownPlan['hosts']): string[] =>
   );
 
 const planShutdown = async (deps: ShutdownDeps, signal: AbortSignal): Promise<ShutdownPlan> => {
-  const [hosts, running, lock] = await Promise.all([
+  const [hosts, running, conflict] = await Promise.all([
     planHosts(deps, signal),
     deps.guests.listRunning(signal),
-    deps.lock.get(signal),
+    deps.operations.findConflict(CONTENDER, { signal }),
   ]);
   const orders = [...new Set(running.map(({ startOrder }) => startOrder))].sort((a, b) => b - a);
   const groups = orders.map((startOrder) => {
     const names = running.flatMap((guest) => (guest.startOrder === startOrder ? [guest.name] : [])).sort();
     return { startOrder, count: names.length, vms: names.slice(0, MAX_LISTED_VMS) };
   });
-  const busy =
-    lock === null || lock.id === LOCK_ID ? [] : [`The ${lock.purpose}, started by ${lock.by}, has not ended`];
+  const busy = conflict === null || conflict.data.kind === SHUTDOWN_KIND ? [] : [conflict.message];
   const blockers = [...busy, ...listUnmanagedReplicas(hosts)].map((text) => `${text}.`);
   const warnings = [...hosts.flatMap(warnAboutHost), ...running.flatMap(warnAboutGuest).slice(0, MAX_LISTED_VMS)];
   return { hosts, groups, blockers, warnings };
@@ -101,87 +94,77 @@ const warnAboutGuest = ({ name, state }: RunningGuest): string[] => {
   return [`VM ${name} is in the state ${state}. It cannot shut down, and loses its unsaved data.`];
 };
 
-const requestShutdown = async (
-  deps: ShutdownDeps,
-  { timeout: timeoutMs, isEmergency }: StartShutdownInput,
-  { actor, idempotency, signal }: MutationContext,
-): Promise<ShutdownRecord> => {
-  deps.gate.pass(signal);
-  const id = idempotency.seed('cluster shutdown').toString('hex', 0, 8);
-  const { receipts } = idempotency;
-  for (;;) {
-    const { shutdown, unchanged } = await deps.store.read(signal);
+const requestShutdown = (
+  deps: Deps,
+  input: StartShutdownInput,
+  mutation: MutationContext,
+): Promise<Operation<ShutdownData>> => {
+  const { shutdowns } = deps;
+  const signal = deps.gate.pass(mutation.signal);
+  const id = getOperationId(SHUTDOWN_KIND, mutation);
+  const { receipts } = mutation.idempotency;
+  return retryOnConflict({ signal }, async () => {
+    const all = await shutdowns.list(signal);
+    const open = all.find(isTaskOpen);
+    deps.observe(open?.id ?? null);
     // A retry that arrives after a cancellation or after the power-on must not shut the cluster down again.
-    const isRepeated = shutdown?.id === id || (await receipts?.find(id, signal)) !== undefined;
-    if (shutdown !== null && isRepeated) return shutdown;
-    const receipt: Txn = {
-      compares: receipts ? [receipts.absent(id)] : [],
-      then: receipts ? [receipts.put(id, {})] : [],
-    };
-    const request = { id, by: actor.name, timeoutMs, isEmergency, receipt };
-    const isActive = shutdown !== null && isShuttingDown(shutdown) && !isOutdated(shutdown, deps.clock.now());
-    const written = isActive
-      ? await joinShutdown(deps, { shutdown, unchanged, request }, signal)
-      : await createShutdown(deps, { previous: shutdown, unchanged, request }, signal);
-    if (written !== null) return written;
-  }
+    const [latest] = all;
+    if (latest !== undefined && (await receipts?.find(id, signal)) !== undefined) return latest;
+    const also: Txn = { compares: receipts ? [receipts.absent(id)] : [], then: receipts ? [receipts.put(id, {})] : [] };
+    if (open !== undefined && isActive(deps, open)) {
+      const joined = await joinShutdown(deps, { ...input, id: open.id }, signal);
+      if (joined.isCanceled) return RETRY;
+      if (receipts) await commit(deps, also, { signal });
+      return joined;
+    }
+    const request = { mutation, isEmergency: input.isEmergency, replacesId: open?.id };
+    const prepare = async () => ({
+      title: 'cluster shutdown',
+      data: await prepareShutdown(deps, { ...input, previous: open }, signal),
+      also,
+    });
+    return shutdowns.start(request, prepare).catch((error: unknown) => {
+      if (isAppError(error, 'OPERATION_IN_PROGRESS') && error.data.kind === SHUTDOWN_KIND) return RETRY;
+      throw error;
+    });
+  });
 };
 
-type Request = {
-  readonly id: string;
-  readonly by: string;
-  readonly timeoutMs: number;
-  readonly isEmergency: boolean;
-  readonly receipt: Txn;
-};
+const isActive = ({ clock }: Deps, operation: Operation<ShutdownData>): boolean =>
+  isShuttingDown(toShutdown(operation)) && !operation.isCanceled && !isOutdated(operation.data, clock.now());
 
 /** The requests of several hosts' UPS monitors become one shutdown, with the earliest deadline. */
-const joinShutdown = async (
-  deps: ShutdownDeps,
-  { request, ...found }: Found & { readonly request: Request },
+const joinShutdown = (
+  { clock, shutdowns }: Deps,
+  { id, timeout, isEmergency }: StartShutdownInput & { readonly id: string },
   signal: AbortSignal,
 ) => {
-  const { shutdown } = found;
-  const { receipt } = request;
-  const deadlineMs = deps.clock.now() + request.timeoutMs;
-  const isSooner = deadlineMs < Date.parse(shutdown.deadline);
-  // An unnecessary write would make the coordinator repeat its round.
-  if (!request.isEmergency || shutdown.phase !== 'stopping-vms' || (shutdown.isEmergency && !isSooner))
-    return receipt.then.length === 0 || (await commit(deps, receipt, { signal })).ok ? shutdown : null;
-  const changes = {
-    // Only the coordinator shows that the shutdown is alive.
-    updatedAtMs: shutdown.updatedAtMs,
-    isEmergency: true,
-    ...(isSooner && { deadline: new Date(deadlineMs).toISOString(), currentGroup: null }),
+  const deadlineMs = clock.now() + timeout;
+  const shorten = ({ step, isCanceled, data }: Operation<ShutdownData>) => {
+    const isSooner = deadlineMs < Date.parse(data.deadline);
+    // An unnecessary write would make the coordinator repeat its round.
+    if (!isEmergency || isCanceled || step !== 'stopping-vms' || (data.isEmergency && !isSooner)) return null;
+    return {
+      changes: { isEmergency, ...(isSooner && { deadline: new Date(deadlineMs).toISOString(), currentGroup: null }) },
+    };
   };
-  return updateShutdown(deps, { ...found, changes, also: receipt }, signal);
+  return shutdowns.update(id, shorten, signal);
 };
 
-type Creation = Pick<Found, 'unchanged'> & { readonly previous: ShutdownRecord | null; readonly request: Request };
-
-const createShutdown = async (deps: ShutdownDeps, { previous, unchanged, request }: Creation, signal: AbortSignal) => {
-  const { id, by, timeoutMs, isEmergency, receipt } = request;
+const prepareShutdown = async (
+  deps: Deps,
+  { timeout, isEmergency, previous }: StartShutdownInput & { readonly previous: Operation<ShutdownData> | undefined },
+  signal: AbortSignal,
+): Promise<ShutdownData> => {
   const [unmanaged] = isEmergency ? [] : listUnmanagedReplicas(await planHosts(deps, signal));
   if (unmanaged !== undefined) throw new AppError('HOST_NOT_MANAGED', { message: unmanaged });
-  // The battery does not wait for another operation, so an emergency continues without the lock.
-  const lock = await deps.lock
-    .planAcquire({ id: LOCK_ID, purpose: 'cluster shutdown', by }, signal)
-    .catch((error: unknown) => (isEmergency && isAppError(error, 'HOST_BUSY') ? null : Promise.reject(error)));
   const alive = (await deps.listHosts(signal)).flatMap(({ name, node }) => (node?.isAlive ? [name] : []));
   const nowMs = deps.clock.now();
-  const now = new Date(nowMs).toISOString();
-  const record: ShutdownRecord = {
-    v: 1,
-    id,
-    generation: deps.generation,
+  return {
     coordinator: deps.self().name,
     updatedAtMs: nowMs,
-    phase: 'stopping-vms',
-    phaseSince: now,
-    requestedAt: now,
-    requestedBy: by,
     isEmergency,
-    deadline: new Date(nowMs + timeoutMs).toISOString(),
+    deadline: new Date(nowMs + timeout).toISOString(),
     currentGroup: null,
     remainingVms: 0,
     forcedVms: [],
@@ -189,31 +172,7 @@ const createShutdown = async (deps: ShutdownDeps, { previous, unchanged, request
     failedHosts: [],
     replicaBoots: [],
     // The power can fail again before every node has returned from the previous shutdown.
-    awaitedNodes: [...new Set([...alive, ...(previous?.awaitedNodes ?? [])])],
+    awaitedNodes: [...new Set([...alive, ...(previous?.data.awaitedNodes ?? [])])],
     outcome: null,
   };
-  const detail = `${by} requested ${isEmergency ? 'an emergency' : 'a'} shutdown. The guests have ${formatDuration(timeoutMs)} to stop.`;
-  const event = await deps.events.toPut({ type: 'cluster.shutdown-started', subject: id, detail }, signal);
-  const compares = [unchanged, ...receipt.compares, ...(lock?.compares ?? [])];
-  const then = [event, deps.store.put(record), ...receipt.then, ...(lock?.then ?? [])];
-  return (await commit(deps, { compares, then }, { signal })).ok ? record : null;
-};
-
-const cancelShutdown = async (deps: ShutdownDeps, id: string, signal: AbortSignal): Promise<ShutdownRecord> => {
-  for (;;) {
-    const { shutdown, unchanged } = await deps.store.read(signal);
-    const hint = 'Run "quorate cluster shutdown --show" to see the latest shutdown.';
-    if (shutdown?.id !== id) throw new AppError('NOT_FOUND', { message: `shutdown ${id} is not the latest one`, hint });
-    if (shutdown.outcome === 'canceled') return shutdown;
-    if (shutdown.phase !== 'stopping-vms')
-      throw new AppError('CONFLICT', { message: 'the shutdown can only be canceled while the guests stop', hint });
-    if (shutdown.isEmergency)
-      throw new AppError('CONFLICT', {
-        message: 'an emergency shutdown cannot be canceled, because the UPS turns the power off in any case',
-        hint: 'Power the hosts on again after the shutdown.',
-      });
-    const changes: Partial<ShutdownRecord> = { phase: 'starting-vms', outcome: 'canceled', awaitedNodes: [] };
-    const written = await updateShutdown(deps, { shutdown, unchanged, changes }, signal);
-    if (written !== null) return written;
-  }
 };

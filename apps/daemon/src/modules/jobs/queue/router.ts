@@ -37,7 +37,6 @@ import { enqueueBatch, enqueueJob, enqueueJobs } from './enqueue-router';
 import { toItemError } from './item-results';
 import { createJobOwnerLookup, type JobContext, requireReadJobs } from './job-permissions';
 import type { JobsService } from './jobs-service';
-import { listTasks } from './tasks-router';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
@@ -285,7 +284,6 @@ export const jobsRouter = t.router({
   enqueueMany: enqueueJobs,
   enqueueBatch,
   list: listJobs,
-  tasks: listTasks,
   queues: listQueues,
   show: showJob,
   watch: watchJob,

@@ -84,3 +84,7 @@ export const createHostCalls =
 export type HostCalls = ReturnType<typeof createHostCalls>;
 
 const UNREACHABLE_CODES = ['DAEMON_UNREACHABLE', 'NODE_UNREACHABLE', 'STARTING', 'STOPPING'] as const;
+
+/** Returns true if a call has failed because the host is down, or because its service has not started yet. */
+export const isHostAway = (error: unknown): boolean =>
+  isAppError(error, 'HOST_SERVICE_UNREACHABLE') || isAppError(error, 'HOST_NOT_MANAGED');

@@ -1,22 +1,24 @@
 /**
- * Stores the latest cluster shutdown. The hosts module writes the record, and the VM service reads it to decide which
+ * The stored data of a cluster shutdown. The hosts module runs the operation, and the VM service reads it to decide which
  * VMs may start. See ../../hosts/shutdown/DESIGN.md.
  */
-import { ClusterShutdownSchema } from '@quorate/core/hosts/shutdown';
-import type { Compare, Op } from '@quorate/etcd/api';
+
+import { isTaskOpen } from '@quorate/core/api/tasks';
+import { type ClusterShutdown, ClusterShutdownSchema, ShutdownPhaseSchema } from '@quorate/core/hosts/shutdown';
 import { z } from 'zod';
 import type { ServiceContext } from '../../../platform/context';
-import { confirmedRead } from '../../../platform/store/confirmed-read';
-import { keysForKind } from '../../../platform/store/keys';
-import { createCodec, tryDecode } from '../../../platform/store/records';
+import { type Operation, toOperation } from '../../../platform/operations/definition';
+import { createOperationStore } from '../../../platform/operations/store';
 
-const KEYS = keysForKind('compute/shutdown');
-const KEY = KEYS.getKey('latest');
+export const SHUTDOWN_KIND = 'cluster.shutdown';
 
-// @stored etcd/compute/shutdown
-export const ShutdownRecordSchema = ClusterShutdownSchema.extend({
-  v: z.literal(1),
-  generation: z.number().int(),
+// @stored operations/cluster.shutdown
+export const ShutdownDataSchema = ClusterShutdownSchema.omit({
+  id: true,
+  phase: true,
+  requestedAt: true,
+  requestedBy: true,
+}).extend({
   /** The replica that last advanced the shutdown. */
   coordinator: z.string(),
   /** The time of the last write in Unix milliseconds. Its changes show other replicas that the coordinator is alive. */
@@ -26,22 +28,23 @@ export const ShutdownRecordSchema = ClusterShutdownSchema.extend({
   /** The boots that the phase `stopping-replicas` may end. */
   replicaBoots: z.array(z.object({ name: z.string(), bootId: z.string() })),
 });
-export type ShutdownRecord = z.infer<typeof ShutdownRecordSchema>;
-export const shutdownCodec = createCodec(ShutdownRecordSchema);
+export type ShutdownData = z.infer<typeof ShutdownDataSchema>;
+/** A shutdown's data together with the fields that its operation provides. */
+export type ShutdownRecord = ShutdownData & ClusterShutdown;
 
-/** Creates the store of the shutdown record. */
-export const createShutdownStore = ({ etcd, generation }: Pick<ServiceContext, 'etcd' | 'generation'>) => ({
-  prefix: KEYS.prefix,
-  /**
-   * Returns the record, and the comparison that fails once it has changed. A record from before a restore or a recovery
-   * is returned as null, and so is an unreadable record. Throws the errors of an etcd read.
-   */
-  read: async (signal: AbortSignal) => {
-    const kv = await confirmedRead(etcd, () => etcd.get(KEY, { signal }));
-    const decoded = kv && tryDecode(shutdownCodec, kv);
-    const unchanged: Compare = { kind: 'mod-revision', key: KEY, equals: kv?.modRevision ?? 0n };
-    return { shutdown: decoded?.generation === generation ? decoded : null, unchanged };
-  },
-  put: (record: ShutdownRecord): Op => ({ kind: 'put', key: KEY, value: shutdownCodec.encode(record) }),
+export const toShutdown = (operation: Operation<ShutdownData>): ShutdownRecord => ({
+  ...operation.data,
+  id: operation.id,
+  phase: isTaskOpen(operation) ? ShutdownPhaseSchema.parse(operation.step) : 'finished',
+  requestedAt: new Date(operation.startedAtMs).toISOString(),
+  requestedBy: operation.startedBy,
 });
-export type ShutdownStore = ReturnType<typeof createShutdownStore>;
+
+/** Returns the shutdown that has not finished, or null. Throws the errors of an etcd read. */
+export const readShutdown = async (
+  context: Pick<ServiceContext, 'etcd' | 'generation'>,
+  signal: AbortSignal,
+): Promise<ShutdownRecord | null> => {
+  const found = (await createOperationStore(context).listOpen({ signal })).find(({ kind }) => kind === SHUTDOWN_KIND);
+  return found === undefined ? null : toShutdown(toOperation({ schema: ShutdownDataSchema }, found));
+};

@@ -1,14 +1,15 @@
 /** Recreates the record and the storage pool from the Ceph cluster that the hosts run. It changes nothing in Ceph. */
 import { AppError } from '@quorate/core/errors/app-error';
 import { listRunningHosts } from '@quorate/core/storage/reconcile';
+import { createObstacleError } from '../../../platform/operations/start';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
 import { findSeparateNetwork } from './addresses';
-import { isTrusted, listNodes, readMemberships, readRecord, requireNoJob, type StorageDeps } from './deps';
+import { findOpenChange, isTrusted, listNodes, readMemberships, readRecord, type StorageDeps } from './deps';
 import { requireCeph } from './observe';
 import { findStoragePool, registerPool, requirePoolName } from './pool';
 import { createStorageStore, type StorageRecord } from './store';
 
-/** @throws AppError `NOT_FOUND`, `CONFLICT`, `HOST_BUSY`, `STORAGE_UNAVAILABLE`, and the errors of the pool's test. */
+/** @throws AppError `NOT_FOUND`, `CONFLICT`, `OPERATION_IN_PROGRESS`, `STORAGE_UNAVAILABLE`, and the errors of the pool's test. */
 export const attachStorage = async (
   deps: StorageDeps,
   name: string,
@@ -16,7 +17,8 @@ export const attachStorage = async (
 ): Promise<void> => {
   const { actor, audit, signal } = mutation;
   const stored = await readRecord(deps, deps.gate.pass(signal));
-  await requireNoJob(deps, stored?.value, signal);
+  const change = await findOpenChange(deps, signal);
+  if (change !== null) throw createObstacleError(change);
   const { fsid, members } = await findCluster(deps, stored?.value, signal);
   audit.change({ target: name, after: { fsid } });
   const sources = members.map(({ host }) => host.name);
@@ -27,7 +29,7 @@ export const attachStorage = async (
   await requirePoolName(deps, { fsid, pool: name }, signal);
   const source = members.find(({ host }) => host.name === ceph.source);
   const record: StorageRecord = {
-    ...{ v: 1, fsid, job: null, acknowledgedVersion: null, ...before },
+    ...{ v: 1, fsid, acknowledgedVersion: null, ...before },
     pool: existing?.place.name ?? name,
     network: before?.network ?? (source ? await findSeparateNetwork(deps, source, signal) : null),
     hosts: [...new Set([...sources, ...listRunningHosts(ceph.state)])].sort(),

@@ -4,10 +4,9 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { ReplicatedStorageFacts } from '@quorate/core/health/replicated-storage-messages';
 import type { CephMembership } from '@quorate/core/storage/ceph';
 import type { ServiceContext } from '../../../platform/context';
-import type { JobsModule } from '../../jobs/module';
+import { createOperationStore, type OperationRecord } from '../../../platform/operations/store';
 import type { HostCalls } from '../../nodes/host-service/calls';
 import type { ClusterHost, ListClusterHosts } from '../../nodes/host-service/cluster-hosts';
-import type { HostLockStore } from '../../nodes/host-service/lock';
 import type { HostRecord } from '../../nodes/host-service/reports';
 import type { PoolsService } from '../pools/service';
 import { createStorageStore, type StorageRecord } from './store';
@@ -22,6 +21,7 @@ export type StorageContext = Pick<
   | 'generation'
   | 'logger'
   | 'observer'
+  | 'operations'
   | 'resources'
   | 'self'
   | 'signal'
@@ -32,10 +32,8 @@ export type StorageServices = {
   readonly calls: HostCalls;
   readonly links: Pick<NodeLinks, 'call' | 'onConnected'>;
   readonly listHosts: ListClusterHosts;
-  readonly lock: HostLockStore;
   readonly pools: Pick<PoolsService, 'pools' | 'known'>;
   readonly publishProblems: (problems: ReplicatedStorageFacts) => void;
-  readonly queue: Pick<JobsModule['queue'], 'jobFactory'>;
   readonly readRecords: (signal: AbortSignal) => Promise<ReadonlyMap<string, HostRecord>>;
   /** Stores the current report of a host. */
   readonly refresh: (host: string, signal: AbortSignal) => Promise<unknown>;
@@ -68,17 +66,11 @@ export const updateRecord = async (
   return (await createStorageStore(deps.etcd).modify('', plan, { signal })).after as StorageRecord;
 };
 
-export const isJobRunning = async ({ queue }: StorageDeps, { job }: StorageRecord, signal: AbortSignal) =>
-  job !== null && !(await queue.jobFactory.isFinished(job.id, signal));
+export const ADD_DISKS_KIND = 'storage.add-disks';
 
-/** Throws `HOST_BUSY` while the record's job runs. */
-export const requireNoJob = async (deps: StorageDeps, record: StorageRecord | undefined, signal: AbortSignal) => {
-  if (record === undefined || !(await isJobRunning(deps, record, signal))) return;
-  throw new AppError('HOST_BUSY', {
-    message: `job ${record.job?.id} is still changing the replicated storage`,
-    hint: 'Wait until the job has ended. "quorate storage status" shows the state.',
-  });
-};
+/** Returns the open operation that sets up the storage or adds disks, or null. */
+export const findOpenChange = async (deps: StorageDeps, signal: AbortSignal): Promise<OperationRecord | null> =>
+  (await createOperationStore(deps).listOpen({ signal })).find(({ kind }) => kind === ADD_DISKS_KIND) ?? null;
 
 /** Asks hosts for their memberships, of any Ceph cluster. The result omits the hosts that do not respond. */
 export const readMemberships = async ({ calls }: StorageDeps, hosts: readonly string[], signal: AbortSignal) => {

@@ -33,7 +33,9 @@ const join = async ({ hosts, selected, setUp }: Request): Promise<string[]> => {
   } as unknown as StorageDeps;
   const record = { fsid: 'ours', hosts: NAMES, network: null, setUp } as StorageRecord;
   const disks = selected.map((host) => ({ host, address: '10.0.0.1' }));
-  await joinHosts(deps, { record, disks }, { progress: () => undefined, signal }).catch(({ code }) => log.push(code));
+  await joinHosts(deps, { record, disks }, { report: async () => undefined, signal }).catch(({ code }) =>
+    log.push(code),
+  );
   return log;
 };
 

@@ -1,7 +1,6 @@
 /** The steps of the job that create the Ceph cluster, and that give the selected hosts its key and their monitors. */
 import { AppError } from '@quorate/core/errors/app-error';
 import { type CephMembership, MONITOR_COUNT } from '@quorate/core/storage/ceph';
-import type { JobRun } from '../../jobs/job-kind';
 import { listPeers } from './addresses';
 import { listNodes, readMemberships, type StorageDeps } from './deps';
 import { readCeph, requireCeph } from './observe';
@@ -12,7 +11,7 @@ type Work = {
   readonly record: StorageRecord;
   readonly disks: readonly { readonly host: string; readonly address: string }[];
 };
-type Run = Pick<JobRun, 'progress' | 'signal'>;
+type Run = { readonly report: (detail: string) => Promise<void>; readonly signal: AbortSignal };
 type Hosts = {
   readonly record: StorageRecord;
   /** The selected hosts, with their addresses. */
@@ -42,7 +41,7 @@ export const joinHosts = async (deps: StorageDeps, work: Work, run: Run): Promis
   const monitors = state.monitors.map(({ address }) => address);
   for (const [name, address] of selected) {
     if (members.has(name) || name === source) continue;
-    run.progress({ percent: 35, message: `connecting ${name} to Ceph` });
+    await run.report(`connecting ${name} to Ceph`);
     const { adminKey } = await deps.calls(source).call('readCephAdminKey', { fsid }, signal);
     await deps.calls(name).call('joinCeph', { fsid, name, address, peers, adminKey, monitors }, signal);
   }
@@ -71,14 +70,14 @@ const unreachableError = (name: string): AppError =>
   new AppError('HOST_SERVICE_UNREACHABLE', { message: `host ${name} does not respond` });
 
 /** Creates the cluster only if no recorded host can have it. On a member, the call only finishes an interrupted creation. */
-const createCluster = async (deps: StorageDeps, hosts: Hosts, { progress, signal }: Run): Promise<void> => {
+const createCluster = async (deps: StorageDeps, hosts: Hosts, { report, signal }: Run): Promise<void> => {
   const { members, peers, record, selected, silent } = hosts;
   const [member, other] = members;
   if (other !== undefined) return;
   if (member === undefined && silent[0] !== undefined) throw unreachableError(silent[0]);
   const [name, address] = member ? [member[0], member[1].address] : ([...selected][0] ?? []);
   if (name === undefined || address === undefined) return;
-  progress({ percent: 25, message: `creating the Ceph cluster on ${name}` });
+  await report(`creating the Ceph cluster on ${name}`);
   await deps.calls(name).call('createCeph', { fsid: record.fsid, name, address, peers }, signal);
 };
 
@@ -91,7 +90,7 @@ const provideMonitor = async (deps: StorageDeps, { name, record }: Hosts & { nam
   const others = monitors.filter((monitor) => monitor.name !== name);
   if (others.length >= MONITOR_COUNT || others.some(({ isInQuorum }) => !isInQuorum)) return;
   const isRunning = monitors.some((monitor) => monitor.name === name && monitor.isInQuorum);
-  run.progress({ percent: 40, message: `${isRunning ? 'checking' : 'starting'} the monitor of ${name}` });
+  await run.report(`${isRunning ? 'checking' : 'starting'} the monitor of ${name}`);
   await deps.calls(name).call('addCephMonitor', { fsid: record.fsid }, run.signal);
   if (!isRunning)
     deps.events.record({ type: 'storage.monitor-added', subject: name, detail: 'The monitor is in the quorum' });

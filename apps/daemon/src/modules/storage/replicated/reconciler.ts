@@ -1,6 +1,5 @@
 /** The leader's iteration, which observes the replicated storage and applies the planned changes. See DESIGN.md. */
 import { isDeepStrictEqual } from 'node:util';
-import type { HostStep } from '@quorate/core/api/host-operations';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { AddressedHost } from '@quorate/core/storage/moves';
 import { trackAdmissions } from '@quorate/core/storage/peers';
@@ -10,12 +9,13 @@ import {
   type ReconcileView,
   type StorageChange,
 } from '@quorate/core/storage/reconcile';
+import { createOperationStore } from '../../../platform/operations/store';
 import type { ClusterHost } from '../../nodes/host-service/cluster-hosts';
-import { createOperationStore, getCurrentHost } from '../../nodes/host-service/operation';
+import { findHostOutOfService } from '../../nodes/host-service/operation';
 import type { KnownPool } from '../pools/deps';
 import { readNodeAddresses, toPeers } from './addresses';
 import {
-  isJobRunning,
+  findOpenChange,
   isLeader,
   isTrusted,
   listNodes,
@@ -57,7 +57,6 @@ const SLOW_FAILURE_FACTOR = 4;
 const REPEAT_MS = 10_000;
 /** A host remembers a failed run of apt by its ID, so the ID changes after this time. */
 const INSTALL_RETRY_MS = 3_600_000;
-const OUT_OF_SERVICE_STEPS: readonly HostStep[] = ['drain', 'prepare', 'hold', 'install', 'reboot', 'verify'];
 /** These changes do not affect the safety of any other change, so a round continues after them. */
 const INDEPENDENT: readonly StorageChange['kind'][] = ['configure', 'installClient', 'addPoolNode'];
 
@@ -65,20 +64,20 @@ const INDEPENDENT: readonly StorageChange['kind'][] = ['configure', 'installClie
 export const createReconciler = (deps: StorageDeps, observer: CephObserver) => {
   const { clock, gate } = deps;
   const memory: Memory = { configured: new Map(), clients: new Map(), retryAtMs: new Map() };
-  let finishedJobId: string | undefined;
+  let finishedTaskId: string | undefined;
   let reconfigureAtMs = 0;
   let restoreAtMs = 0;
   return async (signal: AbortSignal): Promise<boolean> => {
     const record = isLeader(deps) && gate.isOpen() ? (await readRecord(deps, signal))?.value : undefined;
-    const jobId = record?.job?.id;
-    if (record === undefined || jobId !== finishedJobId || clock.monotonic() >= reconfigureAtMs) {
+    const taskId = record?.taskId;
+    if (record === undefined || taskId !== finishedTaskId || clock.monotonic() >= reconfigureAtMs) {
       memory.configured.clear();
       reconfigureAtMs = clock.monotonic() + RECONFIGURE_MS;
     }
     if (record === undefined) return false;
-    if (jobId !== finishedJobId) {
-      if (await isJobRunning(deps, record, signal)) return false;
-      finishedJobId = jobId;
+    if (taskId !== finishedTaskId) {
+      if ((await findOpenChange(deps, signal)) !== null) return false;
+      finishedTaskId = taskId;
       observer.invalidate();
     }
     const ceph = (await observer.readRecent(signal))?.ceph;
@@ -111,8 +110,8 @@ const applyChanges = async (deps: StorageDeps, changes: readonly StorageChange[]
     // New lists must not wait for the delay after the previous ones.
     const key = JSON.stringify(change.kind === 'configure' ? [change, round.lists] : change);
     if (memory.retryAtMs.has(key)) continue;
-    // A request stores its job in the record before that job can run.
-    if ((await readRecord(deps, signal))?.value.job?.id !== record.job?.id) break;
+    // A request stores its operation in the record before that operation can run.
+    if ((await readRecord(deps, signal))?.value.taskId !== record.taskId) break;
     const isIndependent = INDEPENDENT.includes(change.kind);
     const startedAtMs = clock.monotonic();
     try {
@@ -181,11 +180,8 @@ const observeRound = async (
 };
 
 /** The host of a failed operation may never return, so Ceph must be free to restore its copies. */
-const findMaintenanceHost = async ({ etcd }: StorageDeps, signal: AbortSignal): Promise<string | null> => {
-  const operation = (await createOperationStore(etcd).get('', { signal }))?.value;
-  if (!operation?.visit || operation.failure !== null) return null;
-  return OUT_OF_SERVICE_STEPS.includes(operation.visit.step) ? getCurrentHost(operation) : null;
-};
+const findMaintenanceHost = async (deps: StorageDeps, signal: AbortSignal): Promise<string | null> =>
+  findHostOutOfService(await createOperationStore(deps).listOpen({ signal }));
 
 /** Returns false if the change has to wait. */
 const applyChange = async (deps: StorageDeps, change: StorageChange, round: Round): Promise<boolean> => {
@@ -240,13 +236,13 @@ const applyChange = async (deps: StorageDeps, change: StorageChange, round: Roun
   }
 };
 
-/** A job that has started since the observation adds its own hosts, which must stay. */
+/** An operation that has started since the observation adds its own hosts, which must stay. */
 const recordHosts = async (
   deps: StorageDeps,
   hosts: readonly string[],
   { record, signal }: Round,
 ): Promise<boolean> => {
-  const edit = ({ job }: StorageRecord) => (job?.id === record.job?.id ? { hosts: [...hosts] } : {});
+  const edit = ({ taskId }: StorageRecord) => (taskId === record.taskId ? { hosts: [...hosts] } : {});
   await updateRecord(deps, { fsid: record.fsid, edit }, signal);
   return true;
 };

@@ -35,7 +35,7 @@ it('reads the connection of the replicated storage, and not that of another Ceph
 
   await addPool('external', randomUUID());
   expect(await reader.readFsid(signal)).toBeUndefined();
-  const record = { fsid, pool: 'managed', network: null, hosts: [], setUp: null, job: null, acknowledgedVersion: null };
+  const record = { fsid, pool: 'managed', network: null, hosts: [], setUp: null, acknowledgedVersion: null };
   await createStorageStore(etcd).create('', { v: 1, ...record }, { signal });
   expect(await reader.readConnection(signal)).toBeUndefined();
 

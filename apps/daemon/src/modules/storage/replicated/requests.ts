@@ -1,4 +1,4 @@
-/** Validates the requests that erase disks, and enqueues their job together with the change of the record. */
+/** Validates the requests that erase disks, and starts their operation together with the change of the record. */
 import { randomUUID } from 'node:crypto';
 import {
   type AddStorageDisksInput,
@@ -6,30 +6,23 @@ import {
   type EnableStorageInput,
   type StoragePlan,
 } from '@quorate/core/api/storage';
+import type { Task } from '@quorate/core/api/tasks';
 import { AppError } from '@quorate/core/errors/app-error';
 import { listBlockingChecks } from '@quorate/core/plans/check';
 import type { CephState, Osd } from '@quorate/core/storage/ceph';
 import { findRemovalRisk } from '@quorate/core/storage/removal';
+import type { OperationKind } from '../../../platform/operations/service';
 import { keys } from '../../../platform/store/keys';
-import type { Stored } from '../../../platform/store/records';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
-import { buildVmJob } from '../../resources/vm-job';
-import {
-  isTrusted,
-  listNodes,
-  notEnabledError,
-  readMemberships,
-  readRecord,
-  requireNoJob,
-  type StorageDeps,
-} from './deps';
-import { STORAGE_JOB, type StoragePayload, toLockHolder } from './job';
+import type { AddDisks } from './add-disks';
+import { isTrusted, listNodes, notEnabledError, readMemberships, readRecord, type StorageDeps } from './deps';
 import { type Observation, readCeph, unavailableError } from './observe';
 import { ERASED_FINGERPRINT, getLiveRecord, planStorage } from './plan';
 import { findLostPool, getLostFsid, listReportingNodes, requirePoolName } from './pool';
 import { createStorageStore, type SelectedDisk, type StorageRecord } from './store';
 
-type Prepared = Pick<StoragePayload, 'disks' | 'replaces'> & { readonly record: StorageRecord };
+type Prepared = Pick<AddDisks, 'disks' | 'replaces'> & { readonly record: StorageRecord };
+type RequestDeps = StorageDeps & { readonly changes: OperationKind<AddDisks> };
 type Checked = { readonly plan: StoragePlan; readonly addresses: ReadonlyMap<string, string> };
 
 const MAX_LISTED_CHECKS = 5;
@@ -37,12 +30,12 @@ const MAX_LISTED_CHECKS = 5;
 /**
  * Starts or resumes the set-up. Without disks, it resumes with the earlier selection, whose warnings were accepted.
  *
- * @throws AppError `CONFLICT` if the hosts already run Ceph, `STORAGE_CHECK_FAILED`, `HOST_BUSY`, and like `planStorage`.
+ * @throws AppError `CONFLICT` if the hosts already run Ceph, `STORAGE_CHECK_FAILED`, `OPERATION_IN_PROGRESS`, and like `planStorage`.
  */
-export const enableStorage = (deps: StorageDeps, input: EnableStorageInput, mutation: AuditedMutationContext) => {
+export const enableStorage = (deps: RequestDeps, input: EnableStorageInput, mutation: AuditedMutationContext) => {
   const { audit, signal } = mutation;
   audit.change({ target: input.pool, after: { disks: input.disks, network: input.network ?? null } });
-  return enqueue(deps, mutation, async (observation) => {
+  return startChange(deps, mutation, async (observation) => {
     const before = getLiveRecord(observation);
     if (before?.setUp === null)
       throw new AppError('CONFLICT', {
@@ -67,7 +60,7 @@ export const enableStorage = (deps: StorageDeps, input: EnableStorageInput, muta
       network: input.network ?? (isResumed ? before.network : null) ?? undefined,
     };
     const { network, ...checked } = await planStorage(deps, request, signal);
-    // The job repairs the monitors of an interrupted set-up. Until then, Ceph cannot list the disks that it has.
+    // The operation repairs the monitors of an interrupted set-up. Until then, Ceph cannot list the disks that it has.
     const isCountUnknown = observation?.ceph === null && !observation.isAbsent && isResumed;
     const checks = checked.plan.checks.filter(
       ({ id, host }) => !isCountUnknown || id !== 'hosts' || host !== undefined,
@@ -77,10 +70,10 @@ export const enableStorage = (deps: StorageDeps, input: EnableStorageInput, muta
       await deps.calls(orphan.host).call('abandonCeph', { fsid: orphan.fsid }, signal);
       await deps.refresh(orphan.host, signal);
     }
-    const record = { v: 1 as const, hosts: [], job: null, acknowledgedVersion: null, ...kept, fsid, pool, network };
+    const record = { v: 1 as const, hosts: [], acknowledgedVersion: null, ...kept, fsid, pool, network };
     const lostNetwork = getLostNetwork(observation?.record);
     const setUp = { generation: deps.generation, disks: selection, lostFsid, lostNetwork };
-    return { record: { ...record, setUp }, disks: toJobDisks(selection, checked), replaces: null };
+    return { record: { ...record, setUp }, disks: withAddresses(selection, checked), replaces: null };
   });
 };
 
@@ -88,10 +81,10 @@ const getLostNetwork = (record: StorageRecord | undefined): string | undefined =
   (record?.setUp ? record.setUp.lostNetwork : record?.network) ?? undefined;
 
 /** @throws AppError `STORAGE_NOT_ENABLED`, `STORAGE_AT_RISK`, and like `enableStorage`. */
-export const addStorageDisks = (deps: StorageDeps, input: AddStorageDisksInput, mutation: AuditedMutationContext) => {
+export const addStorageDisks = (deps: RequestDeps, input: AddStorageDisksInput, mutation: AuditedMutationContext) => {
   const { audit, signal } = mutation;
   audit.change({ target: 'storage', after: { disks: input.disks, replaces: input.replaces ?? null } });
-  return enqueue(deps, mutation, async (observation) => {
+  return startChange(deps, mutation, async (observation) => {
     if (input.disks.length === 0) throw new AppError('INVALID_INPUT', { message: 'select at least one disk to add' });
     const record = getLiveRecord(observation);
     if (record === null) throw notEnabledError();
@@ -108,7 +101,7 @@ export const addStorageDisks = (deps: StorageDeps, input: AddStorageDisksInput, 
         message: `OSD ${input.replaces} cannot be replaced with these disks, because ${risk}`,
         hint: 'Nothing was changed. Select a disk of at least the same size, in the same host or in a new one.',
       });
-    return { record, disks: toJobDisks(input.disks, checked), replaces: old?.uuid ?? null };
+    return { record, disks: withAddresses(input.disks, checked), replaces: old?.uuid ?? null };
   });
 };
 
@@ -122,32 +115,29 @@ export const findOsd = ({ osds }: CephState, id: number): Osd => {
   });
 };
 
-/** `prepare` does not run for a retry, because the job may have changed the hosts. */
-const enqueue = async (
-  deps: StorageDeps,
-  { actor, idempotency, signal }: AuditedMutationContext,
+/** `prepare` does not run for a retry, because the operation may have changed the hosts. */
+const startChange = async (
+  deps: RequestDeps,
+  mutation: AuditedMutationContext,
   prepare: (observation: Observation | null) => Promise<Prepared>,
-): Promise<{ jobId: string }> => {
-  const requestId = idempotency.seed(STORAGE_JOB).toString('hex');
-  for (;;) {
-    const stored: Stored<StorageRecord> | null = await readRecord(deps, deps.gate.pass(signal));
-    if (stored?.value.job?.requestId === requestId) return { jobId: stored.value.job.id };
-    await requireNoJob(deps, stored?.value, signal);
-    // The job acquires the lock. This rejects the request early if the lock is held.
-    await deps.lock.planAcquire(toLockHolder('', actor.name), signal);
+): Promise<Task> => {
+  const signal = deps.gate.pass(mutation.signal);
+  const operation = await deps.changes.start({ mutation }, async (taskId) => {
+    const stored = await readRecord(deps, signal);
     const observation = stored && { record: stored.value, ...(await readCeph(deps, stored.value, signal)) };
-    const { record, ...work } = await prepare(observation);
-    const payload: StoragePayload = { ...work, fsid: record.fsid, generation: deps.generation, by: actor.name };
-    const request = { ...buildVmJob(STORAGE_JOB, payload), queue: 'cluster-maintenance' };
-    const job = await deps.queue.jobFactory.prepare(request, actor.name);
+    const { record, disks, replaces } = await prepare(observation);
     const key = keys.hostStorage;
-    const { codec } = createStorageStore(deps.etcd);
-    const jobId = await job.enqueue({
-      compares: [{ kind: 'mod-revision', key, equals: stored?.modRevision ?? 0n }],
-      ops: (id) => [{ kind: 'put', key, value: codec.encode({ ...record, job: { id, requestId } }) }],
-    });
-    if (jobId !== null) return { jobId };
-  }
+    const isSetUp = record.setUp !== null;
+    return {
+      title: isSetUp ? 'set-up of replicated storage' : 'addition of disks to replicated storage',
+      data: { fsid: record.fsid, disks, replaces, isSetUp, addedCount: 0 },
+      also: {
+        compares: [{ kind: 'mod-revision', key, equals: stored?.modRevision ?? 0n }],
+        then: [{ kind: 'put', key, value: createStorageStore(deps.etcd).codec.encode({ ...record, taskId }) }],
+      },
+    };
+  });
+  return deps.changes.toTask(operation);
 };
 
 /** Like `findOrphans`, but also throws `CONFIRMATION_REQUIRED` if a set-up that must start again names no disks. */
@@ -230,7 +220,7 @@ const requirePassed = ({ checks }: StoragePlan, acceptWarnings: boolean): void =
 };
 
 /** The host compares the fingerprint again directly before the erase. This check only fails earlier. */
-const toJobDisks = (selection: readonly SelectedDisk[], { plan, addresses }: Checked): StoragePayload['disks'] =>
+const withAddresses = (selection: readonly SelectedDisk[], { plan, addresses }: Checked): AddDisks['disks'] =>
   selection.flatMap(({ host, id, fingerprint }) => {
     const disk = plan.disks.find((candidate) => candidate.host === host && candidate.id === id);
     if (disk === undefined) return [];

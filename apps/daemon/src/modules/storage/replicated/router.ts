@@ -8,10 +8,10 @@ import {
   PlanStorageInputSchema,
   StorageDiskInputSchema,
   StorageHostInputSchema,
-  StorageJobSchema,
   StoragePlanSchema,
   StorageReserveInputSchema,
 } from '@quorate/core/api/storage';
+import { TaskSchema } from '@quorate/core/api/tasks';
 import { StorageStatusSchema } from '@quorate/core/storage/schemas';
 import { t } from '../../../platform/rpc/init';
 import { adminProcedure, toMutationContext } from '../../../platform/rpc/procedures';
@@ -43,7 +43,7 @@ export const storageRouter = t.router({
       rest: { ...rest, status: 202, path: `${PATH}/enable`, summary: 'Erase disks and set up replicated storage' },
     })
     .input(EnableStorageInputSchema)
-    .output(StorageJobSchema)
+    .output(TaskSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.storage.enable(input, toMutationContext(ctx, signal))),
 
   addDisks: adminProcedure
@@ -51,7 +51,7 @@ export const storageRouter = t.router({
       rest: { ...rest, status: 202, path: `${PATH}/disks`, summary: 'Erase disks and add them to replicated storage' },
     })
     .input(AddStorageDisksInputSchema)
-    .output(StorageJobSchema)
+    .output(TaskSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.storage.addDisks(input, toMutationContext(ctx, signal))),
 
   removeDisk: adminProcedure

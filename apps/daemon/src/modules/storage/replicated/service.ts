@@ -1,6 +1,6 @@
 /** Runs a Ceph cluster on the hosts' own disks. See DESIGN.md. */
 import type { PlanStorageInput, StoragePlan } from '@quorate/core/api/storage';
-import { AppError } from '@quorate/core/errors/app-error';
+import { AppError, errorChain } from '@quorate/core/errors/app-error';
 import type { CephChange, CephState } from '@quorate/core/storage/ceph';
 import { getMajorVersion } from '@quorate/core/storage/release';
 import { findHostRemovalRisk, findRemovalRisk } from '@quorate/core/storage/removal';
@@ -9,10 +9,11 @@ import { findStorageProblems, NO_STORAGE_PROBLEMS } from '@quorate/core/storage/
 import type { ReplicatedPool } from '@quorate/core/storage/stop';
 import { runLoop } from '@quorate/kit/loop';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
+import { defineAddDisks } from './add-disks';
 import { attachStorage } from './attach';
 import { createConfirmation } from './confirmation';
 import {
-  isJobRunning,
+  findOpenChange,
   isLeader,
   isTrusted,
   listNodes,
@@ -23,7 +24,6 @@ import {
   type StorageServices,
   updateRecord,
 } from './deps';
-import { createStorageJobKind } from './job';
 import { renderStorageMetrics } from './metrics';
 import { planMove, watchNodeAddresses } from './moves';
 import { type CephObserver, changeCeph, createObserver, readCeph } from './observe';
@@ -58,8 +58,11 @@ export const startHostStorage = (context: StorageContext, services: StorageServi
       const response = await deps
         .calls(source)
         .call('checkCephStop', { fsid, host }, signal)
-        .catch(() => null);
-      signal.throwIfAborted();
+        .catch((error: unknown) => {
+          signal.throwIfAborted();
+          deps.logger.warn({ host, chain: errorChain(error) }, 'failed to ask Ceph whether a host can stop');
+          return null;
+        });
       return response?.isSafe === true;
     },
     probeDetached: async (host, signal) => {
@@ -80,7 +83,6 @@ export const startHostStorage = (context: StorageContext, services: StorageServi
       return { name: pool.place.name, state: reading?.ceph?.state ?? null };
     },
     planMove: planMove.bind(null, deps),
-    kind: createStorageJobKind(deps),
     /** Returns the metrics of the latest observation, or an empty text without replicated storage. */
     metricsText: async (): Promise<string> => {
       const last = loops.isObserving() ? observer.getLast() : null;
@@ -110,9 +112,7 @@ const startLoops = (deps: StorageDeps, observer: CephObserver) => {
     const poolProblems = isOpen ? await findPoolProblems(deps, observation, signal) : {};
     // A running set-up passes through states that would raise alerts.
     const isSilent =
-      !observation ||
-      !isObserving ||
-      (observation.record.setUp && (await isJobRunning(deps, observation.record, signal)));
+      !observation || !isObserving || (observation.record.setUp && (await findOpenChange(deps, signal)) !== null);
     const facts = isSilent
       ? NO_STORAGE_PROBLEMS
       : findStorageProblems(toCephView(deps, observation, await listNodes(deps, signal)));
@@ -141,6 +141,7 @@ const startLoops = (deps: StorageDeps, observer: CephObserver) => {
 
 /** The functions that change Ceph throw `STORAGE_NOT_ENABLED`, `STORAGE_UNAVAILABLE` and `CLONE_SUSPENDED`. */
 const createApi = (deps: StorageDeps, { observer, wake }: { readonly observer: CephObserver; wake: () => void }) => {
+  const requestDeps = { ...deps, changes: deps.operations.register(defineAddDisks(deps)) };
   const status = async (signal: AbortSignal): Promise<StorageStatus> =>
     describeStorage(deps, await observer.readWithin(STATUS_WAIT_MS, signal), signal);
   const afterChange = async (signal: AbortSignal): Promise<StorageStatus> => {
@@ -157,8 +158,8 @@ const createApi = (deps: StorageDeps, { observer, wake }: { readonly observer: C
     status,
     plan: async (input: PlanStorageInput, signal: AbortSignal): Promise<StoragePlan> =>
       (await planStorage(deps, { ...input, observation: await observer.readRecent(signal) }, signal)).plan,
-    enable: enableStorage.bind(null, deps),
-    addDisks: addStorageDisks.bind(null, deps),
+    enable: enableStorage.bind(null, requestDeps),
+    addDisks: addStorageDisks.bind(null, requestDeps),
     /** Starts the removal, which the leader finishes. Throws `NOT_FOUND` or `STORAGE_AT_RISK`. */
     removeDisk: ({ osd }: { readonly osd: number }, mutation: Mutation) =>
       apply(mutation, (state) => {

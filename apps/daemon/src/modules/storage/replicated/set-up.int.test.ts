@@ -10,11 +10,11 @@ import { startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { systemClock } from '@quorate/kit/clock';
 import { loadOrCreateClusterKey } from '@quorate/pki/cluster-key';
 import { expect, it, onTestFinished } from 'vitest';
+import { asAdmin, createManualOperations } from '../../../platform/operations/testing/manual-operations';
 import { createResources } from '../../../platform/resources/resource-store';
-import type { AuditedMutationContext, Txn } from '../../../platform/store/txn';
 import { poolResource } from '../../resources/definitions/pool';
+import { defineAddDisks } from './add-disks';
 import { readRecord, type StorageDeps } from './deps';
-import { createStorageJobKind } from './job';
 import { createObserver } from './observe';
 import { enableStorage } from './requests';
 import { describeStorage, findPoolProblems } from './status';
@@ -29,7 +29,7 @@ const DISKS = NAMES.map((host) => ({ host, ...DISK }));
 const NEW_KEY = randomBytes(28).toString('base64');
 const noop = () => undefined;
 
-/** `members` has the Ceph cluster of each host. Only a cluster that the test's job has created responds. */
+/** `members` has the Ceph cluster of each host. Only a cluster that the test's operation has created responds. */
 const createHosts = () => {
   const members = new Map<string, string>();
   const offline = new Set<string>();
@@ -44,7 +44,7 @@ const createHosts = () => {
     const hasMonitor = own === OLD_FSID ? oldMonitors.has(host) : created.has(own ?? '');
     const membership = own === undefined ? null : { fsid: own, address, hasMonitor, osds: [] };
     if (name === 'readCephMembership') return { membership };
-    if (name === 'runUpdate') return { state: 'succeeded' };
+    if (name === 'runUpdate') return { state: 'succeeded', log: '' };
     if (name === 'listDisks') return { disks: [{ ...DISK, use: null, sizeBytes: 100 * GIB, contents: [] }] };
     if (name === 'preflightCeph')
       return {
@@ -75,31 +75,29 @@ const start = async (setUp: StorageRecord['setUp']) => {
   const pools = resources.of(poolResource);
   const known = async () => (await pools.read(signal)).all().map(({ value }) => value);
   const hosts = createHosts();
-  const job = { id: 'job', payload: {} };
   const poolNode = { state: 'unusable' };
   const reports = new Map<string, { report: { ceph: { fsid: string }; network: { links: [] } } }>();
-  const prepare = async ({ payload }: { payload: object }) => ({
-    enqueue: async ({ compares, ops }: { compares: Txn['compares']; ops: (id: string) => Txn['then'] }) => {
-      job.payload = payload;
-      await etcd.txn({ compares, then: ops(job.id) });
-      return job.id;
-    },
-  });
   const deps = {
     ...{ etcd, resources, signal, calls: hosts.calls, clock: systemClock, clusterKey: () => key, generation: 0 },
     ...{ events: { record: noop }, refresh: noop, self: () => ({ name: 'n1' }), readRecords: async () => reports },
     gate: { isOpen: () => true, pass: () => signal },
     listHosts: async () =>
       [...NAMES, ...reports.keys()].map((name) => ({ name, node: { isAlive: true }, member: null, isOnline: false })),
-    lock: { acquire: noop, planAcquire: noop },
     pools: { known, pools: { create: noop, get: async () => ({ status: { nodes: [poolNode] } }) } },
-    queue: { jobFactory: { prepare, isFinished: async () => true } },
   } as unknown as StorageDeps;
-  const record = { fsid: OLD_FSID, pool: 'fast', network: null, hosts: NAMES, setUp, job: null };
+  const record = { fsid: OLD_FSID, pool: 'fast', network: null, hosts: NAMES, setUp };
   await createStorageStore(etcd).create('', { v: 1, ...record, acknowledgedVersion: null }, { signal });
-  const kind = createStorageJobKind(deps);
-  const run = { id: job.id, signal, allowFailure: noop, commit: noop, isCommitted: () => false, progress: noop };
-  const mutation = { actor: { name: 'admin' }, audit: { change: noop }, idempotency: { seed: () => randomBytes(8) } };
+  const { operations, lead, readLatest } = createManualOperations(etcd, 0);
+  const requestDeps = { ...deps, changes: operations.register(defineAddDisks(deps)) };
+  const finish = async (): Promise<void> => {
+    while ((await readLatest())?.state === 'running') await lead();
+    const failure = (await readLatest())?.failure;
+    if (failure) throw failure;
+  };
+  const cancel = async (): Promise<void> => {
+    await operations.api.cancel((await readLatest())?.id ?? '', asAdmin());
+    await finish();
+  };
   const observe = () => createObserver(deps).readFresh(signal);
   return {
     ...{ ...hosts, key, known, reports, poolNode },
@@ -112,12 +110,9 @@ const start = async (setUp: StorageRecord['setUp']) => {
       return etcd.txn({ compares: [], then: [put] });
     },
     enable: (disks = DISKS, pool = 'replicated', network?: string) =>
-      enableStorage(deps, { disks, pool, network, acceptWarnings: true }, {
-        ...mutation,
-        signal,
-      } as unknown as AuditedMutationContext),
-    runJob: () => kind.run(job.payload, run as never),
-    cancelJob: () => kind.undo?.(job.payload, { ...run, cause: 'canceled' } as never),
+      enableStorage(requestDeps, { disks, pool, network, acceptWarnings: true }, asAdmin(randomUUID())),
+    finish,
+    cancel,
     readRecord: async () => (await readRecord(deps, signal))?.value,
     readStatus: async () => describeStorage(deps, await observe(), signal),
     readProblems: async () => findPoolProblems(deps, await observe(), signal),
@@ -125,7 +120,7 @@ const start = async (setUp: StorageRecord['setUp']) => {
 };
 
 it('starts again after the loss of the first monitor, but only with a new selection of disks', async () => {
-  const { enable, members, offline, readRecord, runJob } = await start({ generation: 0, disks: DISKS });
+  const { enable, members, offline, readRecord, finish } = await start({ generation: 0, disks: DISKS });
   members.set('n2', OLD_FSID).set('n3', OLD_FSID);
   offline.add('n1');
   await expect(enable()).rejects.toMatchObject({ code: 'HOST_SERVICE_UNREACHABLE' });
@@ -134,7 +129,7 @@ it('starts again after the loss of the first monitor, but only with a new select
   expect(members.size).toBe(2);
 
   await enable();
-  await runJob();
+  await finish();
   const record = await readRecord();
   expect(record?.setUp).toBeNull();
   expect(record?.fsid).not.toBe(OLD_FSID);
@@ -142,11 +137,15 @@ it('starts again after the loss of the first monitor, but only with a new select
 });
 
 it('starts again after the loss of one of two monitors, but resumes while both exist', async () => {
-  const { enable, members, offline, oldMonitors, readRecord, runJob } = await start({ generation: 0, disks: DISKS });
+  const { cancel, enable, members, offline, oldMonitors, readRecord, finish } = await start({
+    generation: 0,
+    disks: DISKS,
+  });
   for (const host of NAMES) members.set(host, OLD_FSID);
   oldMonitors.add('n1').add('n2');
   await enable([]);
   expect(await readRecord()).toMatchObject({ fsid: OLD_FSID });
+  await cancel();
   offline.add('n2');
   await expect(enable()).rejects.toMatchObject({ hint: expect.stringContaining('quorate host replace n2') });
 
@@ -154,14 +153,14 @@ it('starts again after the loss of one of two monitors, but resumes while both e
   members.delete('n2');
   await expect(enable([])).rejects.toMatchObject({ code: 'CONFIRMATION_REQUIRED' });
   await enable();
-  await runJob();
+  await finish();
   const record = await readRecord();
   expect(record).toMatchObject({ setUp: null, fsid: expect.not.stringContaining(OLD_FSID) });
   expect([...members.values()]).toEqual(NAMES.map(() => record?.fsid));
 });
 
 it('reports lost storage until a new set-up has taken over its storage pool', async () => {
-  const { addPool, cancelJob, enable, key, known, readProblems, readRecord, readStatus, runJob, poolNode } =
+  const { addPool, cancel, enable, key, known, readProblems, readRecord, readStatus, finish, poolNode } =
     await start(null);
   expect(await readStatus()).toMatchObject({ state: 'disabled' });
   await addPool();
@@ -176,11 +175,11 @@ it('reports lost storage until a new set-up has taken over its storage pool', as
 
   await enable(DISKS, 'replicated', '10.0.0.0/24');
   expect(await readStatus()).toMatchObject({ state: 'incomplete', network: '10.0.0.0/24', problems });
-  await cancelJob();
+  await cancel();
   expect(await readStatus()).toMatchObject({ state: 'lost', network: null });
 
   await enable();
-  await runJob();
+  await finish();
   expect(await readStatus()).toMatchObject({ state: 'enabled', pool: 'fast' });
   expect(await readProblems()).toEqual({ STORAGE_LOST: [] });
   const [pool] = await known();
@@ -189,7 +188,7 @@ it('reports lost storage until a new set-up has taken over its storage pool', as
 });
 
 it('keeps the storage pool while a node that is neither recorded nor trusted has its Ceph cluster', async () => {
-  const { addPool, enable, known, reports, runJob } = await start(null);
+  const { addPool, enable, known, reports, finish } = await start(null);
   const addSurvivor = () => reports.set('n4', { report: { ceph: { fsid: OLD_FSID }, network: { links: [] } } });
   const conflict = { code: 'CONFLICT', message: expect.stringContaining('n4') };
   await addPool();
@@ -199,6 +198,6 @@ it('keeps the storage pool while a node that is neither recorded nor trusted has
   reports.clear();
   await enable();
   addSurvivor();
-  await expect(runJob()).rejects.toMatchObject(conflict);
+  await expect(finish()).rejects.toMatchObject(conflict);
   expect(await known()).toMatchObject([{ ceph: { fsid: OLD_FSID } }]);
 });

@@ -18,7 +18,7 @@ type Problem = StorageStatus['problems'][number];
 
 export const DISABLED_STORAGE: StorageStatus = {
   ...{ state: 'disabled', pool: null, network: null, health: null, problems: [] },
-  ...{ capacity: null, recovery: null, hosts: [], release: null, jobId: null },
+  ...{ capacity: null, recovery: null, hosts: [], release: null, taskId: null },
 };
 
 const DETACHED: Problem = {
@@ -68,7 +68,7 @@ const describeState = async (
   const { record } = observation;
   const described = describeCeph(toCephView(deps, observation, nodes));
   const problems = deps.gate.isOpen() ? described.problems : [SUSPENDED];
-  const status = { ...described, problems, pool: record.pool, network: record.network, jobId: record.job?.id ?? null };
+  const status = { ...described, problems, pool: record.pool, network: record.network, taskId: record.taskId ?? null };
   if (record.setUp !== null) return { ...status, state: 'incomplete' };
   const pool = await findStoragePool(deps, record.fsid, signal);
   if (pool === undefined) return { ...status, state: 'detached', problems: [DETACHED, ...problems] };
@@ -129,6 +129,6 @@ const describeWithoutCeph = async (
   if (hosts.length > 0)
     return { ...DISABLED_STORAGE, state: 'detached', health: 'unknown', problems: [DETACHED], hosts };
   if (!record?.setUp) return DISABLED_STORAGE;
-  const { pool, network, job } = record;
-  return { ...DISABLED_STORAGE, state: 'incomplete', pool, network, jobId: job?.id ?? null };
+  const { pool, network, taskId } = record;
+  return { ...DISABLED_STORAGE, state: 'incomplete', pool, network, taskId: taskId ?? null };
 };

@@ -14,7 +14,7 @@ export const StorageRecordSchema = z.object({
   /** The name with which the storage pool is created. */
   pool: z.string(),
   network: z.string().nullable(),
-  /** The hosts that may be asked about Ceph. It is empty until the set-up has passed its commit point. */
+  /** The hosts that may be asked about Ceph. It is empty until the set-up has installed the packages. */
   hosts: z.array(z.string()),
   /**
    * Null once the set-up has finished. `disks` may be erased only in the generation in which they were selected.
@@ -28,8 +28,8 @@ export const StorageRecordSchema = z.object({
       lostNetwork: z.string().optional(),
     })
     .nullable(),
-  /** The latest `host.storage` job. `requestId` lets a retry of the request find it. */
-  job: z.object({ id: z.string(), requestId: z.string() }).nullable(),
+  /** The latest operation `storage.add-disks`. */
+  taskId: z.string().optional(),
   /** The version of Ceph whose end of support an administrator has acknowledged. */
   acknowledgedVersion: z.string().nullable(),
   /** The current and former addresses of the nodes. See `trackAdmissions`. */

@@ -53,7 +53,7 @@ export const createHaOperations = (deps: HaDeps) => {
      * Stops failover, and makes the nodes disarm. It returns before they have confirmed, so call `waitUntilActive` next.
      * The hold is durable and lasts until `resume` names the same holder. A repeated call only updates the reason.
      *
-     * @param request - `holder` is a stable name, such as `network-change/<job ID>`.
+     * @param request - `holder` is a stable name, such as `network-change/<operation ID>`.
      */
     suspend: async (request: { readonly holder: string; readonly reason: string }, caller: Caller) => {
       const { holder } = request;

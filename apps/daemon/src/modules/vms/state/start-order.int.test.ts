@@ -3,8 +3,10 @@ import { randomUUID } from 'node:crypto';
 import type { VmSpec, VmStatus } from '@quorate/core/vms/vm';
 import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
+import { createOperationStore } from '../../../platform/operations/store';
+import { exampleOperation } from '../../../platform/operations/testing/manual-operations';
 import { createResources } from '../../../platform/resources/resource-store';
-import { createShutdownStore, type ShutdownRecord } from '../../resources/definitions/shutdown';
+import { SHUTDOWN_KIND, type ShutdownData } from '../../resources/definitions/shutdown';
 import { createVmsStore } from '../../resources/definitions/vm';
 import { type FakeNode, fakeNode, SHARED_POOL, startReplica } from '../testing/fake-nodes';
 
@@ -41,22 +43,14 @@ const recordVm = async (node: FakeNode, overrides: Partial<VmSpec> & { readonly 
   await server.client.txn({ compares: [], then: [vms().put(record)] }, { signal });
   return spec;
 };
-const recordShutdown = async (fields: Partial<ShutdownRecord>) => {
-  const record: ShutdownRecord = {
-    ...{ v: 1, id: 'one', generation: 1, coordinator: 'r1', updatedAtMs: 0, requestedBy: 'ada', isEmergency: false },
-    ...{ phase: 'starting-vms', phaseSince: NOW, requestedAt: NOW, deadline: NOW, currentGroup: null, outcome: null },
-    ...{
-      remainingVms: 0,
-      forcedVms: [],
-      failedVms: [],
-      failedHosts: [],
-      replicaBoots: [],
-      awaitedNodes: [],
-      ...fields,
-    },
+const recordShutdown = async ({ phase = 'starting-vms', generation = 1, awaitedNodes = [] as string[] }) => {
+  const data: ShutdownData = {
+    ...{ coordinator: 'r1', updatedAtMs: 0, isEmergency: false, deadline: NOW, currentGroup: null, outcome: null },
+    ...{ remainingVms: 0, forcedVms: [], failedVms: [], failedHosts: [], replicaBoots: [], awaitedNodes },
   };
-  const put = createShutdownStore({ etcd: server.client, generation: 1 }).put(record);
-  await server.client.txn({ compares: [], then: [put] }, { signal });
+  const record = exampleOperation({ kind: SHUTDOWN_KIND, group: 'shutdown', step: phase, generation, data });
+  const { then } = createOperationStore({ etcd: server.client, generation }).planWrite(record, 0n);
+  await server.client.txn({ compares: [], then }, { signal });
 };
 const start = () => {
   const replica = startReplica(server.client, { nodes: [n1, n2] });

@@ -11,7 +11,7 @@ import { hasTaskTrait, type TaskKindName } from '@quorate/core/vms/task-kinds';
 import { hasProcess } from '@quorate/core/vms/vm';
 import type { StartTurns } from '@quorate/core/vms/vm-calls';
 import { memoizeByObject } from '@quorate/kit/memoize';
-import { createShutdownStore, type ShutdownRecord } from '../../resources/definitions/shutdown';
+import { readShutdown, type ShutdownRecord } from '../../resources/definitions/shutdown';
 import type { VmResource } from '../../resources/definitions/vm';
 import { getOpenChange } from './change-state';
 import type { VmsDeps } from './deps';
@@ -33,10 +33,6 @@ const LAUNCH_MS = 30_000;
 
 /** When this replica first and last saw each wait, in monotonic milliseconds, by kind of wait and VM ID. */
 const getWaits = memoizeByObject((_: VmsDeps) => new Map<string, { firstMs: number; lastMs: number }>());
-
-/** Returns the latest cluster shutdown, or null. Throws the errors of an etcd read. */
-export const readShutdown = async (deps: VmsDeps, signal: AbortSignal): Promise<ShutdownRecord | null> =>
-  (await createShutdownStore(deps).read(signal)).shutdown;
 
 /** Throws `CLUSTER_SHUTTING_DOWN` during a cluster shutdown, unless the operation stops a VM. */
 export const requireNoShutdown = async (deps: VmsDeps, kind: TaskKindName, signal: AbortSignal): Promise<void> => {

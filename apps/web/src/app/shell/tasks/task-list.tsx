@@ -1,12 +1,12 @@
 'use client';
 
+import type { Task } from '@quorate/core/api/tasks';
 import { CircleAlert, ListChecks, LoaderCircle } from 'lucide-react';
 import { useId, useRef, useState } from 'react';
 import { LINK_CLASSES } from '../../../components/compute-components';
 import { PageLink } from '../../../components/page-link';
 import { formatCount } from '../../../lib/format';
 import { Button } from '../../../ui/button';
-import type { TaskItem } from './task-items';
 import { TaskRow } from './task-row';
 import { dismissTasks, useTasks } from './use-tasks';
 
@@ -25,7 +25,7 @@ const getButtonLabel = ({ active, failed, isComplete }: Tasks): string => {
 };
 
 /**
- * The header button with the numbers of running and failed tasks. It opens the list of these tasks in a native popover.
+ * The header button with the numbers of running and failed tasks. It opens the task log in a native popover.
  * A phone shows the button only while there are tasks, because the header has little space.
  */
 export const TaskList = () => {
@@ -36,7 +36,7 @@ export const TaskList = () => {
   const id = useId();
   const popup = useRef<HTMLDivElement>(null);
   // The focused button disappears together with its row.
-  const dismiss = (items: readonly TaskItem[]): void => {
+  const dismiss = (items: readonly Task[]): void => {
     popup.current?.focus();
     dismissTasks(items);
   };
@@ -83,7 +83,7 @@ export const TaskList = () => {
 type TaskSectionsProps = {
   readonly tasks: Tasks;
   readonly onNavigate: () => void;
-  readonly onDismiss: (items: readonly TaskItem[]) => void;
+  readonly onDismiss: (items: readonly Task[]) => void;
 };
 
 const getNote = ({ active, hasQuorum, isLoading, isComplete, isPartial }: Tasks): string | null => {
@@ -98,6 +98,7 @@ const TaskSections = ({ tasks, onNavigate, onDismiss }: TaskSectionsProps) => {
   const sections = [
     { heading: 'Running', items: tasks.active },
     { heading: 'Failed', items: tasks.failed },
+    { heading: 'Recent', items: tasks.recent },
   ].filter(({ items }) => items.length > 0);
   return (
     <div className="divide-y divide-line">
@@ -114,7 +115,7 @@ const TaskSections = ({ tasks, onNavigate, onDismiss }: TaskSectionsProps) => {
           </div>
           <ul aria-label={heading} className="divide-y divide-line">
             {items.map((item) => (
-              <TaskRow key={item.key} item={item} onNavigate={onNavigate} onDismiss={() => onDismiss([item])} />
+              <TaskRow key={item.id} task={item} onNavigate={onNavigate} onDismiss={() => onDismiss([item])} />
             ))}
           </ul>
         </div>

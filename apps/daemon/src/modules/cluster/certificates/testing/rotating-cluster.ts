@@ -3,11 +3,13 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { CaRotation } from '@quorate/core/cluster/ca-rotation';
+import type { EtcdClient } from '@quorate/etcd/api';
 import { silentLogger } from '@quorate/kit/logger';
 import { type CaFiles, readClusterCa, writeClusterCa } from '@quorate/pki/ca-files';
 import { type CaTrust, readTrust } from '@quorate/pki/ca-trust';
 import type { ClusterCa } from '@quorate/pki/types';
-import type { RecordsEtcd } from '../../../../platform/store/records';
+import { createManualOperations } from '../../../../platform/operations/testing/manual-operations';
 import { type CaRotationMember, createCaRotation } from '../ca-rotation';
 import { readCaKey, reconcileCaRotation } from '../ca-rotation-replica';
 import { createCaRotationStore } from '../ca-rotation-store';
@@ -34,12 +36,11 @@ export type RotatingReplica = {
 };
 
 /** The fake replicas, the leader's rotation coordinator, and the stores that tests inspect. */
-export type RotatingCluster = {
+export type RotatingCluster = ReturnType<typeof createManualOperations> & {
   readonly replicas: readonly RotatingReplica[];
   readonly coordinator: ReturnType<typeof createCaRotation>;
   readonly store: ReturnType<typeof createCaRotationStore>;
   readonly caStore: ReturnType<typeof createCaStore>;
-  readonly events: string[];
   readonly joins: { count: number };
   readonly remove: () => Promise<void>;
 };
@@ -55,7 +56,7 @@ type Options = {
  * replica is the leader.
  */
 export const createRotatingCluster = async (
-  etcd: RecordsEtcd,
+  etcd: EtcdClient,
   names: readonly string[],
   { cas, failpoint }: Options,
 ): Promise<RotatingCluster> => {
@@ -71,7 +72,7 @@ export const createRotatingCluster = async (
     clusterId: initialCa.clusterId,
   });
   const replicas: RotatingReplica[] = [];
-  const events: string[] = [];
+  const engine = createManualOperations(etcd);
   const joins = { count: 0 };
   const members = () => replicas.map(toMember);
 
@@ -81,6 +82,7 @@ export const createRotatingCluster = async (
     store,
     replicas,
     failpoint,
+    findOpen: (): Promise<CaRotation | null> => coordinator.findOpen({}),
     startingFingerprint: (): string | null => coordinator.startingFingerprint(),
   };
 
@@ -93,23 +95,20 @@ export const createRotatingCluster = async (
     ca: leader.ca,
     members,
     joins: () => joins.count,
-    isRestoring: () => false,
-    isUpgrading: async () => false,
     createCa: async () => {
       const next = spareCas.shift();
       if (next === undefined) throw new Error('no CA is left');
       return next;
     },
-    clock: { now: Date.now },
-    logger: silentLogger,
-    recordEvent: ({ type }) => events.push(type),
+    operations: engine.operations,
+    follow: async () => undefined,
   });
   return {
+    ...engine,
     replicas,
     coordinator,
     store,
     caStore,
-    events,
     joins,
     remove: () => rm(dir, { recursive: true, force: true }),
   };
@@ -119,6 +118,7 @@ type SharedState = Pick<Options, 'failpoint'> &
   Pick<RotatingCluster, 'store' | 'replicas'> & {
     readonly dir: string;
     readonly initialCa: ClusterCa;
+    readonly findOpen: () => Promise<CaRotation | null>;
     readonly startingFingerprint: () => string | null;
   };
 
@@ -156,6 +156,7 @@ const createReplica = async (shared: SharedState, name: string, index: number): 
           files,
           self: () => ({ memberId: id, name }),
           ca: () => ca,
+          findOpen: shared.findOpen,
           trusted: trust.fingerprints,
           startingFingerprint: () => (index === 0 ? shared.startingFingerprint() : null),
           fetchKey: async (fingerprint) => {
@@ -176,6 +177,7 @@ const createReplica = async (shared: SharedState, name: string, index: number): 
           failpoint: (point) => failpoint?.(name, point),
           logger: silentLogger,
         },
+        await shared.findOpen(),
         NEVER,
       );
     } catch (error) {
@@ -202,5 +204,5 @@ const createReplica = async (shared: SharedState, name: string, index: number): 
 
 const toMember = ({ id, name, isUp }: RotatingReplica): CaRotationMember => {
   const isFirst = id === '1';
-  return { id, name, isReady: isUp(), isLeader: isFirst, isSelf: isFirst, isVoter: true };
+  return { id, name, isReady: isUp(), isLeader: isFirst, isVoter: true };
 };

@@ -1,76 +1,56 @@
 'use client';
 
-// The last steps of the wizard: the progress of the storage job, and what to do when it has finished. They depend only
+// The last steps of the wizard: the progress of the operation, and what to do when it has finished. They depend only
 // on the cluster's state, so they also appear after a reload and in other browsers.
 
-import type { Job } from '@quorate/core/api/jobs';
-import { isJobSettled } from '@quorate/core/jobs/phase';
+import { isTaskOpen, type Task } from '@quorate/core/api/tasks';
 import type { StorageStatus } from '@quorate/core/storage/schemas';
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { LifeBuoy } from 'lucide-react';
 import { useEffect, useState } from 'react';
 import { useNow } from '../../components/clock';
-import { JobFailure, JobNotice } from '../../components/compute-components';
 import { usePageContext } from '../../components/page-context';
 import { describeKit } from '../../components/recovery-kit/describe-kit';
 import { RecoveryKitDialog } from '../../components/recovery-kit/recovery-kit-dialog';
 import { recoveryKitQuery } from '../../components/recovery-kit/recovery-kit-query';
+import { TaskCard } from '../../components/tasks/task-details';
+import { useTaskList } from '../../components/tasks/task-queries';
 import { useTRPC } from '../../lib/api-context';
-import { toApiFailure } from '../../lib/api-failure';
-import { POLL_MS } from '../../lib/compute-queries';
 import { useSessionState } from '../../lib/session/session-context';
 import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
 import type { OpenDialog } from './storage-dialogs';
 
-type JobProps = { readonly job: Job; readonly status: StorageStatus; readonly open: OpenDialog };
+type TaskProps = { readonly task: Task; readonly status: StorageStatus; readonly open: OpenDialog };
 
 const SHOW_ENDED_MS = 3_600_000;
 
 /**
- * Follows the latest storage job, and refetches the status when the job has finished.
+ * Finds the latest change of the storage in the task log, and refetches the status when it has ended.
  *
- * @returns `job` is undefined while it loads, and after it was evicted from the history.
+ * @returns `task` is undefined while the log loads, and once the change is too old for it.
  */
-export const useStorageJob = (id: string | null) => {
+export const useStorageTask = (id: string | null) => {
   const trpc = useTRPC();
   const queryClient = useQueryClient();
-  const { data: job, isLoading } = useQuery(
-    trpc.jobs.show.queryOptions(
-      { id: id ?? '' },
-      {
-        enabled: id !== null,
-        refetchInterval: ({ state: { data, error } }) => {
-          const isFinal = error ? toApiFailure(error).code === 'NOT_FOUND' : data && isJobSettled(data.phase);
-          return isFinal ? false : POLL_MS;
-        },
-      },
-    ),
-  );
-  const isSettled = job !== undefined && isJobSettled(job.phase);
+  const { data, isLoading } = useTaskList();
+  const task = data?.items.find((other) => other.id === id);
+  const hasEnded = task !== undefined && !isTaskOpen(task);
   useEffect(() => {
-    if (isSettled) void queryClient.invalidateQueries(trpc.storage.status.queryFilter());
-  }, [isSettled, queryClient, trpc]);
-  return { job, isRunning: isLoading || (job !== undefined && !isSettled) };
+    if (hasEnded) void queryClient.invalidateQueries(trpc.storage.status.queryFilter());
+  }, [hasEnded, queryClient, trpc]);
+  useEffect(() => {
+    if (id !== null) void queryClient.invalidateQueries(trpc.tasks.pathFilter());
+  }, [id, queryClient, trpc]);
+  return { task, isRunning: (id !== null && isLoading) || (task !== undefined && !hasEnded) };
 };
 
-export const StorageJob = ({ job, status: { state, pool, health }, open }: JobProps) => {
+export const StorageTask = ({ task, status: { state, pool, health }, open }: TaskProps) => {
   const disabledReason = usePageContext().disabledReasonFor('admin');
-  const isOld = useNow() - Date.parse(job.endedAt ?? job.createdAt) > SHOW_ENDED_MS;
-  const isSetup = state === 'incomplete';
-  const title = isSetup ? 'Setting up replicated storage' : 'Adding disks';
-  if (!isJobSettled(job.phase)) return <JobNotice key={job.id} jobId={job.id} title={title} />;
-  if (job.phase === 'cancelled' || (isOld && !isSetup)) return null;
-  if (job.phase !== 'succeeded')
-    return (
-      job.error && (
-        <JobFailure title={`${title} failed`} jobId={job.id} error={job.error}>
-          {state === 'enabled' && (
-            <span>If a new disk is not up, add it again. If a replaced disk is not being removed, remove it.</span>
-          )}
-        </JobFailure>
-      )
-    );
+  const nowMs = useNow();
+  const isOld = task.endedAt !== null && nowMs - Date.parse(task.endedAt) > SHOW_ENDED_MS;
+  if (task.state === 'canceled' || (isOld && state !== 'incomplete')) return null;
+  if (task.state !== 'succeeded') return <TaskCard task={task} />;
   // A success message must not be the first thing that the user reads while the storage has a problem.
   if (state !== 'enabled' || (health !== 'healthy' && health !== 'rebalancing')) return null;
   return (

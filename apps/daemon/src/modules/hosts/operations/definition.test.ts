@@ -1,8 +1,10 @@
 // Advances an upgrade of one replica against a fake host and a clock that the test sets.
 import type { HostStep } from '@quorate/core/api/host-operations';
 import { describe, expect, it, vi } from 'vitest';
-import { describeOperation, type OperationRecord } from '../../nodes/host-service/operation';
-import { advance } from './coordinator';
+import { toOperation } from '../../../platform/operations/definition';
+import { createOperationInMemory } from '../../../platform/operations/testing/manual-operations';
+import type { HostOperationData } from '../../nodes/host-service/operation';
+import { defineHostOperation } from './definition';
 import type { OperationsDeps } from './deps';
 import { restartIfSelected } from './upgrade';
 
@@ -18,16 +20,6 @@ const createUpgrade = (step: HostStep, { isCanceled = false } = {}) => {
   };
   const restart = vi.fn();
   const world = { hosts: [host], apt: 'running', backup: 'in-progress', nowMs: 0 };
-  let record: OperationRecord = {
-    ...{ v: 1, id: 'a', kind: 'upgrade', version: '0.6.0', attempt: 1, failure: null, isCanceled },
-    ...{ confirmed: [], allowQuorumLoss: false, reason: null, startedBy: 'ada', startedAtMs: 0, endedAtMs: null },
-    hosts: [{ name: 'r0', state: 'current', notes: [] }],
-    visit: { step, stepAtMs: 0, detail: null, before: null, vms: [], drainRounds: 0, bootId: null, isVerified: false },
-  };
-  const txn = async ({ then: [put] }: { readonly then: readonly { readonly value: Buffer }[] }) => {
-    record = JSON.parse(String(put?.value));
-    return { succeeded: true, revision: 1n, gets: [] };
-  };
   const call = async (name: string) =>
     name === 'observe' ? { updates: { isBusy: world.apt === 'running' } } : { state: world.apt, log: '' };
   const deps = {
@@ -35,11 +27,9 @@ const createUpgrade = (step: HostStep, { isCanceled = false } = {}) => {
     clock: { now: () => world.nowMs, sleep: async () => undefined },
     ha: { resume: async () => undefined },
     listPools: async () => [],
-    etcd: { txn, status: async () => ({}) },
-    events: { toPut: async () => ({}) },
     inventory: { refresh: async () => undefined },
     listHosts: async () => world.hosts,
-    lock: { planRelease: async () => undefined },
+    gate: { pass: () => signal },
     observer: { feed: { get: () => ({ members: [member], joins: [], healthChecks: [] }) } },
     self: () => member,
     upgrades: { fetchPrograms: async () => programs, restart },
@@ -48,20 +38,22 @@ const createUpgrade = (step: HostStep, { isCanceled = false } = {}) => {
       getSnapshotProgress: async (id: string) => ({ state: world.backup, name: id, reason: 'the disk is full' }),
     },
   } as unknown as OperationsDeps;
+  const data: HostOperationData = {
+    ...{ kind: 'upgrade', version: '0.6.0', confirmed: [], allowQuorumLoss: false, reason: null },
+    hosts: [{ name: 'r0', state: 'current' }],
+    visit: { before: null, vms: [], drainRounds: 0, bootId: null, isVerified: false },
+  };
+  const definition = defineHostOperation(deps, 'upgrade', () => undefined);
+  const operation = createOperationInMemory(definition, { step, data, isCanceled }, () => world.nowMs);
   /** Runs enough steps for the operation to wait or to end. */
   const runAt = async (minutes: number) => {
     world.nowMs = minutes * MINUTE_MS;
-    for (let count = 0; count < 5 && record.failure === null; count += 1)
-      await advance(deps, { found: { value: record, modRevision: 1n } as never, resumedAtMs: 0 }, signal);
-    return describeOperation(record);
+    for (let count = 0; count < 5; count += 1) await operation.advance();
+    return { ...operation.record, hosts: operation.record.data.hosts };
   };
-  const resume = (): void => {
-    record = { ...record, failure: null, attempt: record.attempt + 1 };
-  };
-  const runReplica = () => restartIfSelected(deps, record, signal);
-  const cancel = (): void => {
-    record = { ...record, isCanceled: true };
-  };
+  const resume = (): void => void Object.assign(operation.record, { state: 'running', failure: null, attempt: 2 });
+  const runReplica = () => restartIfSelected(deps, toOperation(definition, operation.record), signal);
+  const cancel = (): void => void Object.assign(operation.record, { isCanceled: true });
   return { host, member, restart, world, runAt, runReplica, resume, cancel };
 };
 
@@ -75,8 +67,8 @@ it('installs nothing until a backup is verified, and repeats a failed backup whe
   });
   resume();
   world.backup = 'verified';
-  const notes = ['The cluster backup a-2 was created first.'];
-  expect(await runAt(3)).toMatchObject({ step: 'install-quorate', hosts: [{ notes }] });
+  const notes = ['r0: The cluster backup a-2 was created first.'];
+  expect(await runAt(3)).toMatchObject({ step: 'install-quorate', notes });
 });
 
 describe('a canceled upgrade', () => {
@@ -88,7 +80,7 @@ describe('a canceled upgrade', () => {
 
   it('lets the current host finish its installation, and reports that host as done', async () => {
     const { world, runAt } = createUpgrade('install-quorate', { isCanceled: true });
-    expect(await runAt(1)).toMatchObject({ state: 'running', isCanceling: true });
+    expect(await runAt(1)).toMatchObject({ state: 'running' });
     world.apt = 'succeeded';
     expect(await runAt(2)).toMatchObject({ state: 'canceled', hosts: [{ state: 'done' }] });
   });
@@ -112,7 +104,7 @@ it('fails an upgrade whose last host leaves the cluster, until it is canceled', 
   for (const isCanceled of [false, true]) {
     const { world, runAt } = createUpgrade('install-quorate', { isCanceled });
     world.hosts = [];
-    expect(await runAt(1)).toMatchObject({ state: isCanceled ? 'canceled' : 'failed' });
+    expect(await runAt(1)).toMatchObject({ state: isCanceled ? 'canceled' : 'stopped' });
   }
 });
 

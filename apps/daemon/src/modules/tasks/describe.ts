@@ -1,0 +1,97 @@
+/** Converts jobs, changes of VMs and cluster restores to tasks. */
+
+import { scopeAllows } from '@quorate/core/access/role';
+import { roleAllows } from '@quorate/core/access/role-allows';
+import type { Job } from '@quorate/core/api/jobs';
+import type { RestoreStatus } from '@quorate/core/api/restore';
+import { TASK_DEFAULTS, type Task, type TaskFailure, type TaskState } from '@quorate/core/api/tasks';
+import type { VmSummary } from '@quorate/core/api/vm-summary';
+import type { JobCaller } from '@quorate/core/jobs/job-access';
+import { isJobSettled } from '@quorate/core/jobs/phase';
+import { describeEndedJob, describeFailedJob, describeRunningJob } from '@quorate/core/tasks/job-titles';
+import { getTaskSubject } from '@quorate/core/tasks/task-jobs';
+
+const JOB_STATES: Partial<Record<Job['phase'], TaskState>> = {
+  succeeded: 'succeeded',
+  failed: 'failed',
+  quarantined: 'failed',
+  cancelled: 'canceled',
+};
+
+const getJobTitle = (kind: string, state: TaskState): string => {
+  if (state === 'running') return describeRunningJob(kind);
+  return state === 'failed' ? describeFailedJob(kind) : describeEndedJob(kind);
+};
+
+const toFailure = (message: string): TaskFailure => ({ code: 'OPERATION_FAILED', message, hint: null, log: '' });
+
+const describeActiveJob = ({ phase, isUndoing, error, waitsFor, progress }: Job): string | null => {
+  if (isUndoing) return 'Undoing the changes';
+  if (phase === 'running') return progress?.message || null;
+  if (phase === 'retrying') return `Waiting to retry: ${error?.message ?? 'the last attempt failed'}`;
+  if (phase === 'scheduled') return 'Waiting for another job';
+  return waitsFor === null ? 'Queued' : `Waiting for ${waitsFor}`;
+};
+
+export const describeJob = (job: Job, mayCancel: boolean): Task => {
+  const { id, kind, error } = job;
+  const state = JOB_STATES[job.phase] ?? 'running';
+  const failure = error && { code: error.code, message: error.message, hint: error.hint ?? null, log: '' };
+  return {
+    ...TASK_DEFAULTS,
+    id,
+    type: 'job',
+    kind,
+    title: getJobTitle(kind, state),
+    subject: getTaskSubject(job),
+    state,
+    ...(state === 'running' && { detail: describeActiveJob(job), percent: job.progress?.percent ?? null }),
+    failure: state === 'failed' ? failure : null,
+    canCancel: mayCancel && job.isCancelable && !isJobSettled(job.phase),
+    startedAt: job.createdAt,
+    endedAt: job.endedAt,
+  };
+};
+
+/** Describes a start, a stop or another change of a VM that has no job. */
+export const describeVmChange = ({ id, name, kind, isFailed, percent, detail }: VmSummary['tasks'][number]): Task => {
+  const state = isFailed ? 'failed' : 'running';
+  return {
+    ...TASK_DEFAULTS,
+    id: `${kind}:${id}`,
+    type: 'vm-change',
+    kind,
+    title: getJobTitle(kind, state),
+    subject: { type: 'vm', name },
+    state,
+    ...(isFailed ? { failure: toFailure(detail ?? 'the change has failed') } : { detail, percent }),
+  };
+};
+
+const RESTORE_STATES: Partial<Record<RestoreStatus['phase'], TaskState>> = { done: 'succeeded', aborted: 'failed' };
+
+export const describeRestore = (restore: RestoreStatus, caller: JobCaller): Task => {
+  const { id, kind, name, phase, reason, steps, by, startedAt } = restore;
+  const state = RESTORE_STATES[phase] ?? 'running';
+  const isOpen = state === 'running';
+  const mayAbort = roleAllows(caller.role, 'admin') && scopeAllows(caller.scopes, 'unscoped');
+  return {
+    ...TASK_DEFAULTS,
+    id,
+    type: 'restore',
+    kind: kind === 'undo' ? 'cluster.undo-restore' : 'cluster.restore',
+    title: kind === 'undo' ? 'Undo of the cluster restore' : `Cluster restore of ${name}`,
+    group: 'restore',
+    state,
+    steps: steps.map(({ text }, index) => ({
+      name: String(index + 1),
+      title: text,
+      state: isOpen && index === steps.length - 1 ? 'current' : 'done',
+    })),
+    failure: reason === null ? null : toFailure(reason),
+    canCancel: mayAbort && (phase === 'preparing' || phase === 'prepared'),
+    startedBy: by,
+    startedAt,
+    endedAt: isOpen ? null : (steps.at(-1)?.at ?? startedAt),
+  };
+};
