@@ -7,7 +7,7 @@ import { resetAndGoTo } from '../pages/all-pages';
 import { test } from './testing/page-fixtures';
 
 test.describe('host operations', () => {
-  test('upgrade Quorate to the release that apt offers', async ({ page }) => {
+  test('upgrade Quorate to the release that apt offers', async ({ page, replica }) => {
     await resetAndGoTo(page, '/hosts');
     await expect(page.getByRole('table', { name: 'Updates' })).toContainText('Quorate 0.6.0 available');
     await page.getByRole('button', { name: 'Upgrade Quorate…' }).click();
@@ -17,6 +17,8 @@ test.describe('host operations', () => {
     await dialog.getByRole('button', { name: 'Upgrade', exact: true }).click();
     await expect(page.getByRole('region', { name: 'Upgrade of 3 hosts' })).toContainText('Unpacking quorate (0.6.0)');
     await saveScreenshot(page, 'host-upgrade-running');
+    await expect(page.getByRole('button', { name: 'Update all hosts…' })).toBeDisabled();
+    expect(await replica.quorate(['task', 'cancel', 'host.upgrade'])).toMatchObject({ code: 0 });
   });
 
   test('update all hosts only after their downtime is accepted, and can be canceled', async ({ page }) => {

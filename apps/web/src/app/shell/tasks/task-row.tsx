@@ -5,7 +5,7 @@ import { LINK_CLASSES } from '../../../components/compute-components';
 import { PageLink } from '../../../components/page-link';
 import { TASK_TONES, TaskButtons, TaskSteps } from '../../../components/tasks/task-details';
 import { RelativeTime } from '../../../components/time-text';
-import { capitalize } from '../../../lib/format';
+import { capitalize, capitalizeSentence } from '../../../lib/format';
 import { Button } from '../../../ui/button';
 import { ProgressBar } from '../../../ui/progress-bar';
 import { StatusLabel } from '../../../ui/status-label';
@@ -39,7 +39,7 @@ export const TaskRow = ({ task, onNavigate, onDismiss }: TaskRowProps) => {
         )}
       </div>
       {!hasFailed && percent !== null && <ProgressBar label={label} percent={percent} />}
-      {detail !== '' && <p className="text-xs text-soft">{capitalize(detail)}</p>}
+      {detail !== '' && <p className="text-xs text-soft">{capitalizeSentence(detail)}</p>}
       {steps.length + notes.length > 0 && (
         <details className="text-xs">
           <summary className="w-fit rounded-sm py-1 text-soft select-none">Steps</summary>
