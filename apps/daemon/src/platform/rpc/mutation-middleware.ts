@@ -1,5 +1,5 @@
 /**
- * The tRPC middleware that every mutation passes through. It applies backpressure, retries when the database is full,
+ * The tRPC middleware that every mutation passes through. It retries when the database is full,
  * and hands the call to the idempotency service, which also writes the audit entry. `procedures.ts` installs it.
  */
 import { randomBytes } from 'node:crypto';
@@ -33,13 +33,13 @@ export type MiddlewareOptions = {
 
 /**
  * Applies backpressure: the mutation occupies the write window while it runs. Administrators and the admin socket are
- * exempt, so that they can always act. Public procedures are exempt because they have their own rate limits.
+ * exempt, so that they can always act.
  */
-const withBackpressure = async <T>(
+export const withBackpressure = async <T>(
   { ctx, meta, getRawInput }: MiddlewareOptions,
   run: () => Promise<T>,
 ): Promise<T> => {
-  const writes = isExemptFromBackpressure(ctx) || meta?.access === 'open' ? 0 : await countWrites(meta, getRawInput);
+  const writes = isExemptFromBackpressure(ctx) ? 0 : await countWrites(meta, getRawInput);
   const slot = writes === 0 ? null : requireServices(ctx).writes.enter(writes);
   try {
     const result = await run();
@@ -116,9 +116,7 @@ export const mutationMiddleware = t.middleware<MutationFields>((options) => {
   const next: Next = (ctx) => options.next({ ctx });
   if (options.type !== 'mutation') return next(UNRECORDED_FIELDS);
   return retryWhenFull(options, () =>
-    withBackpressure(options, () =>
-      options.meta?.record === 'never' ? runUnrecorded(options, next) : runAudited(options, next),
-    ),
+    options.meta?.record === 'never' ? runUnrecorded(options, next) : runAudited(options, next),
   );
 });
 

@@ -22,6 +22,7 @@ import {
   mutationMiddleware,
   requireServices,
   retryWhenFull,
+  withBackpressure,
 } from './mutation-middleware';
 import { getRequiredProjectRole, listProjectsWithRole, type ProjectRequest, resolveProjects } from './project-access';
 import { getRequiredScope } from './route-scopes';
@@ -113,6 +114,13 @@ const confirmCaller = async (options: MiddlewareOptions, caller: Actor): Promise
   return retryWhenFull(options, () => requireServices(options.ctx).authenticate.confirm(caller));
 };
 
+/** The window also covers the read of `confirmCaller`, which waits for etcd. A caller who will be denied takes no space. */
+const enterWriteWindow = <T>(options: MiddlewareOptions, actor: Actor, run: () => Promise<T>): Promise<T> => {
+  const { ctx, meta = {} } = options;
+  const isDenied = checkAccess(actor, meta, requireServices(ctx).cluster.status().admissionRole) !== null;
+  return isDenied ? run() : withBackpressure({ ...options, ctx: { ...ctx, actor } }, run);
+};
+
 /** Counts a call for its user. This precedes the access checks, because those can read from etcd. */
 const admit = ({ ctx }: MiddlewareOptions, actor: Actor, slot: Slot): Admission | null => {
   if (actor.budgetOwner === undefined) return null;
@@ -172,7 +180,8 @@ const authenticatedProcedure = t.procedure
     };
     try {
       const signal = options.signal ?? ctx.closing;
-      return await (cpu?.call({ isConcurrent: isBulkCall(caller, path, meta), signal }, run) ?? run());
+      const runInWindow = type === 'mutation' ? () => enterWriteWindow(options, caller, run) : run;
+      return await (cpu?.call({ isConcurrent: isBulkCall(caller, path, meta), signal }, runInWindow) ?? runInWindow());
     } catch (error) {
       throw withStatus(error);
     } finally {
