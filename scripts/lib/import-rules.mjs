@@ -1,4 +1,4 @@
-// Enforces the dependency rules of ARCHITECTURE.md: which files may import which, and which may start processes.
+// Enforces the import rules of apps/daemon/README.md: which files may import which, and which may start processes.
 import { isBuiltin } from 'node:module';
 import { dirname } from 'node:path';
 import { findCycles } from './cycles.mjs';
