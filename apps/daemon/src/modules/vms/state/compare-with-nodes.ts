@@ -60,7 +60,7 @@ export const startComparingWithNodes = (deps: VmsDeps): void => {
       if ((await restoreHold.read(signal))?.modRevision === hold.modRevision) throw error;
     }
   };
-  runLoop({
+  const loop = runLoop({
     name: 'compare-vms-with-nodes',
     everyMs: () => (restoreHold.feed.get()?.vmOrder === undefined ? IDLE_MS : RETRY_MS),
     backoff: { baseMs: 200, maxMs: RETRY_MS },
@@ -69,6 +69,7 @@ export const startComparingWithNodes = (deps: VmsDeps): void => {
     logger,
     run,
   });
+  deps.links.onConnected(() => loop.wake());
 };
 
 /** Asks every node for its VMs. `nodes` have responded, and `awaited` have not and are not confirmed as off. */
