@@ -17,7 +17,7 @@ import { useCluster } from '../harness/test-cluster';
 import { hasQemu } from '../harness/vm-processes';
 import { TINY_GUEST } from '../harness/vm-requests';
 import { waitFor } from '../harness/wait-for';
-import { restoreStatus, waitForRestoreOutcome } from './restore-helpers';
+import { acceptRestore, restoreStatus, waitForRestoreOutcome, waitUntilHoldEnds } from './restore-helpers';
 
 const WAIT = { timeoutMs: 120_000, everyMs: 200 };
 const POLL = { timeout: 60_000, interval: 200 };
@@ -152,6 +152,7 @@ describe.runIf(hasQemu())('a VM, a job, a key watch and a file', { timeout: 240_
       running.map(({ name }) => name),
       WAIT.timeoutMs,
     );
+    await waitUntilHoldEnds(first());
   };
   const restore = () => quorate(`restore apply ${snapshot} --yes`).then(waitForRestoreDone);
   const undoRestore = async () =>
@@ -198,6 +199,8 @@ describe.runIf(hasQemu())('a VM, a job, a key watch and a file', { timeout: 240_
     first().start();
     await first().waitReady();
     await vms().waitForNodeState(NODE, 'ready');
+    await acceptRestore(first());
+    await waitUntilHoldEnds(first());
     await waitForRunningVms();
     await createVm('created-after-recovery');
     await vms().task('snapshot', { name: 'web', snapshot: 'after-recovery' });

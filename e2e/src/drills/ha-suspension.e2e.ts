@@ -15,7 +15,14 @@ import { useCluster } from '../harness/test-cluster';
 import { hasQemu } from '../harness/vm-processes';
 import { TINY_GUEST } from '../harness/vm-requests';
 import { waitFor } from '../harness/wait-for';
-import { acceptRestore, drillBackupDir, saveSnapshot, startRestore, waitForRestoreOutcome } from './restore-helpers';
+import {
+  acceptRestore,
+  drillBackupDir,
+  saveSnapshot,
+  startRestore,
+  waitForRestoreOutcome,
+  waitUntilHoldEnds,
+} from './restore-helpers';
 
 const LEASE_MS = 9_000;
 const POLL_OPTIONS = { timeout: 60_000, interval: 300 };
@@ -92,14 +99,13 @@ describe.runIf(hasQemu())('a suspension of HA', { timeout: 240_000 }, () => {
     await expectUndisturbed(a.name);
   });
 
-  it('survives the restore of an earlier backup, which names another node, while no node is reachable', async () => {
+  it('survives the restore of an earlier backup while no node is reachable', async () => {
     const cluster = getCluster();
     for (const host of [a, b]) host.agent().signal('SIGSTOP');
     restoreId = await startRestore(cluster, backup);
     await waitForRestoreOutcome(cluster.replicas, restoreId, 120_000);
     await expectStates().toBe('suspending unknown unknown');
     await acceptRestore(replica());
-    // The restored record names host-b, which does not run the VM.
     b.agent().signal('SIGCONT');
     await expectStates().toBe('suspending unknown disarmed');
     await outlastLease();
@@ -131,7 +137,9 @@ describe.runIf(hasQemu())('a suspension of HA', { timeout: 240_000 }, () => {
     replica().start();
     await expectStates().toBe('resuming unknown unknown');
     await quorate('ha', 'suspend', '--no-wait');
+    await acceptRestore(replica());
     for (const host of [a, b]) host.agent().signal('SIGCONT');
+    await waitUntilHoldEnds(replica());
     await expectStates().toBe('suspended disarmed disarmed');
     await expectUndisturbed(a.name);
   });

@@ -62,7 +62,7 @@ describe.runIf(hasQemu())('agent-only nodes', { timeout: 180_000 }, () => {
     expect(await runCli('node list')).toMatch(/one +ready .* emulated/);
   });
 
-  it('keep their latest membership after a restore, and an HA VM fails over only if its node is unresponsive', async () => {
+  it('keep their latest membership after a restore, and an HA VM fails over only once its node is confirmed as off', async () => {
     const pool = path.join(getCluster().dir, 'pool');
     mkdirSync(pool);
     await vmApi().createSharedPool('shared', { path: pool, nodes: ['one', 'other'] });
@@ -81,8 +81,10 @@ describe.runIf(hasQemu())('agent-only nodes', { timeout: 180_000 }, () => {
 
     await Promise.all([vmApi().waitForNodeState('late', 'ready'), vmApi().waitForNodeState('other', 'not-ready')]);
     expect(readNodeFile('late').generation).toBe(2);
+    await expect.poll(() => isAlive(leavingVm.pid ?? 0), POLL).toBe(false);
+    expect(await runCli('restore status')).toMatch(/reported\s+their\s+VMs:\s+other\./);
+    await runCli('ha confirm-off other --yes');
     await vmApi().waitForEvent('on-other', 'vm.restarted');
-    expect(isAlive(leavingVm.pid ?? 0)).toBe(false);
     await vmApi().waitForEvent('on-other', 'vm.started');
     expect([await vmApi().vmStatus('on-one'), await vmApi().getNodeState('gone')]).toMatchObject([
       { pid: stayingVm.pid, state: 'running' },

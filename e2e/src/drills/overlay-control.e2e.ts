@@ -1,4 +1,5 @@
 /** Tests the health checks of overlay networks with real faults, and overlay networks across a cluster restore. */
+
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { connect } from 'node:net';
@@ -13,6 +14,7 @@ import { repoRoot } from '../harness/paths';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
 import { hasQemu } from '../harness/vm-processes';
+import { waitUntilHoldEnds } from './restore-helpers';
 
 const IMAGE = path.join(repoRoot(), '.quorate/tools/tiny-linux.qcow2');
 const POLL = { timeout: 90_000, interval: 500 };
@@ -85,11 +87,10 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('overlay netwo
     await host('c')?.startService();
   });
 
-  it('reconnect a VM whose network is newer than a restored backup, and keep a removed node out', async () => {
+  it('keep a VM connected whose network is newer than a restored backup, and keep a removed node out', async () => {
     await runCli(`image create tiny-linux --file ${IMAGE}`);
     await runCli('backup create --replica quorate-0 --wait');
-    // The restore removes both networks, and the second one returns with a VNI of the new cluster generation.
-    for (const name of ['first', 'second']) await runCli(`network create ${name}`);
+    await runCli('network create second');
     await runCli(`vm create late --image tiny-linux --memory 128M --node a --network second --forward ${SSH_PORT}:22`);
     await runCli('vm delete on-c --yes');
     await runCli('node delete c --yes');
@@ -99,9 +100,9 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('overlay netwo
 
     await runCli(`restore apply ${JSON.parse(await runCli('backup list --json')).snapshots[0].name} --yes`);
     await expect.poll(() => vms().vmStatus('late'), POLL).toMatchObject({ pid, state: 'running' });
-    await expect.poll(() => host('a')?.run(`ls ${host('a')?.runDir}`), POLL).toContain('network-514');
     await expect.poll(() => readGreeting(forwardHost), POLL).toContain('SSH-2.0');
-    expect(await vms().vmStatus('on-c')).toMatchObject({ node: 'c' });
+    await waitUntilHoldEnds(replica());
+    expect(await runCli('vm list')).not.toContain('on-c');
     await expect.poll(readPeers, POLL).toBe(`Endpoint = ${host('b')?.address}:61820`);
   });
 });

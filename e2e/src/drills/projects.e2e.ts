@@ -2,6 +2,7 @@
  * Tests two projects on a cluster with overlay networks and Linux guests. Each project has a developer, who uses the CLI
  * with an API token and local names.
  */
+
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { CreateApiTokenOutputSchema } from '@quorate/core/api/access';
@@ -14,6 +15,7 @@ import { childEnv, executable, repoRoot } from '../harness/paths';
 import { expectSuccess, runCommand } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
 import { hasQemu } from '../harness/vm-processes';
+import { waitUntilHoldEnds } from './restore-helpers';
 
 const IMAGE = path.join(repoRoot(), '.quorate/tools/tiny-linux.qcow2');
 const POLL = { timeout: 40_000, interval: 300 };
@@ -179,17 +181,15 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('projects', { 
     const name = `${LONG.name}.${LONG.project}`;
     const { pid } = await vms().vmStatus(name);
     await asAdmin(`restore apply ${JSON.parse(await asAdmin('backup list --json')).snapshots[0].name} --yes --accept`);
+    await waitUntilHoldEnds(getCluster().replica(0));
     await expect.poll(() => vms().vmStatus(name), POLL).toMatchObject({ pid, state: 'running' });
     await expectIsolation();
     expect(await runIn('reused', 'cluster events --json')).not.toContain('earlier.reused');
     await expect.poll(() => findBackup(name), POLL).toBeDefined();
     const backup = await findBackup(name);
-    // The project has returned with its VM, so no new project can take its name.
+    // The project is kept, so no new project can take its name.
     await expect(createProject(LONG.project)).rejects.toThrow(/already exists/);
     await createToken(LONG.project);
-    // The cluster restore has revoked the trust, so the repository can be read but gets no further backups.
-    const rejected = await tryIn(LONG.project, `vm backup create ${LONG.name} --node a`);
-    expect(rejected.stderr).toContain('BACKUP_LOCATION_UNTRUSTED');
     await runIn(LONG.project, `vm backup restore ${backup} --name third`);
     expect((await vms().vmStatus(`third.${LONG.project}`)).nics).toMatchObject([
       { network: `default.${LONG.project}` },

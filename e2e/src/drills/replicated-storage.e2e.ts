@@ -11,13 +11,16 @@ import { StorageStatusSchema } from '@quorate/core/storage/schemas';
 import { type ProcessCephHost, startProcessCephHost } from '@quorate/host/service/ceph/process-host';
 import { hasCeph } from '@quorate/qemu/testing/ceph';
 import { afterAll, describe, expect, it } from 'vitest';
+import { etcdctlFlags } from '../harness/etcdctl';
 import { createVmHelpers } from '../harness/node-host';
+import { childEnv } from '../harness/paths';
 import { assertHealthy, toDiskOptions } from '../harness/replicated-storage';
-import { expectSuccess } from '../harness/run-command';
+import { expectSuccess, runCommand } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
 import { typeOnConsole } from '../harness/tiny-console';
 import { hasQemu } from '../harness/vm-processes';
 import { waitFor } from '../harness/wait-for';
+import { waitUntilHoldEnds } from './restore-helpers';
 
 const TIMEOUT_MS = 180_000;
 const WAIT = { timeoutMs: TIMEOUT_MS, everyMs: 1_000 };
@@ -139,8 +142,15 @@ describe.runIf(hasCeph && hasQemu())('replicated storage', { timeout: 2 * TIMEOU
     await waitUntilHealthy(LATER_DISKS);
   });
 
-  it('is detached after the restore of a backup from before its set-up, and can be attached again', async () => {
+  it('survives the restore of a backup from before its set-up, and can be attached again if its records are lost', async () => {
     await cli(`restore apply ${backupName} --yes --accept`);
+    await waitUntilHoldEnds(first());
+    await waitUntilHealthy(LATER_DISKS);
+    for (const key of ['/quorate/v1/hosts/storage', '/quorate/v1/compute/pools/replicated'])
+      expectSuccess(
+        'etcdctl',
+        await runCommand(['etcdctl', ...etcdctlFlags(first()), 'del', key], { env: childEnv() }),
+      );
     await expect.poll(readStatus, POLL).toMatchObject({ state: 'detached' });
     expect((await tryCli('storage enable --dry-run')).stderr).toContain('quorate storage attach');
     await expect.poll(listChecks, POLL).toContain('STORAGE_DETACHED');

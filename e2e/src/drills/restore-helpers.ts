@@ -70,9 +70,15 @@ export const restoreStatus = async (replica: Replica): Promise<RestoreStatus | n
     })
   ).restore;
 
-/** Accepts the defaults of the latest review, if it is pending. */
-export const acceptRestore = async (replica: Replica): Promise<void> =>
-  void expectSuccess('quorate restore accept', await replica.quorate(['restore', 'accept', '--yes']));
+/** Accepts the latest review, if it is pending. By default, nothing is rolled back. */
+export const acceptRestore = async (replica: Replica, ...options: readonly string[]): Promise<void> =>
+  void expectSuccess('quorate restore accept', await replica.quorate(['restore', 'accept', '--yes', ...options]));
+
+export const waitUntilHoldEnds = (replica: Replica): Promise<unknown> =>
+  waitFor(async () => (await fetchRestoreStatus(replica)).review?.isOnHold === false, {
+    timeoutMs: 60_000,
+    description: `the hold to end on ${replica.name}`,
+  });
 
 /**
  * Returns the outcome of a restore according to one replica, or null if it is unfinished or unknown to that replica.

@@ -64,7 +64,7 @@ describe('restoring three replicas', () => {
     process.stderr.write(`${planned.stdout}\n`);
     expect(planned.stdout).toMatch(/quorate-2\s+ok/);
     expect(planned.stdout).not.toContain('FAILED');
-    expect(planned.stdout).toMatch(/api-token leaked \(\w+\): stays revoked/);
+    expect(planned.stdout).toMatch(/access\/api-tokens leaked \(\w+\): stays revoked/);
   });
 
   it("restores the snapshot's state on every replica", { timeout: 120_000 }, async () => {

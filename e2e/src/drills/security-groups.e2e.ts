@@ -73,7 +73,7 @@ describe.runIf(hasQemu() && hasLinuxImage() && canRunOverlay())('security groups
     expect(await runCli('security-group show closed')).not.toMatch(/Node \S+ |not\s+enforced/);
   });
 
-  it('that are newer than a restored backup keep blocking until the restore is accepted', async () => {
+  it('that are newer than a restored backup keep blocking until they are rolled back', async () => {
     const outside = getCluster().networks?.router.address ?? '';
     const explain = () => runCli(`network explain web ${outside} --protocol icmp`);
     await runCli('vm label web closed-');
@@ -83,12 +83,10 @@ describe.runIf(hasQemu() && hasLinuxImage() && canRunOverlay())('security groups
     await expectPing(outside, 0);
     await runCli(`restore apply ${JSON.parse(await runCli('backup list --json')).snapshots[0].name} --yes`);
     await expect.poll(explain, POLL).toMatch(/is denied.*\(late\)/s);
-    // Without this warning, the node has applied the state that the restored replica sends.
-    await expect.poll(explain, POLL).not.toMatch(/not\s+enforced\s+yet/);
-    expect(await explain()).toMatch(/quorate\s+restore\s+accept/);
+    expect(await runCli('restore changes')).toContain('compute/security-groups/late: newer than the backup');
     await expectPing('10.92.0.1', 1);
     expect(await guest().run(`ping -c 1 -W 1 ${outside}`)).toContain('0 packets received');
-    await acceptRestore(replica());
+    await acceptRestore(replica(), '--roll-back', 'compute/security-groups/late');
     await expectPing(outside, 1);
     await runCli('vm label web closed=yes');
   });

@@ -2,12 +2,14 @@
  * Tests VMs on three real replicas that are also nodes. Each VM must exist exactly once whichever replica crashes, and
  * a cluster restore must not lose any VM.
  */
+
 import { describe, expect, it } from 'vitest';
 import { createVmHelpers } from '../harness/node-host';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
 import { findNodeProcesses, hasQemu } from '../harness/vm-processes';
 import { runVmRequest, TINY_GUEST, toNewVm } from '../harness/vm-requests';
+import { waitUntilHoldEnds } from './restore-helpers';
 
 const POLL = { timeout: 60_000, interval: 200 };
 const config = { node: { enabled: true, accel: 'tcg' }, workers: { backup: { enabled: false, copies: false } } };
@@ -63,7 +65,7 @@ describe.skipIf(!hasQemu())('VMs', () => {
     for (const name of ['cut1', 'cut2', 'cut3']) await runTask(1, 'vms.delete', { name, confirm: name });
   });
 
-  it('keep running through a restore, and VMs that are missing from the snapshot are adopted', {
+  it('keep running through a restore, which changes no VM', {
     timeout: 180_000,
   }, async () => {
     await runCli(1, 'backup create --replica quorate-1 --wait');
@@ -79,17 +81,12 @@ describe.skipIf(!hasQemu())('VMs', () => {
     await expect
       .poll(
         async () =>
-          (await listVms(2)).map(({ metadata, status }) => [
-            metadata.name.replace(/-.{8}$/, '-…'),
-            status.state,
-            status.snapshots.length,
-          ]),
+          (await listVms(2)).map(({ metadata, status }) => [metadata.name, status.state, status.snapshots.length]),
         POLL,
       )
       .toEqual([
         ['a', 'running', 1],
         ['b', 'stopped', 0],
-        ['b-…', 'missing', 0],
         ['c', 'running', 0],
         ['cut0', 'running', 0],
         ['late', 'running', 0],
@@ -99,14 +96,8 @@ describe.skipIf(!hasQemu())('VMs', () => {
       metadata: { labels: { tier: 'db' } },
       spec: { placement: { requiredNodeSelectors: ['!retired'] } },
     });
-    // The deletion asks every node for the VM. A node reports its free memory once it has connected to this replica.
-    await expect
-      .poll(() => apiAt(0).listNodes(), POLL)
-      .toMatchObject(Array(3).fill({ status: { freeMemoryBytes: expect.any(Number) } }));
-    const missing = (await listVms(0)).find(({ metadata }) => metadata.name.startsWith('b-'))?.metadata.name ?? '';
-    await runTask(0, 'vms.delete', { name: missing, confirm: missing });
+    await waitUntilHoldEnds(getCluster().replica(0));
     await runTask(0, 'vms.stop', { name: 'late' });
-    expect(await runCli(0, 'cluster events --json')).toContain('vm.adopted');
   });
 
   it('block the removal of their node, and are adopted again if the node returns after a forced removal', async () => {

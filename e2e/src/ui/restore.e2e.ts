@@ -26,6 +26,8 @@ import { test } from './testing/drill-fixtures';
 const BACKUP_DIR_PLACEHOLDER = '/backups-of-this-replica';
 /** The timeout for three replicas to restart on a busy host. */
 const restoreWait = { timeout: 90_000 };
+/** These schedules are deleted after the backup. */
+const SCHEDULES = ['nightly', 'obsolete'];
 
 test.use({
   clusterOptions: {
@@ -85,10 +87,13 @@ test.describe('restoring the cluster in the dashboard', () => {
     const first = await cluster.bootstrap();
     writesBeforeBackup = createWriteLog(cluster.adminToken);
     expect((await writesBeforeBackup.write(first)).kind).toBe('acknowledged');
+    for (const name of SCHEDULES)
+      await first.mutate('schedules.put', { name, timing: { cron: '@yearly' }, job: { kind: 'report' } });
     expectSuccess(
       'quorate backup create',
       await first.quorate(['backup', 'create', '--replica', first.name, '--wait']),
     );
+    for (const name of SCHEDULES) await first.mutate('schedules.remove', { name });
     writesAfterBackup = createWriteLog(cluster.adminToken);
     expect((await writesAfterBackup.write(first)).kind).toBe('acknowledged');
   });
@@ -116,7 +121,7 @@ test.describe('restoring the cluster in the dashboard', () => {
       'join-tokens',
     );
     await expect(confirmation(page).getByRole('list', { name: 'VMs, rules and credentials' })).toContainText(
-      'Join token',
+      'join-tokens',
     );
     await expect(confirmation(page).getByRole('button', { name: 'Restore', exact: true })).toHaveAccessibleDescription(
       /^Type quorate-/,
@@ -151,6 +156,18 @@ test.describe('restoring the cluster in the dashboard', () => {
     expect(await listRestoreAuditEntries(cluster)).toEqual(['admin restore.start done']);
   });
 
+  test('returns only the deleted schedule that is rolled back in the review', async ({ page, cluster }) => {
+    const review = page.getByRole('region', { name: 'Review of the latest restore' });
+    await expect(review).toContainText('On hold');
+    await review.getByRole('checkbox', { name: 'Roll back nightly to the backup' }).check();
+    await checkBothThemes(page, 'review');
+    await review.getByRole('button', { name: 'Accept review…' }).click();
+    await expect(confirmation(page)).toContainText('You roll back 1 of 2');
+    await confirmation(page).getByRole('button', { name: 'Accept review', exact: true }).click();
+    await expect(review).toContainText('no longer on hold', restoreWait);
+    expect(await cluster.replica(0).query('schedules.list', {})).toMatchObject({ schedules: [{ name: 'nightly' }] });
+  });
+
   test('undoes the restore after its ID is typed', async ({ page, signInPage, cluster }) => {
     await panel(page).getByRole('button', { name: 'Undo…' }).click();
     await saveScreenshot(page, 'restore-undo');
@@ -166,7 +183,8 @@ test.describe('restoring the cluster in the dashboard', () => {
     // The audit log is preserved across the restore and the undo.
     await waitFor(
       async () =>
-        (await listRestoreAuditEntries(cluster)).join() === 'admin restore.undo done,admin restore.start done',
+        (await listRestoreAuditEntries(cluster)).join() ===
+        'admin restore.undo done,admin restore.accept done,admin restore.start done',
       {
         timeoutMs: 20_000,
         description: 'the audit log to contain the restore and the undo',

@@ -156,7 +156,7 @@ describe('quorated restore', () => {
     const fenceAfterRestore = async (name: string, jobCount: number): Promise<bigint> => {
       const host = await createTestHost(name);
       await copyKeys(first, host);
-      await runInProcess('restore', '--from', snapshot, '--take-over', '--config', host.configFile);
+      await runInProcess('restore', '--from', snapshot, '--take-over', '--accept', '--config', host.configFile);
       await start(host);
       for (let count = 0; count < jobCount; count += 1)
         await host.call('mutation', 'jobs.enqueue', { kind: 'test.held' });

@@ -161,7 +161,7 @@ describe('the settings of one replica', () => {
     await update(replica, { unset: ['access.oidc'], set: { 'node.lease': '2m' } });
     await expect.poll(() => getSignInLabel(replica), POLL_OPTIONS).toBeUndefined();
     expect(await replica.call('query', 'restore.plan', { name })).toMatchObject({
-      preview: { changes: [{ kind: 'settings', action: 'kept' }] },
+      preview: { changes: [{ kind: 'settings/cluster', action: 'kept' }] },
     });
     await replica.call('mutation', 'restore.start', { name, confirm: name });
     expect(await run.end).toBe('restart');

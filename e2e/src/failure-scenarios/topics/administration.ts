@@ -46,6 +46,7 @@ const loseAndRecover = async ({ cluster }: ScenarioContext, generation: number):
     description: `${survivor.name} to finish the recovery`,
   });
   await survivor.waitReady(WAIT);
+  await runCli(survivor, ['restore', 'accept', '--yes']);
   for (const replica of lost) replica.start();
   await cluster.waitVoters(survivor, ALL, WAIT.timeoutMs);
 };

@@ -129,6 +129,7 @@ export const generations = defineClusterTopic({
         expectSuccess('quorated recover apply', recovered);
         survivor.start();
         await survivor.waitReady(WAIT);
+        expectSuccess('quorate restore accept', await survivor.quorate(['restore', 'accept', '--yes']));
         for (const replica of lost) replica.start();
         for (const replica of lost)
           await waitFor(() => replica.output().includes('GENERATION_FENCED'), {
