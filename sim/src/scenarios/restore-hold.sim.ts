@@ -6,6 +6,7 @@ import { type Cluster, startCluster } from '../cluster/cluster';
 import { RECEIVER_URL, startReceiver } from '../cluster/receiver';
 import { createVm, runVmJob, startVmCluster, untilRunning } from '../cluster/vms';
 import { cutPower, isolate } from '../faults';
+import { Volume } from '../kernel/volume';
 import { sleep } from '../kernel/world';
 import { findGuest } from '../models/qemu/guests';
 import { MINUTE, SECOND, scenario, until, untilEqual } from '../scenario';
@@ -76,6 +77,36 @@ scenario('a restore returns no access and sends nothing out, unless an administr
   assert.deepEqual((await api.projects.get.query({ name: 'shop' })).spec.pools, ['local']);
 });
 
+scenario('a restore does not mistake a project or a pool for an earlier one with the same name', async () => {
+  const cluster = await startVmCluster();
+  const { api } = cluster;
+  const create = async (path: string): Promise<void> => {
+    cluster.host(0).mount(path, new Volume('fuse'));
+    await api.pools.create.mutate({ metadata: { name: 'fast' }, spec: { path, nodes: ['host-0'] } });
+    await api.projects.create.mutate({ metadata: { name: 'shop' }, spec: { pools: ['*'] } });
+  };
+  await create('/mnt/earlier');
+  await api.schedules.put.mutate({ name: 'deleted', timing: { every: '1h' }, job: { kind: 'noop' } });
+  const secret = { metadata: { name: 'secret', project: 'shop' }, spec: { memory: '64MiB', pool: 'shared', nics: [] } };
+  assert.ok(await runVmJob(cluster, 'creates', () => api.vms.create.mutate(secret)));
+  const backup = await createBackup(cluster);
+  await runVmJob(cluster, 'deletes', () => api.vms.delete.mutate({ name: 'secret.shop', confirm: 'secret.shop' }));
+  await api.schedules.remove.mutate({ name: 'deleted' });
+  await api.projects.delete.mutate({ name: 'shop' });
+  await api.pools.delete.mutate({ name: 'fast', confirm: 'fast' });
+  await create('/mnt/later');
+  await createVm(cluster, 'web', { pool: 'fast', node: 'host-0' });
+
+  const { id } = await restore(cluster, backup);
+  await api.restore.accept.mutate({ id, rollBack: 'all' });
+  await untilHoldEnds(cluster);
+  assert.equal((await api.pools.get.query({ name: 'fast' })).spec.path, '/mnt/later');
+  const token = await api.access.tokens.create.mutate({ name: 'ci', role: 'member', projectRoles: { shop: 'viewer' } });
+  const member = cluster.connect(cluster.replicas, token.plaintext);
+  const { jobs } = await until('the token is accepted', () => member.jobs.list.query({}));
+  assert.deepEqual(jobs, []);
+});
+
 scenario('a hold that needs no decision ends by itself, and neither a restore nor its undo stops a guest', async () => {
   const cluster = await startVmCluster();
   const { api } = cluster;
@@ -119,6 +150,7 @@ scenario('nothing fails over and no VM can be changed until a silent node is con
   const { isOnHold, awaitedNodes } = (await readReview(cluster)) ?? {};
   assert.deepEqual([isOnHold, awaitedNodes, lost.process], [true, [node.name], null]);
   await rejectsOnHold(api.vms.stop.mutate({ name: 'other' }));
+  await rejectsOnHold(api.nodes.drain.mutate({ name: 'host-0' }));
   const { healthChecks } = await api.cluster.status.query();
   assert.match(healthChecks.find(({ code }) => code === 'CLUSTER_ON_HOLD')?.remedy ?? '', /host-3.*confirm-off/);
 

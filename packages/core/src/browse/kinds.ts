@@ -27,7 +27,7 @@ type KindTraits = {
   readonly restored: RestoreTreatment;
   /** For `ask`: the top-level fields that Quorate updates without a user's request. They are not compared. */
   readonly statusFields?: readonly string[];
-  /** For `ask`: true if VMs can depend on a record, so that only its own command may delete it. */
+  /** For `ask`: true if VMs can depend on a record, so that a review may neither delete nor replace it. */
   readonly isUsedByVms?: true;
   /** The dotted paths of the fields that contain encrypted secrets or hashes of secrets. */
   readonly secrets?: readonly string[];
@@ -240,7 +240,8 @@ const KINDS = {
   },
   'compute/ssh-keys': { rejection: CREDENTIAL_REASON, restored: 'merged' },
   'compute/scans': { category: 'internal', restored: 'old' },
-  'compute/project-deletions': { category: 'internal', restored: 'old' },
+  // These times keep the jobs, events and VM backups of a deleted project from a later project with the same name.
+  'compute/project-deletions': { category: 'internal', restored: 'newer' },
   'compute/catalogs': {
     rejection: 'names a server that new VMs trust; check its URL, and use "quorate image catalog set" instead',
     restored: 'ask',

@@ -5,7 +5,8 @@ import type { Actor } from './actor';
 /** Signing in and out, and the mutations that only read. External workers get no job during a hold. */
 const ALWAYS_ALLOWED = /^(session\.|workers\.|(jobs\.wait|manifests\.plan|vms\.checkCloudInit)$)/;
 /** The mutations that change VMs, or that delete what a VM without a current record may use. */
-const NEEDS_CURRENT_VMS = /^(vms\.(?!console|tunnel)|(nodes|pools|images|networks|devices|projects|hostDisks)\.delete)/;
+const NEEDS_CURRENT_VMS =
+  /^(vms\.(?!console|tunnel)|nodes\.drain|(nodes|pools|images|networks|devices|projects|hostDisks)\.delete)/;
 
 /**
  * Checks an authorized mutation.

@@ -55,7 +55,7 @@ const compareRecord = (
   const details = restored === 'ask' || LISTED_NEWER_KINDS.includes(kind) ? describeDifferences(kind, versions) : [];
   if (details.length === 0) return { write };
   const change = { key, kind, name: versions.id || 'cluster', details };
-  if (restored === 'newer' || (isUsedByVms && target === undefined))
+  if (restored === 'newer' || (isUsedByVms && isCreatedLater(versions)))
     return { write, change: { ...change, action: 'kept' } };
   const offer = { key, value: target?.value ?? null };
   const rollBackId = getRollBackId(key);
@@ -65,6 +65,13 @@ const compareRecord = (
     offer,
     change: { ...change, action: getAction(current !== undefined, target !== undefined), rollBackId },
   };
+};
+
+/** Returns true if the backup lacks the current resource. It may have an earlier one with the same name. */
+const isCreatedLater = ({ current, target }: RecordVersions): boolean => {
+  if (target === undefined) return true;
+  const [currentId, targetId] = [current, target].map((kv) => parseRecord(ObjectSchema, kv)?.id);
+  return currentId !== undefined && targetId !== undefined && currentId !== targetId;
 };
 
 /** Lists the restored records that would have needed a decision, if the newer data is lost. */
