@@ -15,6 +15,11 @@ describe('planChanges', () => {
     ]);
   });
 
+  it('does not count records as lost or returning if the restore keeps their newer state', () => {
+    const live = { compute: { total: 3, created: 2, changed: 1 }, events: { total: 9, created: 9, changed: 0 } };
+    expect(planChanges({ compute: 1, schedules: 1 }, live, { isComparable: true })).toEqual([]);
+  });
+
   it('returns null counts if the snapshot and the live data are not comparable', () => {
     expect(planChanges({ jobs: 1 }, { jobs: { total: 3, created: 3, changed: 0 } }, { isComparable: false })).toEqual([
       { kind: 'jobs', inSnapshot: 1, now: 3, lost: null, returning: null },

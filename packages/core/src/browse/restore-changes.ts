@@ -1,5 +1,5 @@
 /** Previews how restoring a snapshot would change the cluster's records. */
-import { getKindTraits } from './kinds';
+import { filterKinds, getRecordFamily } from './kinds';
 
 /** The effect of a restore on one kind of record, such as `jobs`, `access` or `events`. */
 export type KindChange = {
@@ -18,9 +18,13 @@ export type KindChange = {
 /** The current number of records of one kind, and how many were created or changed since the snapshot. */
 export type LiveKind = { readonly total: number; readonly created: number; readonly changed: number };
 
+const PRESERVED_FAMILIES: ReadonlySet<string> = new Set(
+  filterKinds(({ restored }) => ['continues', 'newer', 'ask'].includes(restored)).map(getRecordFamily),
+);
+
 /**
- * Returns the effect of a restore on each kind of record, largest change first. Kinds that a restore preserves are
- * omitted.
+ * Returns the effect of a restore on each kind of record, largest change first. A kind is omitted if a restore keeps
+ * newer records of it, because its counts would be wrong. The review lists those differences.
  *
  * @param snapshot - The number of records in the snapshot, by kind.
  */
@@ -30,7 +34,7 @@ export const planChanges = (
   { isComparable }: { readonly isComparable: boolean },
 ): readonly KindChange[] =>
   [...new Set([...Object.keys(snapshot), ...Object.keys(live)])]
-    .filter((kind) => getKindTraits(kind).restored !== 'continues')
+    .filter((kind) => !PRESERVED_FAMILIES.has(kind))
     .map((kind) => {
       const inSnapshot = snapshot[kind] ?? 0;
       const { total, created, changed } = live[kind] ?? { total: 0, created: 0, changed: 0 };

@@ -42,6 +42,7 @@ type Source = { readonly id: string; readonly read: () => Promise<{ target: Data
 const BLOCKING_CHECKS = ['file', 'ca', 'quorum'];
 const UNDO_CONSEQUENCES = [
   'Every replica returns to the data that it had before. The newer data is moved to the set-aside directory, and you can switch back to it until the next restore.',
+  'VMs, images, nodes and settings keep their current state. So does everything that needs a decision, including what you rolled back after the restore, unless you roll it back in the review of the undo.',
   'All users are signed out and must sign in with their current passwords and two-factor settings. Credentials that were deleted or revoked since the restore stay revoked.',
   'The cluster is on hold until every node has reported. If something needs a decision, the hold lasts until an administrator runs "quorate restore accept".',
   'Writes are unavailable for a few seconds while the replicas restart.',
