@@ -67,6 +67,9 @@ export const formatReview = (review: RestoreReview): string =>
     ...listReviewWarnings(review),
     describeReviewState(review),
     ...(review.counts.total === 0 ? [] : ['To list the changes, run: quorate restore changes']),
+    ...(review.state === 'pending' && review.counts.decisions > 0
+      ? ['Records marked [DECIDE] return to the backup only with: quorate restore accept --roll-back ID (or "all")']
+      : []),
   ]);
 
 /** Formats everything that `quorate restore status` reports. A restore on a single host has only a review. */

@@ -121,7 +121,7 @@ const estimateWorkBytes = ({ sizeBytes, encoding }: Pick<StoredSnapshot, 'sizeBy
   encoding === null ? sizeBytes : encoding.plainSizeBytes + Math.ceil(sizeBytes / 2);
 
 const CONSEQUENCES = [
-  'Keys, file names, queues and jobs return to the backup. VMs, images, nodes and settings keep their newer state. So do projects, pools, network rules, schedules and alert channels, unless you roll them back in the review.',
+  'The key-value store, file names, queues and jobs return to the backup. VMs, images, nodes and settings keep their newer state. So do projects, pools, network rules, schedules and alert channels, unless you roll them back in the review.',
   'Each replica keeps the current data until the next restore, so you can revert with "quorate restore undo". Events and the audit log are preserved.',
   'All users are signed out and must sign in with their current passwords and two-factor settings. Users, roles, tokens and keys that were added after the backup are removed. Those that were deleted or revoked after the backup stay revoked.',
   'The cluster is on hold until every node has reported. If something needs a decision, the hold lasts until an administrator runs "quorate restore accept". Running VMs are not affected.',

@@ -62,8 +62,8 @@ export const acceptReview = async (
   const unknown = [...chosen].find((chosenId) => !offered.has(chosenId));
   if (unknown !== undefined)
     throw new AppError('INVALID_INPUT', {
-      message: `${unknown} needs no decision in this review, so it cannot be rolled back`,
-      hint: 'Run "quorate restore changes" to list the changes that need a decision.',
+      message: `${unknown} cannot be rolled back, because no change with this ID needs a decision`,
+      hint: 'Run "quorate restore changes", and use the full ID of a change that is marked [DECIDE].',
     });
   const writes = offers.filter(({ key }) => chosen.has(getRollBackId(key)));
   await requireProjects(context, writes, signal);
