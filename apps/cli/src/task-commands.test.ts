@@ -51,3 +51,11 @@ it('cancels the operation that is in the way of a restore only on request', asyn
   await quorate('restore apply quorate-20260606T031500Z.db', { answer: 'y' });
   expect(task.state).toBe('canceled');
 });
+
+it('cancels no operation for a backup that does not exist', async () => {
+  const task = daemon.fake.operations.add({ ...UPDATE, state: 'paused' });
+  const plan = () => Promise.reject(new AppError('NOT_FOUND', { message: 'no such backup' }));
+  daemon.fake = { ...daemon.fake, restore: { ...daemon.fake.restore, plan } };
+  const { err } = await quorate('restore apply quorate-20260606T031501Z.db --cancel-operations --yes');
+  expect([err, task.state]).toEqual([expect.stringContaining('no such backup'), 'paused']);
+});

@@ -118,10 +118,14 @@ const restoreApplyCommand: CommandFactory = (run) =>
     .action(
       run(async (session, options: StartOptions, [name = '']) => {
         const client = await session.connect();
-        await offerToCancelOperations(session, options);
-        const plan = await client.request(RestorePlanSchema, (api, callOptions) =>
-          api.restore.plan.query({ name }, callOptions),
-        );
+        const fetchPlan = () =>
+          client.request(RestorePlanSchema, (api, callOptions) => api.restore.plan.query({ name }, callOptions));
+        let plan = await fetchPlan();
+        // An operation fails the checks of the replicas. Nothing is canceled for a backup that cannot be restored.
+        if (plan.checks.every(({ verdict, host }) => verdict !== 'fail' || host !== undefined)) {
+          await offerToCancelOperations(session, options);
+          if (!plan.isAllowed) plan = await fetchPlan();
+        }
         if (session.isJson) session.terminal.err(options.yes ? '' : formatRestorePlan(plan));
         else session.terminal.out(formatRestorePlan(plan));
         const failedCheck = plan.checks.find(({ verdict }) => verdict === 'fail');
