@@ -21,7 +21,13 @@ import { countChanges, toListedChange } from './change-list';
 import { type DataSet, readChangedKeys, readFileData, readLiveData } from './data-sets';
 import { assumeLostSuspension, keepHaSuspension } from './keep-ha-suspension';
 import { planReview, type ReviewInput, readReview } from './plan-review';
-import { type JobsEtcd, listExternalJobs, RESTORED_JOBS_CHANGE, RESTORED_JOBS_ID } from './restored-jobs';
+import {
+  type JobsEtcd,
+  listExternalJobs,
+  RESTORED_JOBS_CHANGE,
+  RESTORED_JOBS_ID,
+  UNVERIFIED_JOBS_CHANGE,
+} from './restored-jobs';
 import {
   commitGuarded,
   deleteOffers,
@@ -185,8 +191,9 @@ const writeReview = async (
   });
   // A hold that has ended never begins again, so a late voter only keeps its newer records.
   const mayAsk = existing === null || existing.value.state === 'pending';
-  const asksAboutJobs = existing === null && previous?.data && !(await listExternalJobs(etcd, signal).next()).done;
-  const listed = [...plan.changes, ...(asksAboutJobs ? [toListedChange(RESTORED_JOBS_CHANGE)] : [])];
+  const hasJobs = existing === null && previous !== UNCHANGED && !(await listExternalJobs(etcd, signal).next()).done;
+  const jobsChange = previous === null ? UNVERIFIED_JOBS_CHANGE : RESTORED_JOBS_CHANGE;
+  const listed = [...plan.changes, ...(hasJobs ? [toListedChange(jobsChange)] : [])];
   const entries = [
     ...listed.filter(({ change }) => mayAsk || !change.rollBackId).map((change) => toChangeWrite(id, change)),
     ...(mayAsk ? plan.kept.offers : []).map((offer) => toOfferWrite(id, offer)),

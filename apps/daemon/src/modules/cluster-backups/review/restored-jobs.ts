@@ -9,13 +9,21 @@ export type JobsEtcd = Parameters<typeof listJobs>[0]['etcd'];
 
 /** The ID with which an administrator lets the jobs run again. */
 export const RESTORED_JOBS_ID = 'jobs';
-export const RESTORED_JOBS_CHANGE: RecordChange = {
+const CHANGE = {
   key: RESTORED_JOBS_ID,
   kind: 'jobs',
   name: 'webhooks and commands',
   action: 'added',
+} as const;
+export const RESTORED_JOBS_CHANGE: RecordChange = {
+  ...CHANGE,
   details: ['The backup has unfinished webhook or command jobs. They are canceled, unless you roll them back.'],
   rollBackId: RESTORED_JOBS_ID,
+};
+/** If the newer data is lost, the backup is all that remains of the queue. */
+export const UNVERIFIED_JOBS_CHANGE: RecordChange = {
+  ...CHANGE,
+  details: ['The backup has unfinished webhook or command jobs. They run after the hold, unless you cancel them.'],
 };
 const UNFINISHED_PHASES = ['running', 'retrying', 'scheduled', 'queued'] as const;
 const PAGE_SIZE = 200;
