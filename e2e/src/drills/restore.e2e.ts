@@ -62,8 +62,8 @@ describe('restoring three replicas', () => {
       await cluster.replica(1).quorate(['restore', 'plan', snapshot]),
     );
     process.stderr.write(`${planned.stdout}\n`);
-    expect(planned.stdout).toMatch(/quorate-2\s+ok/);
-    expect(planned.stdout).not.toContain('FAILED');
+    expect(planned.stdout).toMatch(/pass +replica +quorate-2/);
+    expect(planned.stdout).not.toMatch(/^fail/m);
     expect(planned.stdout).toMatch(/access\/api-tokens leaked \(\w+\): stays revoked/);
   });
 
