@@ -190,6 +190,9 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('projects', { 
     // The project is kept, so no new project can take its name.
     await expect(createProject(LONG.project)).rejects.toThrow(/already exists/);
     await createToken(LONG.project);
+    // The cluster restore has revoked the trust, so the repository can be read but gets no further backups.
+    const rejected = await tryIn(LONG.project, `vm backup create ${LONG.name} --node a`);
+    expect(rejected.stderr).toContain('BACKUP_LOCATION_UNTRUSTED');
     await runIn(LONG.project, `vm backup restore ${backup} --name third`);
     expect((await vms().vmStatus(`third.${LONG.project}`)).nics).toMatchObject([
       { network: `default.${LONG.project}` },

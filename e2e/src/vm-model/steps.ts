@@ -7,7 +7,7 @@ import { type Group, type Model, type ModelVm, withChangedVm, withNewProcesses }
 import { verifyReachability } from './packets';
 import { listTouched, type Picker, type Plan } from './plan';
 import { type Settled, waitUntilSettled } from './records';
-import { type ApiRequest, type Outcome, submit, type Testbed, toRequest, waitForOutcome } from './testbed';
+import { type ApiRequest, type Outcome, submit, type Testbed, toRequest, trustNodes, waitForOutcome } from './testbed';
 import { watchDuring } from './watch';
 
 /** Everything that a run has to remember between its steps. */
@@ -126,6 +126,8 @@ const switchAndCheck = async (context: StepContext, request: ApiRequest, groups:
     await runOperation(context, { request: accept, after: rollsBack ? { ...state.model, groups } : state.model });
   }
   await waitUntilHoldEnds(testbed, id);
+  // The trust in a node ends with its generation.
+  await trustNodes(testbed.api);
   return id;
 };
 
