@@ -165,7 +165,6 @@ const removeMoveMarks = async (root: string): Promise<void> => {
     if (name.startsWith(MOVE_MARK_PREFIX)) await rm(join(root, name), { force: true });
 };
 
-/** The mark is removed last, so that a crash cannot leave the volume without it. */
 const removeVolume = async (root: string, name: string): Promise<void> => {
   await removeFile(join(root, requireNoBackupFile(name)));
 };
