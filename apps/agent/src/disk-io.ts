@@ -36,7 +36,7 @@ export const createDiskIoProbe = (
   };
   const refresh = async (): Promise<DiskIoSupport | null> => {
     if (qemu === null) return null;
-    const ioUringFailure = (await readIoUringRestriction()) ?? testFailure;
+    const ioUringFailure = (await readIoUringRestriction(qemu)) ?? testFailure;
     current = {
       ioUringFailure: ioUringFailure?.slice(0, MAX_DISK_IO_FAILURE_LENGTH) ?? null,
       ioThreadFailure: findIoThreadFailure(qemu),
@@ -54,7 +54,7 @@ export const createDiskIoProbe = (
     },
     /** Returns the last result. It is null until the first test has finished, and on a node without QEMU. */
     peek: (): DiskIoSupport | null => current,
-    /** Waits for the first test. Reads the kernel's setting again, because QEMU 7.2 would fail to open a disk. */
+    /** Waits for the first test. Reads the kernel's setting again, because it can change at any time. */
     read: (): Promise<DiskIoSupport | null> => (qemu === null ? refresh() : firstTest.wait(signal).then(refresh)),
   };
 };

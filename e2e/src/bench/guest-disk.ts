@@ -79,7 +79,7 @@ const setUpQuorate = async (dir: string, qemu: Qemu): Promise<Setup> => {
   const tool = createDiskTool(searchPath);
   await tool.create({ path: getPath(DISK), format: 'qcow2', sizeBytes: DISK_BYTES, base: BASE }, signal);
   const test = { system: qemu.system, launcher: detachedLauncher(searchPath), tool, parentDir: dir };
-  const hasIoUring = ((await readIoUringRestriction()) ?? (await testIoUring(test, signal))) === null;
+  const hasIoUring = ((await readIoUringRestriction(qemu)) ?? (await testIoUring(test, signal))) === null;
   const access = await getBlockDriver(DISK).prepare(DISK, { path: getPath(DISK), ha: false, hasIoUring });
   const disk = { slot: 0, volume: DISK, sizeBytes: DISK_BYTES, image: 'base', base: BASE, access };
   return { blockdev: buildDiskNodeArguments(disk, getPath)[1] ?? '', hasIoThread: findIoThreadFailure(qemu) === null };

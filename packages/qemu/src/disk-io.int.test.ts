@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { chooseDiskIo } from './disk-access';
-import { findIoThreadFailure, testIoUring } from './disk-io';
+import { findIoThreadFailure, readIoUringRestriction, testIoUring } from './disk-io';
 import { createDiskTool } from './disk-tool';
 import type { Launcher } from './launcher';
 import { createTestLauncher, installedQemu, TEST_SEARCH_PATH } from './testing/installed';
@@ -33,6 +33,13 @@ describe('the choice of disk I/O', () => {
   it('uses the page cache if a file cannot be opened for direct I/O', async () => {
     const diskIo = await chooseDiskIo(toFileSystem('ext4'), { path: '/proc/version', ioUringFailure: null });
     expect(diskIo).toEqual({ mode: 'cached', reason: 'the file system (ext4) does not support direct I/O' });
+  });
+
+  it('uses no io_uring with the versions of QEMU that can hang with it', async () => {
+    for (const version of ['7.2.22', '9.2.0', '10.0.6', '10.1.2'])
+      expect(await readIoUringRestriction({ version })).toContain(`QEMU ${version} can hang`);
+    for (const version of ['10.0.7', '10.0.13', '10.2.0', '11.0.0'])
+      expect((await readIoUringRestriction({ version })) ?? '').not.toContain('QEMU');
   });
 
   it('uses an I/O thread only with QEMU 10 and later', () => {

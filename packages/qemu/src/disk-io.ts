@@ -32,8 +32,15 @@ export const findIoThreadFailure = ({ version }: Pick<Qemu, 'version'>): string 
     ? null
     : `live backups with an I/O thread require QEMU ${MIN_IO_THREAD_MAJOR}, and this node has QEMU ${version}`;
 
-/** Returns why the kernel's current setting forbids io_uring for VMs, or null. Linux 6.6 added the setting. */
-export const readIoUringRestriction = async (): Promise<string | null> => {
+/**
+ * With io_uring, these versions can leave a request unsubmitted, and then hang together with their guest. The fix is
+ * "block/io_uring: avoid potentially getting stuck after resubmit" in QEMU's stable releases of December 2025.
+ */
+const HANGS_WITH_IO_URING = /^(\d\.|10\.0\.[0-6]\b|10\.1\.[0-2]\b)/;
+
+/** Returns why QEMU's version or the kernel's current setting, which Linux 6.6 added, rules out io_uring, or null. */
+export const readIoUringRestriction = async ({ version }: Pick<Qemu, 'version'>): Promise<string | null> => {
+  if (HANGS_WITH_IO_URING.test(version)) return `QEMU ${version} can hang with io_uring`;
   const value = (await readFileIfExists('/proc/sys/kernel/io_uring_disabled'))?.trim() ?? '0';
   return value === '0' ? null : `the sysctl kernel.io_uring_disabled is ${value}`;
 };

@@ -10,7 +10,7 @@ const test = { launcher: await createTestLauncher(), tool: createDiskTool(TEST_S
 /** Null if QEMU is not installed. */
 export const installedDiskIo: DiskIoSupport | null = installedQemu && {
   ioUringFailure:
-    (await readIoUringRestriction()) ??
+    (await readIoUringRestriction(installedQemu)) ??
     (await testIoUring({ ...test, system: installedQemu.system }, new AbortController().signal)),
   ioThreadFailure: findIoThreadFailure(installedQemu),
 };
