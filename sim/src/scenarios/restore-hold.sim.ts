@@ -148,7 +148,7 @@ scenario('nothing fails over and no VM can be changed until a silent node is con
   await restore(cluster, backup, { accept: true });
   await sleep(3 * MINUTE);
   const { isOnHold, awaitedNodes } = (await readReview(cluster)) ?? {};
-  assert.deepEqual([isOnHold, awaitedNodes, lost.process], [true, [node.name], null]);
+  assert.deepEqual([isOnHold, awaitedNodes, lost.bootCount], [true, [node.name], 1]);
   await rejectsOnHold(api.vms.stop.mutate({ name: 'other' }));
   await rejectsOnHold(api.nodes.drain.mutate({ name: 'host-0' }));
   const { healthChecks } = await api.cluster.status.query();
@@ -157,6 +157,7 @@ scenario('nothing fails over and no VM can be changed until a silent node is con
   await api.ha.confirmOff.mutate({ name: node.name, confirm: node.name });
   await untilHoldEnds(cluster);
   await untilRunning(cluster, 'lost');
+  await sleep(MINUTE);
   assert.deepEqual([lost.bootCount, other.bootCount], [2, 1]);
 });
 
