@@ -27,6 +27,8 @@ import {
 } from '../../resources/definitions/shutdown';
 import { describeHostError, findBoots, HOST_TIMEOUT_MS, type ShutdownDeps } from './deps';
 
+const HOLD_NOTE = 'The cluster is on hold after a restore or a recovery. HA VMs stay off until the hold ends.';
+
 type Result = Promise<Outcome<ShutdownData>>;
 type Phase = (deps: ShutdownDeps, shutdown: ShutdownRecord, context: StepContext<ShutdownData>) => Result;
 
@@ -83,8 +85,12 @@ export const defineShutdown = (
       'starting-vms': {
         title: 'starting the VMs',
         cancel: 'never',
-        run: (operation, { signal }) =>
-          followPowerOn(deps, { ...toShutdown(operation), elapsedMs: measurePowerOnMs(operation.id) }, signal),
+        run: async (operation, { signal }) => {
+          const shutdown = { ...toShutdown(operation), elapsedMs: measurePowerOnMs(operation.id) };
+          const outcome = await followPowerOn(deps, shutdown, signal);
+          if (outcome.kind === 'wait' || (await deps.restoreHold.read(signal)) === null) return outcome;
+          return { ...outcome, notes: [...(outcome.notes ?? []), HOLD_NOTE] };
+        },
       },
     },
     undo: { step: 'starting-vms', changes: { outcome: 'canceled', awaitedNodes: [], currentGroup: null } },

@@ -12,7 +12,7 @@ import type { GuestShutdown } from '../../vms/lifecycle/cluster-shutdown';
 
 export type ShutdownContext = Pick<
   ServiceContext,
-  'clock' | 'config' | 'etcd' | 'gate' | 'logger' | 'observer' | 'operations' | 'self'
+  'restoreHold' | 'clock' | 'config' | 'etcd' | 'gate' | 'logger' | 'observer' | 'operations' | 'self'
 >;
 export type ShutdownServices = {
   readonly calls: HostCalls;
