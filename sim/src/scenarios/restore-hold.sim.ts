@@ -107,34 +107,37 @@ scenario('a restore does not mistake a project or a pool for an earlier one with
   assert.deepEqual(jobs, []);
 });
 
-scenario('a hold that needs no decision ends by itself, and neither a restore nor its undo stops a guest', async () => {
-  const cluster = await startVmCluster();
-  const { api } = cluster;
-  const moved = await createVm(cluster, 'moved', { ha: true, node: 'host-0' });
-  await createVm(cluster, 'deleted');
-  const backup = await createBackup(cluster);
-  const migrate = async (node: string) =>
-    assert.ok(await runVmJob(cluster, 'migrates', () => api.vms.migrate.mutate({ name: 'moved', node })));
-  await migrate('host-1');
-  await runVmJob(cluster, 'deletes', () => api.vms.delete.mutate({ name: 'deleted', confirm: 'deleted' }));
-  const later = await createVm(cluster, 'later', { ha: true });
-  const requireUndisturbed = async (node: string): Promise<void> => {
-    await untilHoldEnds(cluster);
-    await sleep(MINUTE);
-    const { items } = await api.vms.list.query({});
-    assert.deepEqual(items.map(({ metadata }) => metadata.name).sort(), ['later', 'moved']);
-    assert.equal((await untilRunning(cluster, 'moved')).name, node);
-    await untilRunning(cluster, 'later');
-    assert.deepEqual([moved.bootCount, later.bootCount], [1, 1]);
-  };
+scenario(
+  'a hold that needs no decision ends automatically, and neither a restore nor its undo stops a guest',
+  async () => {
+    const cluster = await startVmCluster();
+    const { api } = cluster;
+    const moved = await createVm(cluster, 'moved', { ha: true, node: 'host-0' });
+    await createVm(cluster, 'deleted');
+    const backup = await createBackup(cluster);
+    const migrate = async (node: string) =>
+      assert.ok(await runVmJob(cluster, 'migrates', () => api.vms.migrate.mutate({ name: 'moved', node })));
+    await migrate('host-1');
+    await runVmJob(cluster, 'deletes', () => api.vms.delete.mutate({ name: 'deleted', confirm: 'deleted' }));
+    const later = await createVm(cluster, 'later', { ha: true });
+    const requireUndisturbed = async (node: string): Promise<void> => {
+      await untilHoldEnds(cluster);
+      await sleep(MINUTE);
+      const { items } = await api.vms.list.query({});
+      assert.deepEqual(items.map(({ metadata }) => metadata.name).sort(), ['later', 'moved']);
+      assert.equal((await untilRunning(cluster, 'moved')).name, node);
+      await untilRunning(cluster, 'later');
+      assert.deepEqual([moved.bootCount, later.bootCount], [1, 1]);
+    };
 
-  const { id, state } = await restore(cluster, backup);
-  assert.equal(state, 'not-required');
-  await requireUndisturbed('host-1');
-  await migrate('host-2');
-  await switchData(cluster, () => api.restore.undo.mutate({ id, confirm: id }));
-  await requireUndisturbed('host-2');
-});
+    const { id, state } = await restore(cluster, backup);
+    assert.equal(state, 'not-required');
+    await requireUndisturbed('host-1');
+    await migrate('host-2');
+    await switchData(cluster, () => api.restore.undo.mutate({ id, confirm: id }));
+    await requireUndisturbed('host-2');
+  },
+);
 
 scenario('nothing fails over and no VM can be changed until a silent node is confirmed as off', async () => {
   const cluster = await startVmCluster({ nodes: 1 });
