@@ -120,6 +120,7 @@ export const defineShutdown = (
       const notes = [
         ...(isTaskOpen(operation) || shutdown.outcome === null ? [] : [summary]),
         ...listShutdownProblems(shutdown),
+        ...operation.notes,
       ];
       const steps = ShutdownPhaseSchema.options.filter((phase) => phase !== 'finished');
       return { steps, detail: summary, notes, result: shutdown };
