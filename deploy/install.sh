@@ -92,6 +92,12 @@ for name in quorated quorate; do
 done
 # Version 0.5.0 installed uploaded releases with this unit, and into this directory.
 rm -rf /etc/systemd/system/quorate-install.service /etc/systemd/system/*.wants/quorate-install.service /usr/lib/quorate-upgrades
+# In version 0.5.0, the agent of a replica ran in quorated.service. It keeps the paths and variables that it had there.
+drop_in=/etc/systemd/system/quorate-agent.service.d
+if [ ! -e $drop_in ] && settings=$(grep -shE '^(ReadWritePaths|Bind(ReadOnly)?Paths|ProtectHome|Environment(File)?)=' /etc/systemd/system/quorated.service.d/*.conf); then
+  mkdir -m 0755 $drop_in
+  (umask 077; printf '[Service]\n%s\n' "$settings" > $drop_in/from-quorated.conf)
+fi
 install -m 0644 "$lib"/*.service /etc/systemd/system/
 install -d -m 0755 /etc/quorate
 [ -e /etc/quorate/quorate.yaml ] || install -m 0600 /dev/null /etc/quorate/quorate.yaml

@@ -1,6 +1,6 @@
 /**
  * Bundler plugins for imports of the form `import { program } from './x.ts?program'`. The import yields the source text
- * of a standalone CommonJS bundle of that file. The daemon uses it for the agent's thread and the parser processes,
+ * of a standalone CommonJS bundle of that file. The daemon uses it for its threads and the parser processes,
  * which must not load the whole daemon, and must run the daemon's version even after an upgrade has replaced its files.
  */
 import { resolve } from 'node:path';

@@ -1,4 +1,4 @@
-/** The status file of a standalone agent. The agent has no socket, so commands on its host read this file instead. */
+/** The agent's status file, which its replica and the commands on its host read. */
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { AppError } from '@quorate/core/errors/app-error';

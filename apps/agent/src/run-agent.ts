@@ -13,7 +13,6 @@ import { QUORATE_VERSION } from '@quorate/core/version';
 import { freeBytes } from '@quorate/host/disk';
 import { localIpv4Networks } from '@quorate/host/local-addresses';
 import { callHostService } from '@quorate/host/service/socket';
-import { lazy } from '@quorate/kit/lazy';
 import { runLoop } from '@quorate/kit/loop';
 import { DIRECT, type ProxySettings } from '@quorate/kit/proxy-settings';
 import type { AgentStatus } from './agent-status';
@@ -27,8 +26,6 @@ import { watchStorageMemory } from './storage-memory';
 
 type BaseContext = Omit<AgentContext, 'callReplica' | 'channels' | 'getHost' | 'handle' | 'isRemoved' | 'serve'>;
 
-const RENEWAL_POLL_MS = 100;
-
 /** Returns the facts about this host that are known before QEMU is probed. */
 export const getHostFacts = (): NodeFacts => ({
   cpus: availableParallelism(),
@@ -39,7 +36,7 @@ export const getHostFacts = (): NodeFacts => ({
   quorateVersion: QUORATE_VERSION,
 });
 
-type AgentOptions = {
+export type AgentOptions = {
   readonly config: Config['node'];
   readonly membership: Membership;
   /** The run directory of the host service. Default: the agent does not manage its host. */
@@ -50,8 +47,6 @@ type AgentOptions = {
   readonly readLog?: (query: LogQuery) => ReadLogOutput;
   /** Called after every heartbeat, whether it succeeded or not. */
   readonly onHeartbeat?: (status: AgentStatus) => Promise<void>;
-  /** Called once, when a replica has accepted a heartbeat and the leases of the running HA VMs have been renewed. */
-  readonly onReady?: () => void;
 };
 
 /**
@@ -62,7 +57,7 @@ type AgentOptions = {
  */
 export const startAgent = async (
   context: BaseContext,
-  { config, membership, hostServiceDir = null, proxySettings = DIRECT, readLog, onHeartbeat, onReady }: AgentOptions,
+  { config, membership, hostServiceDir = null, proxySettings = DIRECT, readLog, onHeartbeat }: AgentOptions,
 ): Promise<(urls: readonly string[]) => void> => {
   const { clock, dir, logger, signal } = context;
   const { handle, serve, dispatch } = createDispatcher(context);
@@ -82,10 +77,6 @@ export const startAgent = async (
     { proxySettings, hostServiceDir },
   );
   const getStorageFacts = await watchStorageMemory(context, hostServiceDir);
-  const reportReady = lazy(async () => {
-    while (services.awaitsRenewal()) await clock.sleep(RENEWAL_POLL_MS, signal);
-    onReady?.();
-  });
   let everyMs = config.heartbeat;
   const sendHeartbeat = async (loopSignal: AbortSignal): Promise<void> => {
     const addresses = (await localIpv4Networks()).slice(0, MAX_NODE_ADDRESSES);
@@ -102,7 +93,6 @@ export const startAgent = async (
       await onHeartbeat?.({ qemuVersion: facts.qemuVersion, heartbeatError: toAppError(error).message });
       throw error;
     }
-    reportReady().catch(() => undefined);
     await onHeartbeat?.({ qemuVersion: facts.qemuVersion, heartbeatError: null });
   };
   runLoop({

@@ -1,5 +1,5 @@
 /**
- * Wires up the services of the agent, which runs VMs on a node, either inside a replica or as a separate process. The
+ * Wires up the services of the agent, which runs VMs on a node. The
  * agent executes calls from the replicas, stores on disk what it needs without them, and never accesses etcd. Only
  * nodes load this code.
  */
@@ -38,14 +38,13 @@ import { startVmService, type VmService } from './vms/service';
 /**
  * Starts the services in dependency order. The agent connects to no replica until this has finished.
  *
- * @returns `getFacts` reads the current facts for a heartbeat. `awaitsRenewal` says whether the lease of an HA VM has not
- *   been renewed since the agent started.
+ * @returns `getFacts` reads the current facts for a heartbeat.
  */
 export const startServices = async (
   context: AgentContext,
   config: Config['node'],
   { proxySettings, hostServiceDir }: { readonly proxySettings: ProxySettings; readonly hostServiceDir: string | null },
-): Promise<{ readonly getFacts: () => Partial<NodeFacts>; readonly awaitsRenewal: () => boolean }> => {
+): Promise<{ readonly getFacts: () => Partial<NodeFacts> }> => {
   const installed = await probeQemu(context.searchPath, context.signal);
   const { qemu, getFailure: getKvmFailure } = await startAccelerator(context, { installed, setting: config.accel });
   if (qemu !== null) await requestServiceInstallation(context, config);
@@ -128,5 +127,5 @@ export const startServices = async (
     haUnsafePools: pools.watch.listUnsafeForHa(),
     watchdogFailure: hostWatchdog.getFailure(),
   });
-  return { getFacts, awaitsRenewal: claimService.awaitsRenewal };
+  return { getFacts };
 };

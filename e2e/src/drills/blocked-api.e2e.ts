@@ -1,4 +1,4 @@
-/** Tests that the agent of a replica, which runs in its own thread, renews HA leases while the API is blocked. */
+/** Tests that the agent of a replica, which runs in its own process, renews HA leases while the API is blocked. */
 import { mkdirSync } from 'node:fs';
 import path from 'node:path';
 import { describe, expect, it } from 'vitest';

@@ -7,6 +7,10 @@ import { readdirSync, readFileSync } from 'node:fs';
 export const findChildrenByName = (parent: number, name: string): readonly number[] =>
   listChildPids(parent).filter((child) => readCommandName(child) === name && !isVersionCheck(child));
 
+/** Returns the PID of the node agent that a daemon has started, or null. */
+export const findAgentChild = (daemon: number): number | null =>
+  listChildPids(daemon).find((child) => /quorated\S* agent( |$)/.test(readCommandLine(child))) ?? null;
+
 /** Also matches a process that has just exited, whose command line is empty. */
 const isVersionCheck = (pid: number): boolean => {
   try {
@@ -16,7 +20,7 @@ const isVersionCheck = (pid: number): boolean => {
   }
 };
 
-/** Returns the PIDs of the direct children of a process, including those that the thread of its agent has started. */
+/** Returns the PIDs of the direct children of a process, including those that its other threads have started. */
 export const listChildPids = (parent: number): readonly number[] => {
   try {
     const others = readdirSync(`/proc/${parent}/task`).filter((thread) => Number(thread) !== parent);

@@ -1,12 +1,12 @@
 /**
- * Starts, stops and signals one `quorated serve` process and the etcd that it supervises. The process can be restarted,
- * and each start is called a run. This module knows nothing about clusters.
+ * Starts, stops and signals one `quorated serve` process with its etcd and its node agent. The process can be
+ * restarted, and each start is called a run. This module knows nothing about clusters.
  */
 
 import type { Binaries } from './binaries';
 import type { HttpResponse } from './http';
 import { type LogLine, lastLines, parseLogLines } from './log-lines';
-import { findChildrenByName } from './process-tree';
+import { findAgentChild, findChildrenByName } from './process-tree';
 import { type Child, type ChildExit, isAlive, type ProcessGroup, sendSignal } from './processes';
 import { StopWaitingError, waitFor } from './wait-for';
 
@@ -18,16 +18,17 @@ export type ReplicaProcess = {
   readonly waitReady: (options?: { readonly timeoutMs?: number }) => Promise<void>;
   /** Sends SIGTERM, then SIGKILL after 20 s. */
   readonly stop: () => Promise<ChildExit>;
-  /** Sends SIGKILL to the daemon only, and waits until its etcd has exited too. */
+  /** Sends SIGKILL to the daemon only, and waits until its etcd and its agent have exited too. */
   readonly kill: () => Promise<void>;
-  /** Sends SIGKILL to both the daemon and etcd, which simulates a power failure. */
+  /** Sends SIGKILL to the daemon, etcd and the agent, which simulates a power failure. */
   readonly killAll: () => Promise<void>;
-  /** Sends SIGSTOP to both the daemon and etcd, which simulates a frozen host. */
+  /** Sends SIGSTOP to the daemon, etcd and the agent, which simulates a frozen host. */
   readonly pause: () => void;
   readonly resume: () => void;
   readonly isRunning: () => boolean;
   readonly pid: () => number | null;
   readonly etcdPid: () => number | null;
+  readonly agentPid: () => number | null;
   /** Returns the exit status of the last run, or null if the daemon is running or was never started. */
   readonly exit: () => ChildExit | null;
   /** Resolves to the exit status of the current run. */
@@ -55,23 +56,23 @@ export const createReplicaProcess = (group: ProcessGroup, spec: ReplicaProcessSp
   let child: Child | null = null;
   const isRunning = () => child !== null && child.exit() === null;
   const etcdPid = () => (child !== null && isRunning() ? (findChildrenByName(child.pid, 'etcd')[0] ?? null) : null);
+  const agentPid = () => (child !== null && isRunning() ? findAgentChild(child.pid) : null);
+  const listChildren = () => [etcdPid(), agentPid()].filter((pid) => pid !== null);
   const output = () => child?.output() ?? '';
   /**
    * Signals etcd first. If the daemon died first, etcd would receive its parent-death signal and transfer leadership.
    */
-  const signalBoth = (signal: NodeJS.Signals) => {
-    const etcd = etcdPid();
-    if (etcd !== null) sendSignal(etcd, signal);
+  const signalAll = (signal: NodeJS.Signals) => {
+    for (const pid of listChildren()) sendSignal(pid, signal);
     child?.signal(signal);
   };
-  const waitForExit = async (etcd: number | null) => {
+  const waitForExit = async (children: readonly number[]) => {
     await child?.exited;
-    if (etcd !== null)
-      await waitFor(() => !isAlive(etcd), {
-        timeoutMs: 15_000,
-        everyMs: 10,
-        description: `the etcd of ${spec.name} to exit with its daemon`,
-      });
+    await waitFor(() => !children.some(isAlive), {
+      timeoutMs: 15_000,
+      everyMs: 10,
+      description: `the etcd and the agent of ${spec.name} to exit with their daemon`,
+    });
   };
   return {
     start: (options = {}) => {
@@ -97,20 +98,21 @@ export const createReplicaProcess = (group: ProcessGroup, spec: ReplicaProcessSp
     },
     stop: async () => (child === null ? { code: 0, signal: null } : child.stop()),
     kill: async () => {
-      const etcd = etcdPid();
+      const children = listChildren();
       child?.signal('SIGKILL');
-      await waitForExit(etcd);
+      await waitForExit(children);
     },
     killAll: async () => {
-      const etcd = etcdPid();
-      signalBoth('SIGKILL');
-      await waitForExit(etcd);
+      const children = listChildren();
+      signalAll('SIGKILL');
+      await waitForExit(children);
     },
-    pause: () => signalBoth('SIGSTOP'),
-    resume: () => signalBoth('SIGCONT'),
+    pause: () => signalAll('SIGSTOP'),
+    resume: () => signalAll('SIGCONT'),
     isRunning,
     pid: () => (child !== null && isRunning() ? child.pid : null),
     etcdPid,
+    agentPid,
     exit: () => child?.exit() ?? null,
     exited: async () => (child === null ? { code: 0, signal: null } : child.exited),
     log: () => parseLogLines(output()),

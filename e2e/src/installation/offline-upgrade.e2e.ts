@@ -36,7 +36,7 @@ const createCluster = async ([packaged, joined, unpacked, node]: AllHosts): Prom
     'ln -s /opt/quorate/runtime/bin/* /usr/local/bin/',
     'ln -s /opt/quorate/quorated.mjs /usr/bin/quorated',
     'install -D -m 0600 /dev/null /etc/quorate/quorate.yaml',
-    'cp /opt/quorate/quorated.service /etc/systemd/system/',
+    'cp /opt/quorate/quorated.service /opt/quorate/quorate-agent.service /etc/systemd/system/',
     'systemctl daemon-reload',
     `quorated join --name unpacked --invite ${(await createToken('cluster join-token')).invitation}`,
   ];

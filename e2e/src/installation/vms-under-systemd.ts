@@ -116,7 +116,7 @@ export const checkVmsUnderSystemd = async ([replica, agent]: readonly [SystemdHo
   await step('the daemon is restarted, killed, and reinstalled', async () => {
     const before = await pids();
     for (const command of [
-      'systemctl restart quorated',
+      'systemctl restart quorated quorate-agent',
       'systemctl kill --signal KILL quorated',
       `${INSTALL} && systemctl restart quorated`,
     ]) {
@@ -235,9 +235,9 @@ const checkIsolation = (host: SystemdHost): Promise<void> =>
     return `user ${uid}`;
   });
 
-/** A blocking unit keeps the start of every VM waiting inside systemd, as the daemon's own stop does. */
+/** A blocking unit keeps the start of every VM waiting inside systemd, as the agent's own stop does. */
 const checkStopDuringStart = (host: SystemdHost): Promise<void> =>
-  step('the daemon is stopped while a VM is starting', async () => {
+  step('the agent is stopped while a VM is starting', async () => {
     await host.runOrThrow('quorate vm stop web --force', WAIT);
     await host.write('/run/systemd/system/quorate-vm-.service.d/wait.conf', '[Unit]\nAfter=blocker.service\n');
     await host.runOrThrow(
@@ -249,7 +249,7 @@ const checkStopDuringStart = (host: SystemdHost): Promise<void> =>
       everyMs: 500,
       description: 'the start to be queued',
     });
-    await host.runOrThrow('systemctl stop quorated', WAIT);
+    await host.runOrThrow('systemctl stop quorated quorate-agent', WAIT);
     await expectCleanStop(host, 'quorate-vm-web-*');
     await host.runOrThrow(
       'rm -r /run/systemd/system/quorate-vm-.service.d && systemctl daemon-reload && systemctl kill blocker && systemctl start quorated',
@@ -274,7 +274,9 @@ const expectCleanStop = async (host: SystemdHost, unitPattern: string): Promise<
   ).trim();
   assertTrue(remainingUnits === '', `units are left: ${remainingUnits}`);
   assertTrue(
-    !(await host.runOrThrow('journalctl --unit quorated --output cat')).includes("result 'timeout'"),
+    !(await host.runOrThrow('journalctl --unit quorated --unit quorate-agent --output cat')).includes(
+      "result 'timeout'",
+    ),
     'systemd had to kill the daemon',
   );
 };

@@ -4,12 +4,15 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { type ExecOptions, type ExecResult, exec } from '@quorate/kit/exec';
 
 export const DAEMON_UNIT = 'quorated.service';
-/** The unit of the agent on a node that is not a replica. */
+/** The unit of the node agent. */
 export const AGENT_UNIT = 'quorate-agent.service';
 /** The unit that configures a node's overlay networks, firewall and load balancers. */
 export const NETWORK_UNIT = 'quorate-network.service';
 /** The unit that manages the host's operating system. */
 export const HOST_UNIT = 'quorate-host.service';
+
+/** The exit status EX_TEMPFAIL, after which systemd starts the release that is then installed. */
+export const RESTART_EXIT_STATUS = 75;
 
 /** Runs a command. The default is `exec`, and tests pass a fake. */
 export type CommandRunner = (file: string, args: readonly string[], options: ExecOptions) => Promise<ExecResult>;

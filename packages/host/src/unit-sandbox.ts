@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { DAEMON_UNIT } from './systemd';
 
 /** The unit search path. As in systemd, the first directory that contains a file takes precedence. */
-const UNIT_SEARCH_PATH = [
+export const UNIT_SEARCH_PATH = [
   '/etc/systemd/system',
   '/run/systemd/system',
   '/usr/local/lib/systemd/system',

@@ -313,9 +313,9 @@ const buildVmUnit = (launch: LaunchOptions, { version, unit, users }: Host): Uni
         `TimeoutStopSec=${GUEST_SHUTDOWN_SECONDS}`,
       ],
       `ExecStopPost=-/bin/echo ${formatExitRecord(name, SYSTEMD_EXIT)}`,
-      // Units stop in reverse order, so guests stop while the agent, the network and the storage pools are still
-      // available. Ceph's units are ordered before their target, which does not exist on a host without Ceph.
-      `After=${unit} network.target remote-fs.target quorate-ceph.target`,
+      // Units stop in reverse order, so guests stop while the agent, the replica, the network and the storage pools are
+      // still available. Ceph's units are ordered before their target, which does not exist on a host without Ceph.
+      `After=${unit} quorated.service network.target remote-fs.target quorate-ceph.target`,
       ...ordered.map((other) => `${other.startOrder < spec.startOrder ? 'After' : 'Before'}=${other.name}.service`),
     ],
   };

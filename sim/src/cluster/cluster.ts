@@ -101,7 +101,7 @@ export class Cluster {
     );
     const server = Object.assign(this.#addHost(), { nodeInvitation: invitation });
     server.powerOn();
-    server.daemon.start();
+    server.agent.start();
     return server;
   }
 

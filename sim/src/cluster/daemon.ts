@@ -1,26 +1,22 @@
 /**
  * `quorated` on a simulated host. These two programs replace the commands `serve` and `agent`, which need a real
- * process for their signals and their log. The agent of a replica runs in the daemon's process instead of a thread.
+ * process for their signals and their log.
  */
 import { existsSync } from 'node:fs';
-import { getAgentDir, lockAgentDir } from '@quorate/agent/agent-dir';
-import { locateHostService } from '@quorate/agent/host-service';
-import { createNodeMembership, joinAsNode, readNodeIdentity } from '@quorate/agent/node-membership';
-import { startAgent } from '@quorate/agent/run-agent';
+import { mkdir } from 'node:fs/promises';
+import { getAgentDir } from '@quorate/agent/agent-dir';
+import { joinAsNode, readNodeIdentity } from '@quorate/agent/node-membership';
 import { AppError, errorChain, toAppError } from '@quorate/core/errors/app-error';
 import { getErrorDefinition } from '@quorate/core/errors/codes';
 import { parseInvitation } from '@quorate/core/join/invitation';
 import { loadConfigFromOptions } from '@quorate/daemon/cli/options';
 import { resolvePaths } from '@quorate/daemon/config/paths';
+import type { AgentService } from '@quorate/daemon/main/replica-agent';
 import { createRetryHandler } from '@quorate/daemon/main/retry-after-failure';
-import { runLocalAgent } from '@quorate/daemon/main/run-local-agent';
+import { runHostAgent } from '@quorate/daemon/main/run-host-agent';
 import { runReplica } from '@quorate/daemon/main/run-replica';
 import { createPasswordHasher } from '@quorate/daemon/modules/access/users/password-hash';
 import { unchangedRelease } from '@quorate/host/testing/unchanged-release';
-import { untilAborted } from '@quorate/kit/abort';
-import { systemClock } from '@quorate/kit/clock';
-import { createCloser } from '@quorate/kit/closer';
-import { ensureDataDir } from '@quorate/kit/data-dir';
 import type { Failpoint } from '@quorate/kit/failpoint';
 import { toFilePermissionError } from '@quorate/kit/file-permission-error';
 import { DIRECT } from '@quorate/kit/proxy-settings';
@@ -39,7 +35,11 @@ export const listenForStop = (self: Process): AbortSignal => {
 };
 
 /** Runs a replica until it is stopped, and returns the exit status. */
-export const serveReplica = async (self: Process, failpoint: Failpoint): Promise<number> => {
+export const serveReplica = async (
+  self: Process,
+  failpoint: Failpoint,
+  agentService: AgentService,
+): Promise<number> => {
   const stop = listenForStop(self);
   const decideRestart = createRetryHandler();
   const logger = createTimelineLogger();
@@ -58,7 +58,7 @@ export const serveReplica = async (self: Process, failpoint: Failpoint): Promise
         program: unchangedRelease,
         failpoint,
         hasher: createPasswordHasher({ cost: { ln: 4, r: 8, p: 1 } }),
-        runAgent: (run) => runLocalAgent(run, { logger, proxySettings: DIRECT }),
+        agentService,
         startRepositoryThread: () => Promise.reject(unmodeled('the repository thread')),
         onJoinFailed: async (error) => note(`the join has failed: ${error.message}`),
       });
@@ -72,31 +72,20 @@ export const serveReplica = async (self: Process, failpoint: Failpoint): Promise
   }
 };
 
-/** Runs the agent of a host that is not a replica, and returns the exit status. It joins first if it has no identity. */
-export const serveNode = async (self: Process, invitation: string): Promise<number> => {
-  const signal = listenForStop(self);
-  const { config } = await loadConfigFromOptions({});
-  const { dataDir } = resolvePaths(config);
-  const dir = getAgentDir(dataDir);
-  const closer = createCloser();
-  const logger = createTimelineLogger();
-  const context = { dir, dataDir, searchPath: self.env.PATH ?? '', logger, clock: systemClock, closer, signal };
+/** Runs the agent, and returns the exit status. With an invitation, the host first joins if it has no identity. */
+export const serveAgent = async (self: Process, invitation: string | null): Promise<number> => {
+  const stop = listenForStop(self);
+  const loadConfig = async () => (await loadConfigFromOptions({})).config;
   try {
-    await ensureDataDir(dataDir);
-    await lockAgentDir(context);
-    const request = { dir, name: self.host.name, invitation: parseInvitation(invitation), onWarning: note };
-    const identity = (await readNodeIdentity(dir)) ?? (await joinAsNode(request, signal));
-    const dial = await startAgent(context, {
-      config: config.node,
-      membership: createNodeMembership(context, identity),
-      hostServiceDir: await locateHostService(config.host),
-    });
-    dial(identity.replicaUrls);
-    await untilAborted(signal);
+    const dir = getAgentDir(resolvePaths(await loadConfig()).dataDir);
+    if (invitation !== null && (await readNodeIdentity(dir)) === null) {
+      await mkdir(dir, { recursive: true, mode: 0o700 });
+      await joinAsNode({ dir, name: self.host.name, invitation: parseInvitation(invitation), onWarning: note }, stop);
+    }
+    await runHostAgent({ loadConfig, searchPath: self.env.PATH ?? '', getLogger: () => createTimelineLogger(), stop });
+    return 0;
   } catch (error) {
     if (self.exit === null) note(`the agent has failed: ${errorChain(error)}`);
     return getErrorDefinition(toAppError(error).code).exit;
   }
-  await closer.close();
-  return 0;
 };

@@ -6,7 +6,7 @@ import type { RunningMember } from '../models/etcd/member';
 import { installEtcd, runningMembers } from '../models/etcd/programs';
 import { installSetpriv } from '../models/setpriv';
 import { type Api, createAdminApi } from './api';
-import { serveNode, serveReplica } from './daemon';
+import { serveAgent, serveReplica } from './daemon';
 import { Service } from './service';
 
 /** The content of /etc/quorate/quorate.yaml, by section. */
@@ -16,8 +16,10 @@ export class Server extends Host {
   readonly number: number;
   /** Calls the API through this replica's admin socket. */
   readonly admin: Api = createAdminApi(this);
-  /** The unit `quorated`, or `quorate-agent` on a host that has joined as a node. */
+  /** The unit `quorated`. It does not run on a host that has joined as a node. */
   readonly daemon: Service;
+  /** The unit `quorate-agent`. A replica starts it if `node.enabled` is set. */
+  readonly agent: Service;
   /** Called in the daemon's process at each of its failpoints. */
   readonly failpointHandlers = new Set<(name: string, daemon: Process) => void>();
   /** The invitation with which the host joins as a node. Without one, the host is a replica. */
@@ -36,11 +38,13 @@ export class Server extends Host {
       const run = this.mounts.get('/run');
       run?.setEntry(run.root, 'quorate', new Inode(run, 'directory', 0o755));
     });
+    this.agent = new Service(this, ['/usr/bin/quorate-agent'], (self) => serveAgent(self, this.nodeInvitation));
+    const agentService = { start: async () => this.agent.start(), stop: () => this.agent.stop() };
     this.daemon = new Service(this, ['/usr/bin/quorated'], (self) => {
-      if (this.nodeInvitation !== null) return serveNode(self, this.nodeInvitation);
-      return serveReplica(self, (name) => {
+      const failpoint = (name: string): void => {
         for (const handler of [...this.failpointHandlers]) handler(name, self);
-      });
+      };
+      return serveReplica(self, failpoint, agentService);
     });
   }
 

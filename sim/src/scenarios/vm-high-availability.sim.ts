@@ -29,8 +29,8 @@ const repairAndSettle = async (cluster: Cluster, repair: Repair): Promise<void> 
   await sleep(10 * SECOND);
 };
 
-const freezeDaemonAndEtcd = ({ daemon, etcdProcess }: Server): Repair => {
-  const repairs = [daemon.process, etcdProcess].map((process) => freezeProcess(process as Process));
+const freezeServices = ({ agent, daemon, etcdProcess }: Server): Repair => {
+  const repairs = [agent.process, daemon.process, etcdProcess].map((process) => freezeProcess(process as Process));
   return () => {
     for (const repair of repairs) repair();
   };
@@ -38,7 +38,7 @@ const freezeDaemonAndEtcd = ({ daemon, etcdProcess }: Server): Repair => {
 
 scenario('an HA VM fails over 25 to 33 seconds after its host dies or freezes', async () => {
   const cluster = await startVmCluster();
-  for (const [index, fault] of [cutPower, freezeHost, freezeDaemonAndEtcd].entries()) {
+  for (const [index, fault] of [cutPower, freezeHost, freezeServices].entries()) {
     const guest = await createVm(cluster, `vm${index}`, { ha: true, node: cluster.leader?.name });
     const host = getHost(guest);
     const repair = fault(host);
@@ -50,7 +50,7 @@ scenario('an HA VM fails over 25 to 33 seconds after its host dies or freezes', 
 
 scenario('a partitioned host or a frozen agent loses its HA VM after 20 to 25 seconds, but no other VM', async () => {
   const cluster = await startVmCluster();
-  const faults = [isolate, ({ daemon }: Server) => freezeProcess(daemon.process as Process)];
+  const faults = [isolate, ({ agent }: Server) => freezeProcess(agent.process as Process)];
   for (const [index, fault] of faults.entries()) {
     const host = cluster.host(index);
     const plain = await createVm(cluster, `plain${index}`, { node: host.name });
@@ -73,13 +73,13 @@ scenario('an HA VM keeps running, and its lease keeps its margin, when replies a
   assert.ok(guest.process === process);
 });
 
-scenario('an HA VM keeps running while its daemon is stopped for 15 seconds', async () => {
+scenario('an HA VM keeps running while its agent is stopped for 15 seconds', async () => {
   const cluster = await startVmCluster();
   const guest = await createVm(cluster, 'vm', { ha: true });
   const { process } = guest;
-  const { daemon } = getHost(guest);
-  await Promise.all([daemon.stop(), sleep(15 * SECOND)]);
-  daemon.start();
+  const { agent } = getHost(guest);
+  await Promise.all([agent.stop(), sleep(15 * SECOND)]);
+  agent.start();
   await sleep(20 * SECOND);
   assert.ok(guest.process === process);
 });
@@ -137,7 +137,7 @@ scenario('an HA VM restarts in place after a crash of QEMU, and the target of it
   const target = cluster.host(1);
   await cluster.api.vms.migrate.mutate({ name: 'vm', node: target.name });
   assert.equal(await untilRunning(cluster, 'vm'), target);
-  freezeProcess(target.daemon.process as Process);
+  freezeProcess(target.agent.process as Process);
   await expectBetween('the watchdog kills the VM', () => guest.process === null, [world.nowMs, 20, 25]);
   await until('the VM fails over', () => guest.process?.host === cluster.host(0), 10 * SECOND);
 });

@@ -47,7 +47,7 @@ scenario(
     const guest = await createVm(cluster, 'vm', { node: 'host-0' });
     const runner = cluster.host(2);
     const { admin } = cluster.host(0);
-    // In the last two cases, the daemon that crashes is also the target, and then the source.
+    // In the last two cases, the host whose daemon and agent crash is also the target, and then the source.
     for (const { point, to, cancellation, endsOn } of [
       { point: 'mirrored', to: 'host-1', cancellation: 'accepted', endsOn: 'host-0' },
       { point: 'transferred', to: 'host-1', cancellation: 'accepted', endsOn: 'host-0' },
@@ -59,7 +59,8 @@ scenario(
       const { hasFired } = atFailpoint([runner], `migration.${point}`);
       const { jobId } = await admin.vms.migrate.mutate({ name: 'vm', node: to });
       await until('the daemon has crashed', hasFired);
-      await runner.daemon.stop();
+      runner.agent.process?.kill();
+      await Promise.all([runner.daemon.stop(), runner.agent.stop()]);
       const cancel = () =>
         admin.jobs.cancel.mutate({ id: jobId }).then(
           () => 'accepted',

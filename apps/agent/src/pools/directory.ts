@@ -373,7 +373,7 @@ const toPoolError = (error: unknown, pool: string): unknown => {
   if (getErrorCode(error) === 'ENOSPC' || getErrorCode(error) === 'EDQUOT')
     return new AppError('POOL_FULL', { message: `storage pool ${pool} is full`, cause: error });
   const hint =
-    'The systemd unit restricts where Quorate can write. Use "systemctl edit" to add this directory to ReadWritePaths=, then restart the service.';
+    'The systemd unit restricts where Quorate can write. Use "systemctl edit quorate-agent" to add this directory to ReadWritePaths=, then restart the service.';
   return new AppError('POOL_UNUSABLE', {
     message: `cannot use storage pool ${pool}: ${error.message}`,
     data: { systemError: getErrorCode(error) },

@@ -91,6 +91,7 @@ const formatLogLine = ({ at, level, message, facts }: LogLine): string =>
 
 type LogOptions = {
   readonly etcd?: boolean;
+  readonly agent?: boolean;
   readonly level: LogLine['level'];
   readonly text?: string;
   readonly limit: string;
@@ -104,12 +105,13 @@ const logCommand: CommandFactory = (run) =>
   ])
     .argument('[host]', 'name of a replica or node (default: the connected replica)')
     .option('--etcd', "show the replica's etcd log instead of the quorated log")
+    .addOption(new Option('--agent', "show the log of the host's node agent, which requires quorum").conflicts('etcd'))
     .addOption(new Option('--level <level>', 'minimum log level to show').choices(VISIBLE_LOG_LEVELS).default('debug'))
     .option('--text <text>', 'show only lines that contain this text (case-insensitive)')
     .option('--limit <n>', `number of recent lines to show, up to ${LOG_LINES_MAX}`, '200')
     .option('--follow', 'stream new log lines until interrupted')
     .action(
-      run(async (session, { etcd, level, text, limit, follow }: LogOptions, [name]) => {
+      run(async (session, { agent, etcd, level, text, limit, follow }: LogOptions, [name]) => {
         const client = await session.connect();
         const replica =
           name ??
@@ -118,9 +120,10 @@ const logCommand: CommandFactory = (run) =>
               api.cluster.status.query(undefined, callOptions),
             )
           ).servedBy.name;
+        const otherSource = agent ? 'agent' : 'daemon';
         const input = validateInput(ReadLogInputSchema, {
           replica,
-          source: etcd ? 'etcd' : 'daemon',
+          source: etcd ? 'etcd' : otherSource,
           level,
           text,
           limit: parseWholeNumber('--limit', limit),

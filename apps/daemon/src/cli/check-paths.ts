@@ -8,7 +8,7 @@ import { access, stat } from 'node:fs/promises';
 import { AppError } from '@quorate/core/errors/app-error';
 import { splitList } from '@quorate/core/text/address';
 import { nearestDirectory } from '@quorate/host/disk';
-import { DAEMON_UNIT } from '@quorate/host/systemd';
+import { AGENT_UNIT, DAEMON_UNIT } from '@quorate/host/systemd';
 import {
   type Access,
   type DeniedAccess,
@@ -76,6 +76,7 @@ const formatHint = (needs: readonly DeniedAccess[], dropIn: string): string => {
   ];
   return [
     `Add the following lines to /etc/systemd/system/${DAEMON_UNIT}.d/places.conf, then run "systemctl daemon-reload" and "systemctl restart ${DAEMON_UNIT}".`,
+    `A node's agent needs the same lines for data_dir and cluster_ca.cert_file, in ${AGENT_UNIT}.d/places.conf.`,
     ...(writablePaths.length === 0
       ? []
       : [

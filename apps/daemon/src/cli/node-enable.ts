@@ -6,7 +6,7 @@ import { existsSync } from 'node:fs';
 import { access, chown, constants, mkdir, realpath, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { getAgentDir } from '@quorate/agent/agent-dir';
+import { findAgentProcess, getAgentDir } from '@quorate/agent/agent-dir';
 import { clearAgentStatus, readAgentStatus, waitForAgentConnection } from '@quorate/agent/agent-status';
 import { readNodeIdentity } from '@quorate/agent/node-membership';
 import { ClusterStatusSchema } from '@quorate/core/api/cluster';
@@ -18,6 +18,7 @@ import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { readEnvironment } from '@quorate/kit/environment';
 import { enableNodeInConfig } from '../config/enable-node-in-config';
 import { resolvePaths } from '../config/paths';
+import { readReplicaFile } from '../main/replica-agent';
 import { enableNetworkService } from './install-network';
 import { ensureFeaturePackages, ensureQemu, type QemuHost } from './install-qemu';
 import { type LocalApi, openLocalApi } from './local-api';
@@ -65,7 +66,7 @@ export const enableNode = async (options: ConfigOptions & { readonly networkOnly
 
   await saveSetting(configPath);
   if ((await readLocalState(adminSocket)) !== null || (await isDefaultServiceActive(options)))
-    return enableReplica(await openLocalApi(options));
+    return enableReplica(await openLocalApi(options), dataDir, options);
   // Starting the daemon here would create a new cluster on a host that may be meant to join one.
   const next = isReplica
     ? '"sudo systemctl start quorated"'
@@ -129,11 +130,12 @@ const enableAgent = async (dir: string, name: string): Promise<void> => {
   print(`node ${name} is ready`);
 };
 
-const enableReplica = async (callApi: LocalApi): Promise<void> => {
+const enableReplica = async (callApi: LocalApi, dataDir: string, options: ConfigOptions): Promise<void> => {
   const { name } = (await retry(() => readStatus(callApi), { timeoutMs: SAFE_RESTART_TIMEOUT_MS })).servedBy;
   let node = await findReadyNode(callApi, name).catch(() => null);
   if (node === null) {
-    await restartWhenSafe(callApi);
+    if ((await readReplicaFile(dataDir)) === null) await restartWhenSafe(callApi);
+    else await restartReplicaAgent(dataDir, options);
     print(`waiting for node ${name} to become ready`);
     node = await retry(() => findReadyNode(callApi, name), { timeoutMs: READY_TIMEOUT_MS });
   }
@@ -146,6 +148,16 @@ const enableReplica = async (callApi: LocalApi): Promise<void> => {
   else print(`node ${name} is ready (${speed})`);
 };
 
+/** A replica that is already a node needs no restart itself. Its agent needs one to detect a newly installed QEMU. */
+const restartReplicaAgent = async (dataDir: string, options: ConfigOptions): Promise<void> => {
+  print('restarting the node agent; running VMs are not affected');
+  if ((await isDefaultServiceActive(options)) && (await unitState({ unit: AGENT_UNIT })) !== 'absent')
+    return restartUnit({ unit: AGENT_UNIT });
+  // The daemon starts its child again.
+  const pid = await findAgentProcess(getAgentDir(dataDir));
+  if (pid !== null) process.kill(pid, 'SIGTERM');
+};
+
 const readStatus = (callApi: LocalApi) =>
   callApi({ kind: 'query', procedure: 'cluster.status', input: {}, schema: ClusterStatusSchema });
 
@@ -155,8 +167,8 @@ const findReadyNode = async (callApi: LocalApi, name: string): Promise<Node['sta
   // Free memory is listed only for a connected node, so a stale record cannot pass this check.
   if (node?.isAlive && node.freeMemoryBytes !== null && node.qemuVersion !== null) return node;
   throw new AppError('TIMEOUT', {
-    message: `node ${name} is not ready: ${node?.isAlive && node.qemuVersion === null ? 'quorated cannot find QEMU on its PATH' : 'no heartbeats were received'}`,
-    hint: 'Check the log with "journalctl -u quorated -n 50". Make sure that the environment of the service does not override node.enabled or PATH.',
+    message: `node ${name} is not ready: ${node?.isAlive && node.qemuVersion === null ? 'the agent cannot find QEMU on its PATH' : 'no heartbeats were received'}`,
+    hint: 'Check the log with "journalctl -u quorated -u quorate-agent -n 50". Make sure that the environment of the services does not override node.enabled or PATH.',
   });
 };
 

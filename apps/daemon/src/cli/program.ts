@@ -99,7 +99,7 @@ const serveCommand = (): Command =>
 const agentCommand = (): Command =>
   withConfigOptions(
     new Command('agent').description(
-      'Run the node agent, which runs VMs on a host that is not a replica. VMs keep running when the agent stops.',
+      'Run the node agent, which runs the VMs of this host. A replica starts its agent automatically. VMs keep running when the agent stops.',
     ),
   )
     .option(

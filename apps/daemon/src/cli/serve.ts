@@ -6,7 +6,7 @@ import { isWaitingStep, WAITING_FOR_ETCD_STEP } from '@quorate/core/cluster/star
 import { type AppError, errorChain, toAppError } from '@quorate/core/errors/app-error';
 import { getErrorDefinition } from '@quorate/core/errors/codes';
 import { findExecve, inspectRunningRelease, type RunningRelease } from '@quorate/host/running-release';
-import { AGENT_UNIT, notifyUnit, unitState } from '@quorate/host/systemd';
+import { AGENT_UNIT, notifyUnit, RESTART_EXIT_STATUS } from '@quorate/host/systemd';
 import { removeFile } from '@quorate/kit/atomic-file';
 import { systemClock } from '@quorate/kit/clock';
 import { type Environment, readEnvironment } from '@quorate/kit/environment';
@@ -16,16 +16,17 @@ import { shortenHangTimeouts } from '@quorate/kit/isolated-directories';
 import { createLogTail } from '@quorate/kit/log-tail';
 import { createLogger } from '@quorate/kit/logger';
 import { type ProxySettings, parseProxySettings } from '@quorate/kit/proxy-settings';
-import { DEFAULT_CONFIG_PATH, type LoadedConfig } from '../config/load-config';
+import type { LoadedConfig } from '../config/load-config';
 import { getInvitationFile, resolvePaths } from '../config/paths';
 import { redactConfig } from '../config/redact-config';
-import { type AgentThread, createAgentThread } from '../main/agent-thread';
 import { createConsoleBanner, STARTING_BANNER } from '../main/console-banner';
 import { retireReplica, switchToAgentUnit } from '../main/node-handover';
+import { startRepositoryThread } from '../main/repository-thread';
 import { createRetryHandler } from '../main/retry-after-failure';
 import type { RunOptions, SetupNotice } from '../main/run-options';
 import { runReplica } from '../main/run-replica';
 import type { Stage } from '../modules/cluster/supervisor/run-log';
+import { agentUnit, canUseAgentUnit, createAgentChild } from './agent-service';
 import { writeLastError } from './last-error';
 import { type ConfigOptions, loadConfigFromOptions } from './options';
 import { describeError } from './print-error';
@@ -40,29 +41,31 @@ export const serve = async (options: ConfigOptions): Promise<void> => {
   const forJournal = Boolean(env.JOURNAL_STREAM) && process.stdout.isTTY !== true;
   // The log buffer is shared across restarts, because users need to see why the previous run ended.
   const logTail = createLogTail();
-  const agentThread = createAgentThread({ proxyVariables: env, logOutput: forJournal ? 'journal' : 'stdout' }, logTail);
-  listenForSignals(stop, agentThread);
+  listenForSignals(stop);
   const banner = createConsoleBanner(env.RUNTIME_DIRECTORY);
   const decideRestart = createRetryHandler();
   const processOptions = await describeProcess(env);
   const unit = createSystemdNotifier(env.NOTIFY_SOCKET, stop.signal);
   stop.signal.addEventListener('abort', unit.stopping, { once: true });
-  for (let loaded = await loadConfigFromOptions(options), isFirstRun = true; ; isFirstRun = false) {
+  let loaded = await loadConfigFromOptions(options);
+  const agentChild = createAgentChild({
+    options,
+    dataDir: resolvePaths(loaded.config).dataDir,
+    logger: createLogger({ level: loaded.config.log.level, forJournal, tail: logTail }),
+    stop: stop.signal,
+  });
+  const hasAgentUnit = await canUseAgentUnit(options);
+  const agentService = hasAgentUnit ? agentUnit : agentChild;
+  for (let isFirstRun = true; ; isFirstRun = false) {
     const { config, file } = loaded;
     const paths = resolvePaths(config);
     const logger = createLogger({ level: config.log.level, forJournal, tail: logTail });
     logger.info({ file, config: redactConfig(config) }, 'starting');
     logProxySettings(logger, processOptions.proxySettings);
     void banner?.update(STARTING_BANNER);
-    const onJoinFailed = async (error: AppError): Promise<void> => {
-      logger.error(
-        { code: error.code, chain: errorChain(error), hint: error.hint },
-        'failed to join the cluster; continuing with the previous local data',
-      );
-      await writeLastError(paths.dataDir, error);
-    };
     try {
-      if (await retireReplica(paths, config.etcd.mode)) return await continueAsNode(options, loaded);
+      if (await retireReplica(paths, config.etcd.mode))
+        return await agentChild.stop().then(() => continueAsNode(options, { file, hasAgentUnit }));
       const run = {
         ...processOptions,
         config,
@@ -71,9 +74,8 @@ export const serve = async (options: ConfigOptions): Promise<void> => {
         configSources: loaded.sources,
         logger,
         logTail,
-        runAgent: agentThread.runAgent,
-        startRepositoryThread: agentThread.startRepositoryThread,
-        onJoinFailed,
+        agentService,
+        onJoinFailed: (error: AppError) => reportFailedJoin(error, paths.dataDir, logger),
         banner,
         onStep: (stage: Stage, step: string) => {
           unit.progress(stage, step);
@@ -83,6 +85,7 @@ export const serve = async (options: ConfigOptions): Promise<void> => {
       };
       const outcome = await runReplica(run);
       logger.info({ end: outcome }, 'stopped');
+      if (outcome !== 'restart') await agentChild.stop();
       if (outcome === 'renew') return replaceProcess(processOptions.program);
       if (outcome === 'stopped') return;
     } catch (error) {
@@ -102,7 +105,7 @@ export const serve = async (options: ConfigOptions): Promise<void> => {
         onWait: () => unit.waiting(failure.message),
       });
       if (next === 'end') reportFatalError(failure, logger, forJournal);
-      if (next !== 'again') return;
+      if (next !== 'again') return agentChild.stop();
     }
     loaded = await loadConfigFromOptions(options).catch((error: unknown) => {
       logger.error(
@@ -114,18 +117,27 @@ export const serve = async (options: ConfigOptions): Promise<void> => {
   }
 };
 
+const reportFailedJoin = (error: AppError, dataDir: string, logger: ReturnType<typeof createLogger>): Promise<void> => {
+  logger.error(
+    { code: error.code, chain: errorChain(error), hint: error.hint },
+    'failed to join the cluster; continuing with the previous local data',
+  );
+  return writeLastError(dataDir, error);
+};
+
 /** Omits most steps, because each change prints the banner again on a serial console. */
 const describeStep = (stage: Stage, step: string): string =>
   `${stage === 'joining' ? 'Joining the cluster' : 'Starting'}${isWaitingStep(step) ? `, ${step}` : ''}.`;
 
 /** Starts the agent's unit on a host that has joined as a node. Without that unit, this process runs the agent. */
-const continueAsNode = async (options: ConfigOptions, { file }: LoadedConfig): Promise<void> => {
+const continueAsNode = async (
+  options: ConfigOptions,
+  { file, hasAgentUnit }: Pick<LoadedConfig, 'file'> & { readonly hasAgentUnit: boolean },
+): Promise<void> => {
   if (file !== null) await removeFile(getInvitationFile(file)).catch(() => undefined);
-  const { NOTIFY_SOCKET: notifySocket } = readEnvironment();
-  if (!notifySocket || file !== DEFAULT_CONFIG_PATH || (await unitState({ unit: AGENT_UNIT })) === 'absent')
-    return (await import('./agent')).runAgent(options);
+  if (!hasAgentUnit) return (await import('./agent')).runAgent(options);
   // systemd would restart a unit that exits before it is ready.
-  await notifyUnit(notifySocket, { ready: true, status: `starting ${AGENT_UNIT}` });
+  await notifyUnit(readEnvironment().NOTIFY_SOCKET, { ready: true, status: `starting ${AGENT_UNIT}` });
   await switchToAgentUnit();
 };
 
@@ -149,13 +161,12 @@ const reportFatalError = (failure: AppError, logger: ReturnType<typeof createLog
 /** A second signal within this time counts as a duplicate of the first. */
 const DUPLICATE_SIGNAL_MS = 500;
 
-const listenForSignals = (stop: AbortController, agentThread: AgentThread): void => {
+const listenForSignals = (stop: AbortController): void => {
   let stoppedAtMs = 0;
   const onSignal = () => {
     if (!stop.signal.aborted) {
       stoppedAtMs = performance.now();
       shortenHangTimeouts();
-      agentThread.shortenHangTimeouts();
       stop.abort();
       return;
     }
@@ -227,6 +238,7 @@ type ProcessOptions = Required<
     | 'failpoint'
     | 'program'
     | 'onSetupSecret'
+    | 'startRepositoryThread'
   >
 >;
 
@@ -245,10 +257,8 @@ const describeProcess = async (env: Environment): Promise<ProcessOptions> => ({
     env,
   }),
   onSetupSecret: printSetupSecret,
+  startRepositoryThread: (settings) => startRepositoryThread(settings, env),
 });
-
-/** The exit status EX_TEMPFAIL, after which systemd starts the release that is then installed. */
-const RESTART_EXIT_STATUS = 75;
 
 /**
  * Switches to the release that is now on disk, either with `execve` or by exiting so that the service manager starts

@@ -1,17 +1,11 @@
-/** Tests on a real replica that its agent and its parsers are separate from the event loop of its API. */
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
-import { getAgentDir } from '@quorate/agent/agent-dir';
-import { createFailpoint } from '@quorate/kit/failpoint';
-import { installedQemu } from '@quorate/qemu/testing/installed';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { createApiHelpers, POLL_OPTIONS, toCreateInput } from './testing/api-helpers';
+import { createApiHelpers, toCreateInput } from './testing/api-helpers';
 import { createLocalReplica, type LocalReplica } from './testing/local-replica';
 import { createManifestClient, toDocument } from './testing/manifest-client';
 
 let replica: LocalReplica;
-const { expectJobSucceeds, getVm, mutate, waitForReadyNodes } = createApiHelpers(() => replica);
+const { mutate, waitForReadyNodes } = createApiHelpers(() => replica);
 
 /** Returns a VM whose user data has 3 KB, and 470 KB after decompression. */
 const toCostlyVm = (index: number) => {
@@ -64,25 +58,5 @@ describe("a project's documents", () => {
       body: '['.repeat(100_000),
     });
     expect(await response.json()).toMatchObject({ code: 'UNAUTHENTICATED' });
-  });
-});
-
-describe.skipIf(installedQemu === null)("the agent's thread", () => {
-  it("supervises a VM while the API's event loop is blocked, and is restarted after a crash", async () => {
-    for (const name of ['kept', 'killed'])
-      await expectJobSucceeds('vms.create', toCreateInput(name, { image: 'tiny', memory: '16MiB', nics: [] }));
-    const { status: kept } = await getVm('kept');
-    const { metadata, status } = await getVm('killed');
-    const record = join(getAgentDir(replica.dataDir), 'vms', metadata.id, 'record.json');
-
-    // Nothing is awaited here, so only another thread can record the exit.
-    process.kill(status.pid ?? Number.NaN, 'SIGKILL');
-    for (let seconds = 0; seconds < 30 && !readFileSync(record, 'utf8').includes('crashed'); seconds += 1)
-      createFailpoint('block:1:here')('here');
-    expect(readFileSync(record, 'utf8')).toContain('crashed');
-
-    await replica.agentThread.terminate();
-    process.kill(kept.pid ?? Number.NaN, 'SIGTERM');
-    await expect.poll(async () => (await getVm('kept')).status.state, POLL_OPTIONS).not.toMatch(/running|unknown/);
   });
 });

@@ -5,14 +5,10 @@
 import { chmodSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as isolatedFs from '@quorate/kit/isolated-fs';
-import { silentLogger } from '@quorate/kit/logger';
-import { DIRECT } from '@quorate/kit/proxy-settings';
 import * as guestAccess from '@quorate/qemu/guest-access-test';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import { z } from 'zod';
-import type { RunAgent } from './local-agent';
-import { runLocalAgent } from './run-local-agent';
 import { createApiHelpers, POLL_OPTIONS, toCreateInput } from './testing/api-helpers';
 import { createLocalReplica, type LocalReplica } from './testing/local-replica';
 import { createManifestClient, toDocument } from './testing/manifest-client';
@@ -38,9 +34,7 @@ const simulateMount = (name: string, version: string) => {
 describe.skipIf(installedQemu === null)('a pool on NFS', { tags: ['extended'], timeout: 150_000 }, () => {
   beforeAll(async () => {
     replica = await createLocalReplica('127.0.241.77', 'r0');
-    // The spies of these tests do not reach another thread.
-    const runAgent: RunAgent = (run) => runLocalAgent(run, { logger: silentLogger, proxySettings: DIRECT });
-    await replica.serve({ node: { enabled: true, accel: 'tcg', allow_shared_user: true } }, { runAgent });
+    await replica.serve({ node: { enabled: true, accel: 'tcg', allow_shared_user: true } });
     await waitForReadyNodes(1);
   }, 100_000);
   afterEach(() => void vi.restoreAllMocks());

@@ -20,6 +20,7 @@ import { listMemberFiles } from '../modules/cluster/join/install';
 import { checkRestoreTarget } from '../modules/cluster/supervisor/fresh-restore';
 import { readIdentity } from '../modules/cluster/supervisor/identity';
 import { toInstallPaths } from './host';
+import { removeReplicaFile } from './replica-agent';
 import { toRestorePaths } from './restore-fresh';
 
 const JOIN_TIMEOUT_MS = 45_000;
@@ -65,15 +66,21 @@ export const retireReplica = async (paths: ReplicaPaths, mode: Config['etcd']['m
       await removeFile(handoverFile(paths));
       return false;
     }
-    if (replica === null) return mode !== 'join';
-    await reapOrphan(paths.etcdDataDir);
-    const { dataDir, items } = listMemberFiles(toInstallPaths(paths));
-    // The first item is identity.json. It moves last, so that the next start continues after an interruption.
-    await setAside({ dataDir, items: items.toReversed() }, setAsideFolderName(Date.now()));
+    if (replica === null && mode === 'join') return false;
+    if (replica !== null) await setReplicaAside(paths);
+    // A running agent of the replica now continues with the node's identity.
+    await removeReplicaFile(paths.dataDir);
     return true;
   } finally {
     await lock.release();
   }
+};
+
+const setReplicaAside = async (paths: ReplicaPaths): Promise<void> => {
+  await reapOrphan(paths.etcdDataDir);
+  const { dataDir, items } = listMemberFiles(toInstallPaths(paths));
+  // The first item is identity.json. It moves last, so that the next start continues after an interruption.
+  await setAside({ dataDir, items: items.toReversed() }, setAsideFolderName(Date.now()));
 };
 
 /** Replaces the replica's unit with the agent's unit, now and at every boot. The function is idempotent. */

@@ -146,7 +146,7 @@ type ReplicaContextDeps = {
   readonly recoveryJournal: RecoveryJournal;
   readonly closer: Closer;
   readonly runLog: RunLog;
-  readonly agentState: ServiceContext['agentState'];
+  readonly isAgentReady: ServiceContext['isAgentReady'];
   readonly restart: ServiceContext['restart'];
   readonly beforeStop: ServiceContext['beforeStop'];
   readonly supervisorState: () => SupervisorState | null;
@@ -207,7 +207,7 @@ const createBaseContext = (options: RunOptions, deps: ReplicaContextDeps, source
     generation,
     generationSinceMs,
     isServing: () => runLog.stage() === 'serving',
-    agentState: () => (gate.isKnown() && !gate.isOpen() ? null : deps.agentState()),
+    isAgentReady: async () => (gate.isKnown() && !gate.isOpen()) || deps.isAgentReady(),
     restart: deps.restart,
     beforeStop: deps.beforeStop,
     self: () => ({

@@ -17,7 +17,7 @@ import type { DeclaredJobKind } from '../modules/jobs/job-kind';
 import type { StartRepositoryThread } from '../modules/vm-backups/trusted-hosts/links';
 import type { ServiceContext } from '../platform/context';
 import type { ConsoleBanner } from './console-banner';
-import type { RunAgent } from './local-agent';
+import type { AgentService } from './replica-agent';
 
 /**
  * The setup secret and the file that contains it. `publicUrl` is this replica's dashboard URL, or null if it is
@@ -47,8 +47,8 @@ export type RunOptions = {
   /** The directory of the running release. Other hosts download their installation from it. */
   readonly programDir: string;
   readonly failpoint: Failpoint;
-  /** Runs this host's node agent, if `node.enabled` is set. See `agent-thread.ts`. */
-  readonly runAgent: RunAgent;
+  /** Starts and stops the process of this host's node agent, according to `node.enabled`. */
+  readonly agentService: AgentService;
   /** Starts the thread in which this replica maintains and serves the repositories of VM backups. */
   readonly startRepositoryThread: StartRepositoryThread;
   /** The release that this process runs. */

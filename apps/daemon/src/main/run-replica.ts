@@ -50,11 +50,11 @@ import { requireDataVolumeMounted } from './data-volume';
 import { isUnchangedSinceCleanShutdown, recordCleanShutdown } from './etcd-data-stamp';
 import { type Host, resolveHost, toInstallPaths, toJoinRequest } from './host';
 import { arePortsFree, type ListenerHandlers, openAdminSocket, openListeners } from './listeners';
-import { type LocalAgent, startLocalAgent } from './local-agent';
 import { createLocalPort } from './local-endpoints';
 import { prepareBoot } from './prepare-boot';
 import { applyPushedJoin } from './pushed-join-options';
 import { resumeRecovery } from './recover-host';
+import { type ReplicaAgent, startReplicaAgent } from './replica-agent';
 import { createReplicaContext } from './replica-context';
 import { requireSupportedData } from './require-supported-data';
 import { restoreAtBoot, setGeneration } from './restore-fresh';
@@ -161,7 +161,7 @@ const startAndServe = async (baseOptions: RunOptions, run: RunContext): Promise<
     { options: baseOptions, handlers, closer },
     { ...createLocalPort(baseOptions, run), addresses: () => handlers.addresses },
   );
-  const agent = baseOptions.config.node.enabled ? startLocalAgent(baseOptions, run) : null;
+  const agent = startReplicaAgent(baseOptions, run);
   // An etcd process left by a killed run still holds the ports and the data, so stop it before anything uses them.
   const orphan = await reapOrphan(paths.etcdDataDir);
   if (orphan.kind === 'ended') baseOptions.logger.warn({ etcdPid: orphan.pid }, 'stopped a leftover etcd process');
@@ -226,7 +226,7 @@ type RunState = {
   readonly journal: Journal;
   readonly recoveryJournal: RecoveryJournal;
   readonly joinFailureHandler: JoinFailureHandler;
-  readonly agent: LocalAgent | null;
+  readonly agent: ReplicaAgent;
   readonly permissionProblems: Awaited<ReturnType<typeof watchFilePermissions>>;
   supervisor: EtcdSupervisor | null;
   /** Set if this replica's data was found to differ from the majority's. etcd is then not started. */
@@ -270,10 +270,9 @@ const joinAndServe = async (options: RunOptions, run: RunContext, runState: RunS
   // no etcd data, so that a join can be rolled back and the name and addresses can still be changed.
   const isEtcdFirst = isFirstStart && (await arePortsFree(options.config));
   if (!isEtcdFirst) await listen();
-  const replicaUrls = cachedMembers.flatMap(({ replicaUrl }) => replicaUrl ?? []);
-  const replica = { pkiDir: prepared.pkiDir, generation: prepared.identity.generation, replicaUrls };
-  const changes = context.observer.feed.watch(signal);
-  void runState.agent?.connect(replica, host, changes);
+  const { clusterId, memberName: name, generation } = prepared.identity;
+  const getMember = () => ({ clusterId, name, generation, url: host.urls.replica });
+  void runState.agent.publish(getMember, context.observer.feed.watch(signal));
   // Both checks contact the other replicas. They run concurrently, so that a replica that is down costs only one
   // timeout.
   let staleDataCheck: Promise<void> | null = staleData.check(signal);
@@ -357,7 +356,7 @@ const createContext = async (
     ...run,
     supervisorState: () => runState.supervisor?.state.get() ?? null,
     fence: () => runState.fence,
-    agentState: () => runState.agent?.getState() ?? null,
+    isAgentReady: runState.agent.isReady,
     lineage: () => ({
       recovered: findRecoveryOfGeneration(runState.recoveryJournal, prepared.identity.generation),
       competingReplicas: generations?.competingReplicas() ?? [],

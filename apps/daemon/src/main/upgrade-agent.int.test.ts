@@ -1,32 +1,25 @@
 // @module-tag extended
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { ClusterStatusSchema } from '@quorate/core/api/cluster';
 import { HostOperationPlanSchema } from '@quorate/core/api/host-operations';
-import { AppError } from '@quorate/core/errors/app-error';
 import { ORIGINAL_CLUSTER } from '@quorate/core/suspension/lineage';
 import { expect, it, onTestFinished } from 'vitest';
 import { keys } from '../platform/store/keys';
-import type { RunAgent } from './local-agent';
-import { createLocalReplica, runEtcdctl } from './testing/local-replica';
+import { createLocalAgent, createLocalReplica, runEtcdctl } from './testing/local-replica';
 
-it('allows no rolling upgrade and no restart while the agent of a replica does not start', {
+it('allows no rolling upgrade while the agent of a replica does not start', {
   timeout: 120_000,
 }, async () => {
   const replica = await createLocalReplica('127.0.241.93', 'r0');
   onTestFinished(() => replica.remove());
-  let isBroken = true;
-  const runAgent: RunAgent = (run) =>
-    isBroken ? Promise.reject(new AppError('INTERNAL', { message: 'broken' })) : replica.agentThread.runAgent(run);
-  await replica.serve({ node: { enabled: true, accel: 'tcg', allow_shared_user: true } }, { runAgent });
+  const overrides = { node: { enabled: true, accel: 'tcg', allow_shared_user: true } };
+  await replica.serve(overrides, { agentService: { start: async () => undefined, stop: async () => undefined } });
   const readPlan = async () =>
     HostOperationPlanSchema.parse(await replica.call('query', 'hostOperations.plan', { kind: 'upgrade' }));
   const checkMembers = async () => (await readPlan()).hosts[0]?.blockers.join();
   const poll = () => expect.poll(checkMembers, { timeout: 50_000 });
 
   await poll().toContain('r0 is not ready: its node agent is not ready');
-  const id = ClusterStatusSchema.parse(await replica.call('query', 'cluster.status')).servedBy.memberId;
-  await expect(replica.call('mutation', 'cluster.restartMember', { id })).rejects.toThrow('agent is still starting');
 
   // A suspended cluster accepts no agent, so the upgrade's check of the members must not require one.
   const suspended = { ...ORIGINAL_CLUSTER, hold: { reason: 'restored', message: 'a test', sinceMs: Date.now() } };
@@ -35,7 +28,9 @@ it('allows no rolling upgrade and no restart while the agent of a replica does n
   await runEtcdctl(replica, 'put', keys.suspensionState, JSON.stringify(ORIGINAL_CLUSTER));
   await poll().toContain('node agent');
 
-  isBroken = false;
+  const agent = createLocalAgent(replica.config(overrides));
+  onTestFinished(agent.stop);
+  await agent.start();
   await poll().not.toContain('is not ready');
 });
 

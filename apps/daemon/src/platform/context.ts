@@ -32,12 +32,6 @@ import type { Resources } from './resources/resource-store';
 import type { RestoreHold } from './restore-hold';
 import type { PlatformStores } from './stores';
 
-/**
- * The state of a replica's node agent. It is `ready` once it has connected and renewed the leases of its HA VMs. While it
- * is `starting`, another restart of the replica could let those leases expire.
- */
-export type AgentState = 'starting' | 'ready' | 'failed';
-
 /** The configuration, clients and cluster state that all services of a running replica share. */
 export type ServiceContext = {
   /**
@@ -134,8 +128,8 @@ export type ServiceContext = {
   };
   /** Returns true from the end of startup until the replica stops. */
   readonly isServing: () => boolean;
-  /** Returns null if the replica is not a node, or if the cluster is suspended and therefore accepts no agent. */
-  readonly agentState: () => AgentState | null;
+  /** Returns false while this replica is a node whose agent has not connected. A suspended cluster accepts no agent. */
+  readonly isAgentReady: () => Promise<boolean>;
   /**
    * Resolves when `isServing` becomes true. After a cluster restore, it resolves earlier, while the restored data is
    * still being reviewed. Rejects with the signal's reason if the signal aborts first.

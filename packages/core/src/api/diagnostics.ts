@@ -61,9 +61,9 @@ export const LOG_LINES_MAX = 1_000;
 
 export const LogQuerySchema = z.object({
   source: z
-    .enum(['daemon', 'etcd'])
+    .enum(['daemon', 'etcd', 'agent'])
     .default('daemon')
-    .describe('Log source: the quorated daemon, or the most recent etcd process on the replica.'),
+    .describe('Log source: the quorated daemon, the most recent etcd process on the replica, or the node agent.'),
   level: z.enum(VISIBLE_LOG_LEVELS).default('debug').describe('Minimum log level.'),
   text: z.string().min(1).max(128).optional().describe('Return only lines that contain this text (case-insensitive).'),
   limit: z
@@ -104,7 +104,7 @@ export const ReadLogOutputSchema = z.object({
 });
 export type ReadLogOutput = z.infer<typeof ReadLogOutputSchema>;
 
-/** Returns recent log lines of an agent that runs as its own process. A replica's agent writes the replica's log. */
+/** Returns recent log lines of an agent. */
 export const nodeLogCall = nodeCall('node.log', LogQuerySchema, ReadLogOutputSchema);
 
 /**

@@ -228,7 +228,7 @@ export const computeMessages = {
       'Without KVM, VMs are emulated and many times slower. A node on which KVM has worked does not fall back to emulation, so its VMs may fail to start.',
     evidence: describeFirst(nodes, ({ node, reason }) => `${node}: ${reason}`),
     remedy:
-      "Enable hardware virtualization in the host's firmware or hypervisor, and load the module kvm_intel or kvm_amd. The node repeats its test automatically. Then stop and start the emulated VMs. To accept emulation, set node.accel to tcg and restart the node's daemon.",
+      "Enable hardware virtualization in the host's firmware or hypervisor, and load the module kvm_intel or kvm_amd. The node repeats its test automatically. Then stop and start the emulated VMs. To accept emulation, set node.accel to tcg and restart quorate-agent on the node.",
     subject: null,
   }),
   HA_SUSPENDED: (holds) => ({
@@ -257,7 +257,7 @@ export const computeMessages = {
       'The node runs HA VMs without its configured watchdog device. Self-fencing still works, but the host is not reset if it hangs.',
     evidence: describeFirst(nodes, ({ node, reason }) => `${node}: ${reason}`),
     remedy:
-      "Load the device's driver without nowayout and with a timeout of at least 5 seconds, and make sure that no other program uses the device. The node retries every minute. To run without the device, remove node.watchdog_device and restart the node's daemon.",
+      "Load the device's driver without nowayout and with a timeout of at least 5 seconds, and make sure that no other program uses the device. The node retries every minute. To run without the device, remove node.watchdog_device and restart quorate-agent on the node.",
     subject: null,
   }),
   VM_UNMANAGED: (nodes) => ({

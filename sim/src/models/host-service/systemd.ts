@@ -13,7 +13,7 @@ const UPDATE_UNIT = 'quorate-host-update.service';
 const BOOT_MS = [15_000, 30_000] as const;
 
 export class Systemd {
-  /** The services other than the daemon. They stop after the daemon. */
+  /** The services other than the daemon and the agent. They stop after those two. */
   readonly services = new Map<string, Service>();
   /** Called when a shutdown is requested, before anything stops. */
   readonly powerHandlers = new Set<(action: PowerAction) => void>();
@@ -68,7 +68,7 @@ export class Systemd {
     };
     await sleep(world.random.between(50, 500));
     this.#update?.process.kill('SIGTERM');
-    await stop(server.daemon);
+    await Promise.all([server.daemon, server.agent].map(stop));
     await Promise.all([...this.services.values()].map(stop));
     await server.disk.waitForFlush();
     server.disk.flush();

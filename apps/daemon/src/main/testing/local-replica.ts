@@ -16,7 +16,8 @@ import { silentLogger } from '@quorate/kit/logger';
 import { DIRECT } from '@quorate/kit/proxy-settings';
 import { resolvePaths } from '../../config/paths';
 import { createPasswordHasher } from '../../modules/access/users/password-hash';
-import { type AgentThread, createAgentThread } from '../agent-thread';
+import type { AgentService } from '../replica-agent';
+import { startRepositoryThread } from '../repository-thread';
 import type { RunOptions } from '../run-options';
 import { type RunResult, runReplica } from '../run-replica';
 
@@ -60,7 +61,7 @@ export type Run = {
 };
 
 type StartOptions = Partial<
-  Pick<RunOptions, 'failpoint' | 'accessTokenMs' | 'proxySettings' | 'quorumLostMs' | 'runAgent' | 'onJobKinds'>
+  Pick<RunOptions, 'failpoint' | 'accessTokenMs' | 'proxySettings' | 'quorumLostMs' | 'agentService' | 'onJobKinds'>
 >;
 
 /** A replica that a test can start, stop and call. */
@@ -69,7 +70,6 @@ export type LocalReplica = {
   readonly dataDir: string;
   /** An empty directory for storage pools, which cannot be inside the data directory. */
   readonly poolsDir: string;
-  readonly agentThread: AgentThread;
   readonly config: (overrides?: ConfigOverrides) => Config;
   readonly start: (overrides?: ConfigOverrides, options?: StartOptions) => Run;
   /** Starts a run and waits until the replica is serving. */
@@ -106,6 +106,24 @@ const createConfig = (
     },
   });
 
+/** Runs the agent inside the test process too. It stops with the replica's run, as if the host were shut down. */
+export const createLocalAgent = (config: Config): AgentService => {
+  const stopping = new AbortController();
+  const options = { loadConfig: async () => config, searchPath: testPath(), getLogger: () => silentLogger };
+  let done: Promise<unknown> | undefined;
+  return {
+    start: async () => {
+      done ??= import('../run-host-agent').then(({ runHostAgent }) =>
+        runHostAgent({ ...options, stop: stopping.signal }),
+      );
+    },
+    stop: async () => {
+      stopping.abort();
+      await done;
+    },
+  };
+};
+
 /**
  * Creates an in-process replica with a temporary data directory, without starting it. The replica uses the default
  * ports, so `address` must be a loopback address that no other test uses.
@@ -113,7 +131,6 @@ const createConfig = (
 export const createLocalReplica = async (address: string, name: string): Promise<LocalReplica> => {
   const { dataDir, poolsDir } = await createDirectories();
   const runs = new Set<Run>();
-  const agentThread = createAgentThread({ proxyVariables: {}, logOutput: 'none' });
 
   const config: LocalReplica['config'] = (overrides) => createConfig({ address, name, dataDir }, overrides);
 
@@ -121,6 +138,7 @@ export const createLocalReplica = async (address: string, name: string): Promise
     const stopping = new AbortController();
     const joinFailures: AppError[] = [];
     const parsed = config(overrides);
+    const agentService = createLocalAgent(parsed);
     const end = runReplica({
       config: parsed,
       paths: resolvePaths(parsed),
@@ -131,14 +149,16 @@ export const createLocalReplica = async (address: string, name: string): Promise
       dashboardDir: null,
       programDir: '/nowhere',
       failpoint: () => undefined,
-      runAgent: agentThread.runAgent,
-      startRepositoryThread: agentThread.startRepositoryThread,
+      agentService,
+      startRepositoryThread: (settings) => startRepositoryThread(settings, {}),
       program: unchangedRelease,
       hasher: createPasswordHasher({ cost: { ln: 4, r: 8, p: 1 } }),
       onJoinFailed: async (error) => void joinFailures.push(error),
       ...options,
       stop: stopping.signal,
-    }).catch(toAppError);
+    })
+      .catch(toAppError)
+      .finally(agentService.stop);
     const run: Run = {
       end,
       joinFailures,
@@ -172,7 +192,6 @@ export const createLocalReplica = async (address: string, name: string): Promise
     address,
     dataDir,
     poolsDir,
-    agentThread,
     config,
     start,
     state,
@@ -205,7 +224,6 @@ export const createLocalReplica = async (address: string, name: string): Promise
     },
     remove: async () => {
       for (const run of [...runs]) await run.stop();
-      await agentThread.terminate();
       for (const dir of [dataDir, poolsDir]) await rm(dir, { recursive: true, force: true });
     },
   };

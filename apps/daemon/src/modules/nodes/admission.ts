@@ -29,7 +29,7 @@ import { buildNodeRecord, type KnownNodes, type NodeRecord, type NodesStore } fr
 /** The client certificate of a connection. `identity` is null if it is not a valid certificate of this cluster. */
 export type ClientCertificate = { readonly certificate: X509Certificate; readonly identity: PeerIdentity | null };
 /**
- * The identity that a connecting agent claims. `publicKeyPem` is null for the agent inside the replica of this name.
+ * The identity that a connecting agent claims. `publicKeyPem` is null for the agent of the replica of this name.
  * `isCertified` means that its certificate was valid when it connected.
  */
 export type NodeCaller = {

@@ -20,6 +20,7 @@ const MAX_LINES = 300;
 const SOURCES = [
   { value: 'daemon', label: 'quorated' },
   { value: 'etcd', label: 'etcd' },
+  { value: 'agent', label: 'Node agent' },
 ] as const;
 const LEVELS = [
   { value: 'debug', label: 'All levels' },
@@ -84,7 +85,7 @@ export const LogPanel = ({ host }: { readonly host?: string }) => {
     replicas.find(({ value }) => value === (params.get('replica') ?? initialReplica))?.value ?? status.servedBy.name;
   const replica = host ?? selectedReplica;
   const isReplica = replicas.some(({ value }) => value === replica);
-  const source = isReplica && params.get('source') === 'etcd' ? 'etcd' : 'daemon';
+  const source = SOURCES.find(({ value }) => isReplica && value === params.get('source'))?.value ?? 'daemon';
   const level = LEVELS.find(({ value }) => value === params.get('level'))?.value ?? 'debug';
   const text = params.get('text') ?? '';
   const isAllowed = currentUser.role !== 'viewer';
@@ -131,7 +132,7 @@ export const LogPanel = ({ host }: { readonly host?: string }) => {
         query={query}
         subject="The log"
         isEmpty={lines.length === 0}
-        empty={<NoLines unit={isReplica ? 'quorated' : 'quorate-agent'} />}
+        empty={<NoLines unit={isReplica && source !== 'agent' ? 'quorated' : 'quorate-agent'} />}
       >
         <ol aria-label={`Log of ${replica}`} className="divide-y divide-line text-xs">
           {lines.map((line) => (

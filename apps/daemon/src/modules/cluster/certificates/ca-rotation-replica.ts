@@ -29,8 +29,6 @@ export type ReplicaCaRotationDeps = {
   readonly fetchKey: (fingerprint: string, signal: AbortSignal) => Promise<string | null>;
   /** Loads a CA that has replaced the one on disk, and reissues this replica's certificates. */
   readonly activateCa: (ca: ClusterCa) => Promise<void>;
-  /** Returns false while a restart would let the leases of this host's HA VMs expire. */
-  readonly mayRestart: () => boolean;
   /** Ends the current run of the replica and starts a new one. */
   readonly restart: () => void;
   readonly failpoint: Failpoint;
@@ -65,8 +63,7 @@ export const reconcileCaRotation = async (
   if (
     rotation.restartingId !== memberId ||
     isSameTrust(report.trusts, target.trusts) ||
-    !isSameTrust(willTrust, target.trusts) ||
-    !deps.mayRestart()
+    !isSameTrust(willTrust, target.trusts)
   )
     return;
   deps.logger.info(

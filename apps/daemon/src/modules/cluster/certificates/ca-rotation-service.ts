@@ -19,7 +19,6 @@ const RESTART_DELAY_MS = 100;
 
 export type CaRotationContext = Pick<
   ServiceContext,
-  | 'agentState'
   | 'ca'
   | 'client'
   | 'clock'
@@ -92,7 +91,6 @@ export const createCaRotationService = (context: CaRotationContext) => {
           await context.reloadPki(ca);
           await renewCertificates();
         },
-        mayRestart: () => context.agentState() !== 'starting',
         restart: () => context.restart('ca-rotated', RESTART_DELAY_MS),
         failpoint: context.failpoint,
         logger,

@@ -105,17 +105,6 @@ describe('rotating the CA', () => {
     expect(cluster.events).toEqual(['ca.rotation-started', 'ca.rotated']);
   });
 
-  it('does not restart a replica before its HA leases are renewed', async () => {
-    await start();
-    for (let iteration = 0; iteration < 5; iteration += 1) {
-      for (const replica of cluster.replicas) await replica.step({ mayRestart: false });
-      await cluster.lead();
-    }
-    expect(cluster.replicas.map(({ restarts }) => restarts())).toEqual([0, 0, 0]);
-    for (const replica of cluster.replicas) await replica.step();
-    expect(cluster.replicas.map(({ restarts }) => restarts())).toEqual([0, 1, 0]);
-  });
-
   it('never writes a CA private key to etcd', async () => {
     await start();
     await runUntil('succeeded');

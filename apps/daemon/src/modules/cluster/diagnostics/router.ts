@@ -11,7 +11,7 @@ import {
   TrendsOutputSchema,
 } from '@quorate/core/api/diagnostics';
 import { HistoryRangeSchema } from '@quorate/core/api/history';
-import { toAppError } from '@quorate/core/errors/app-error';
+import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { redactSecretsInText } from '@quorate/kit/redact';
 import { t } from '../../../platform/rpc/init';
 import { adminProcedure, operatorProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
@@ -64,6 +64,11 @@ export const diagnosticsRouter = t.router({
     .query(async ({ ctx, input, signal = ctx.closing }) => {
       const { cluster, diagnostics, nodes } = ctx.services;
       const { replica: host, ...query } = input;
+      if (query.source === 'agent') {
+        const agentLog = await nodes.readLog(host, query, signal);
+        if (agentLog === null) throw new AppError('NOT_FOUND', { message: `${host} is not a node` });
+        return agentLog;
+      }
       const mayBeNode = query.source === 'daemon' && !cluster.status().members.some(({ name }) => name === host);
       const nodeLog = mayBeNode ? await nodes.readLog(host, query, signal) : null;
       return nodeLog ?? diagnostics.log(input, signal);
@@ -87,7 +92,7 @@ export const diagnosticsRouter = t.router({
  * values, job payloads or accounts. A part that fails is listed in `missing` and does not affect the other parts.
  */
 const collectBundle = async (services: ApiServices, signal: AbortSignal): Promise<DebugBundle> => {
-  const { alerts, backups, certificates, cluster, diagnostics, events, jobs, settings } = services;
+  const { alerts, backups, certificates, cluster, diagnostics, events, jobs, nodes, settings } = services;
   // All parts are collected concurrently, and each adds a listener to the signal.
   setMaxListeners(0, signal);
   const status = cluster.status();
@@ -100,6 +105,12 @@ const collectBundle = async (services: ApiServices, signal: AbortSignal): Promis
         ] as const,
     ),
   );
+  const agentQuery = { source: 'agent', level: 'debug', limit: LOG_LINES_MAX } as const;
+  // The part is null for a replica that is not a node.
+  const agentLogs = status.members.map(({ name }) => [
+    `log/${name}/agent`,
+    () => nodes.readLog(name, agentQuery, signal),
+  ]);
   const sources: Readonly<Record<string, () => unknown>> = {
     cluster: () => status,
     hosts: () => diagnostics.hosts(signal),
@@ -111,7 +122,7 @@ const collectBundle = async (services: ApiServices, signal: AbortSignal): Promis
     backups: () => backups.list({ limit: 20 }, signal),
     metrics: () => diagnostics.trends({ span: 3_600_000, points: 60 }, signal),
     trends: () => diagnostics.trends({ span: 7 * 86_400_000, points: 168 }, signal),
-    ...Object.fromEntries(logs),
+    ...Object.fromEntries([...logs, ...agentLogs]),
   };
   const collectPart = async ([name, read]: [string, () => unknown]) => {
     try {

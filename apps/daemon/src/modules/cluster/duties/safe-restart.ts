@@ -12,7 +12,7 @@ import type { FitnessMeter } from './fitness';
 
 export type SafetyContext = Pick<
   ServiceContext,
-  'agentState' | 'client' | 'clock' | 'etcd' | 'logger' | 'observer' | 'restart' | 'self'
+  'client' | 'clock' | 'etcd' | 'logger' | 'observer' | 'restart' | 'self'
 > &
   WithClusterStores;
 export type SafetyDeps = {
@@ -28,7 +28,6 @@ const READ_TIMEOUT_MS = 1_000;
  */
 const GRACE_MS = 300;
 const POLL_INTERVAL_MS = 100;
-const AGENT_WAIT_MS = 3_000;
 const RESTART_REQUEST_TIMEOUT_MS = 6_000;
 /** Gives the audit entry and the response time to be sent before the replica restarts. */
 const RESTART_AFTER_MS = 300;
@@ -42,15 +41,6 @@ export const findMember = (members: readonly Member[], id: string): Member => {
   if (found === undefined)
     throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the ID ${id}`, data: { id } });
   return found;
-};
-
-/** Waits briefly for a starting node agent. Returns the reason against a restart if the agent is still starting. */
-const checkAgent = async ({ agentState, clock }: SafetyContext, signal: AbortSignal): Promise<string[]> => {
-  for (const deadline = clock.monotonic() + AGENT_WAIT_MS; agentState() === 'starting'; ) {
-    if (clock.monotonic() >= deadline) return ['Its node agent is still starting, so HA VMs could be powered off.'];
-    await clock.sleep(POLL_INTERVAL_MS, signal);
-  }
-  return [];
 };
 
 /** Creates the safety checks and the restart operations. */
@@ -110,12 +100,11 @@ export const createSafetyChecks = (context: SafetyContext, { fitness, mayRestart
    */
   const restartLocal = async ({ force, by }: RestartRequest, signal: AbortSignal): Promise<Safety> => {
     await mayRestart();
-    const agentReasons = force ? [] : await checkAgent(context, signal);
     const cancelLeaving = fitness.markLeaving();
     try {
       const safety = await checkSafety({ id: context.self().memberId, waitMs: 0 }, signal);
-      const reasons = [...safety.reasons, ...agentReasons];
-      if ((!safety.isSafe || agentReasons.length > 0) && !force)
+      const { reasons } = safety;
+      if (!safety.isSafe && !force)
         throw new AppError('NOT_SAFE', {
           message: `It is not safe to restart ${context.self().name}. ${reasons.join(' ')}`,
           data: { reasons },

@@ -15,7 +15,7 @@ const REQUEST_TIMEOUT_MS = 10_000;
 /** Gives responses that are in progress time to be sent before the replica restarts. */
 const RESTART_AFTER_MS = 100;
 
-type UpgradeContext = Pick<ServiceContext, 'agentState' | 'client' | 'etcd' | 'isServing' | 'restart'> & {
+type UpgradeContext = Pick<ServiceContext, 'client' | 'etcd' | 'isAgentReady' | 'isServing' | 'restart'> & {
   readonly access: Pick<AccessService, 'getBlockReason'>;
   readonly program: RunningRelease;
 };
@@ -33,8 +33,7 @@ export const createUpgradeService = (context: UpgradeContext, deps: UpgradeDeps)
   /** Reports this replica's versions. Throws the reason if the replica is not ready, or would not start again. */
   const programs = async (signal: AbortSignal): Promise<Programs> => {
     if (!isServing()) throw new AppError('NOT_SAFE', { message: 'the replica is starting or stopping' });
-    if ((context.agentState() ?? 'ready') !== 'ready')
-      throw new AppError('NOT_SAFE', { message: 'its node agent is not ready' });
+    if (!(await context.isAgentReady())) throw new AppError('NOT_SAFE', { message: 'its node agent is not ready' });
     await deps.mayRestart();
     const { binary, version } = await deps.requireCompatibleEtcd();
     const next = await program.readNewVersion(signal);

@@ -30,7 +30,7 @@ export type RotatingReplica = {
   readonly isUp: () => boolean;
   readonly restarts: () => number;
   /** Runs one iteration of the replica's loop. If the failpoint throws, the replica is down until `start` is called. */
-  readonly step: (options?: { readonly mayRestart?: boolean }) => Promise<void>;
+  readonly step: () => Promise<void>;
   readonly start: () => Promise<void>;
   readonly kill: () => void;
 };
@@ -146,7 +146,7 @@ const createReplica = async (shared: SharedState, name: string, index: number): 
     trust = null;
   };
   const id = String(index + 1);
-  const step = async ({ mayRestart = true } = {}) => {
+  const step = async () => {
     if (trust === null) return;
     let wantsRestart = false;
     try {
@@ -170,7 +170,6 @@ const createReplica = async (shared: SharedState, name: string, index: number): 
             ca = next;
             issuer = next.fingerprint;
           },
-          mayRestart: () => mayRestart,
           restart: () => {
             wantsRestart = true;
           },
