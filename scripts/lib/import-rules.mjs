@@ -20,7 +20,7 @@ const HANDLES_POOL_PATHS = [
   /^packages\/restic\/src\/directory-/,
 ];
 /** Exceptions, which access only the data directory. */
-const HANDLES_LOCAL_PATHS = /\/(?:firmware\/tpm|rbd\/connections)\.ts$/;
+const HANDLES_LOCAL_PATHS = /\/(?:firmware\/tpm|rbd\/(?:connections|heartbeat))\.ts$/;
 /** `mkdtemp` is used only for scratch directories in the data directory. */
 const HARMLESS_FS_NAMES = ['BigIntStats', 'Stats', 'constants', 'mkdtemp'];
 

@@ -1,7 +1,7 @@
 /** The faults of a simulation. Each one starts when it is called, and returns the function that ends it. */
 import type { Server } from './cluster/server';
 import type { Host } from './kernel/host';
-import { addNetworkFault } from './kernel/network';
+import { addNetworkFault, type Network } from './kernel/network';
 import type { Process } from './kernel/process';
 import { note, record } from './timeline';
 
@@ -38,12 +38,16 @@ export const killProcess = (process: Process): Repair => {
 export const freezeProcess = (process: Process): Repair =>
   inject(process.host, `${process.name} freezes`, process.freeze());
 
-/** Drops the packets that a host sends, receives or both. */
-export const isolate = (host: Host, direction: 'both' | 'outgoing' | 'incoming' = 'both'): Repair => {
+/** Drops the packets that a host sends, receives or both. With `network`, its link to the other network keeps working. */
+export const isolate = (
+  host: Host,
+  direction: 'both' | 'outgoing' | 'incoming' = 'both',
+  { network }: { readonly network?: Network } = {},
+): Repair => {
   const matches = (from: Host, to: Host) =>
     (from === host && direction !== 'incoming') || (to === host && direction !== 'outgoing');
-  const description = direction === 'both' ? 'all packets are lost' : `${direction} packets are lost`;
-  return inject(host, description, addNetworkFault({ isCut: true, matches }));
+  const description = `${direction === 'both' ? 'all' : direction} ${network ? `${network} ` : ''}packets are lost`;
+  return inject(host, description, addNetworkFault({ isCut: true, matches, network }));
 };
 
 /** Drops the packets between two hosts, or only those from the first to the second. */

@@ -49,6 +49,8 @@ export type Helper = {
   readonly cwd: string;
   readonly logPath: string;
   readonly mayKill?: boolean;
+  /** Lets the helper open IP sockets on the host. */
+  readonly usesNetwork?: boolean;
   /** The path of a device that the helper may write to. */
   readonly device?: string;
   /** The program switches to an unprivileged user itself, and writes no files after that. */

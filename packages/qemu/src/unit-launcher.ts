@@ -226,7 +226,7 @@ export const unitLauncher = (host: Host): Launcher => {
 };
 
 const buildHelperUnit = (
-  { name, file, args, cwd, logPath, mayKill = false, changesUser = false, device, readsKernelModules }: Helper,
+  { name, file, args, cwd, logPath, mayKill, usesNetwork, changesUser, device, readsKernelModules }: Helper,
   host: Host,
 ): Unit => ({
   name: `quorate-helper-${name}-${randomBytes(3).toString('hex')}`,
@@ -238,7 +238,7 @@ const buildHelperUnit = (
     // With this order, the helper stops after the agent, which stops after the VMs.
     `Before=${host.unit}`,
     `CapabilityBoundingSet=${[...(mayKill ? ['CAP_KILL'] : []), ...(changesUser ? ['CAP_SETUID', 'CAP_SETGID'] : [])].join(' ')}`,
-    ...NO_NETWORK,
+    ...NETWORK_PROPERTIES[usesNetwork ? 'ip' : 'none'],
     ...['SystemCallFilter=@system-service', 'SystemCallErrorNumber=EPERM', 'MemoryMax=1G', 'TasksMax=64'],
     // A watchdog must be able to see the process that it monitors.
     ...(mayKill ? [] : ['ProtectProc=invisible']),

@@ -98,8 +98,8 @@ export const untilNoLeftovers = async (cluster: Cluster): Promise<void> => {
       host.findProcesses(QEMU_SYSTEM).map(({ pid }) => `${host.name}/${pid}`),
     );
     assert.equal(actual.sort().join(), expected.sort().join(), `QEMU runs as ${actual} instead of ${expected}`);
-    for (const name of ['local', SHARED_POOL])
-      for (const volume of (await cluster.api.pools.volumes.query({ name })).volumes)
+    for (const { metadata } of (await cluster.api.pools.list.query({})).items)
+      for (const volume of (await cluster.api.pools.volumes.query({ name: metadata.name })).volumes)
         assert.equal(volume.owner === null, volume.state === 'missing', `${volume.name} is missing or has no VM`);
     return true;
   };

@@ -3,20 +3,21 @@
  * of three hosts, so they must run in their order.
  */
 import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { readDaemons, readSpace } from '@quorate/agent/pools/rbd/ceph-status';
-import { createCephTools } from '@quorate/agent/pools/rbd/ceph-tools';
+import { readDaemons, readFsid, readSpace } from '@quorate/agent/pools/rbd/ceph-status';
 import { HOST_CALLS, type HostCallInput, type HostCallName, type HostCallOutput } from '@quorate/core/api/host-service';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { type CephChange, type CephState, RELEASED_RATIOS } from '@quorate/core/storage/ceph';
 import { callHostService } from '@quorate/host/service/socket';
+import { type CephNode, cephClientContract, openCephNode } from './ceph-clients';
 
 export type CephHost = {
   readonly name: string;
   readonly address: string;
   readonly serviceDir: string;
-  /** The directory of ceph.conf. */
-  readonly cephDir: string;
   /** Runs a function on the host. */
   readonly run: <T>(work: () => Promise<T>) => Promise<T>;
   readonly powerOff: () => unknown;
@@ -24,6 +25,7 @@ export type CephHost = {
 };
 export type CephSubject = {
   readonly hosts: readonly [CephHost, CephHost, CephHost];
+  readonly signalOsds: (signal: NodeJS.Signals) => unknown;
   /** Polls until `isMet` returns true. An error counts as "not yet". */
   readonly until: (description: string, isMet: () => Promise<boolean>) => Promise<unknown>;
 };
@@ -57,6 +59,15 @@ const untilGroups = (subject: CephSubject, counts: { readonly clean?: number; re
     return placementGroups === GROUPS && isDeepStrictEqual(actual, { ...none, ...counts });
   });
 
+const onNode = async ({ hosts: [a], until, signalOsds }: CephSubject, run: (node: CephNode) => Promise<void>) => {
+  const connection = await call(a, 'readCephConnection', { fsid });
+  await a.run(async () => {
+    const dir = mkdtempSync(join(tmpdir(), 'quorate-node-'));
+    const node = await openCephNode({ dir, connection, until, signalOsds });
+    await run(node).finally(() => node.close().then(() => rmSync(dir, { recursive: true })));
+  });
+};
+
 export const cephContract: Record<string, (subject: CephSubject) => Promise<void>> = {
   'stores three copies on three hosts': async (subject) => {
     const [a, ...others] = subject.hosts;
@@ -84,17 +95,19 @@ export const cephContract: Record<string, (subject: CephSubject) => Promise<void
     assert.equal(await canStop(subject, a), true);
   },
 
-  'reports its ID, its space and its addresses to a node': async ({ hosts }) => {
-    const [a] = hosts;
-    const login = { conf: `${a.cephDir}/ceph.conf`, user: 'admin' };
-    const ceph = createCephTools({ name: 'replicated', type: 'rbd', path: 'vms' }, '/usr/bin', () => login);
-    assert.equal(await a.run(ceph.readFsid), fsid);
-    assert.ok((await a.run(() => readSpace(ceph))).freeBytes > 0);
-    assert.deepEqual(
-      (await a.run(() => readDaemons(ceph))).hosts,
-      hosts.map(({ address }) => address),
-    );
-  },
+  'reports its ID, its space and its addresses to a node': (subject) =>
+    onNode(subject, async ({ ceph }) => {
+      assert.equal(await readFsid(ceph), fsid);
+      assert.ok((await readSpace(ceph)).freeBytes > 0);
+      assert.deepEqual(
+        (await readDaemons(ceph)).hosts,
+        subject.hosts.map(({ address }) => address),
+      );
+    }),
+
+  ...Object.fromEntries(
+    Object.entries(cephClientContract).map(([title, run]) => [title, (subject: CephSubject) => onNode(subject, run)]),
+  ),
 
   'stores maintenance flags and ratios': async (subject) => {
     const host = subject.hosts[1].name;

@@ -3,9 +3,14 @@ import type { Host } from './host';
 import type { Process } from './process';
 import { cancel, schedule, type Task, world } from './world';
 
+/** Ceph uses the storage network, and everything else the management network. */
+export type Network = 'management' | 'storage';
+
 /** A fault of the network, which applies to every packet for which `matches` returns true. */
 export type NetworkFault = {
   readonly matches: (from: Host, to: Host) => boolean;
+  /** The only network that the fault affects. Default: both. */
+  readonly network?: Network | undefined;
   /** The packets are dropped. */
   readonly isCut?: boolean;
   /** The packets are delayed by up to this time. */
@@ -30,20 +35,25 @@ export const addNetworkFault = (fault: NetworkFault): (() => void) => {
   return () => void faults.delete(fault);
 };
 
+const affects = (fault: NetworkFault, network: Network): boolean => (fault.network ?? network) === network;
+
 /** Returns true if a packet from one host arrives at the other now. */
-export const canSend = (from: Host, to: Host): boolean => {
+export const canSend = (from: Host, to: Host, network: Network = 'management'): boolean => {
   if (!from.isOn || !to.isOn || from.isFrozen || to.isFrozen) return false;
-  for (const fault of faults) if (fault.isCut && from !== to && fault.matches(from, to)) return false;
+  for (const fault of faults)
+    if (fault.isCut && from !== to && affects(fault, network) && fault.matches(from, to)) return false;
   return true;
 };
 
 /** Returns true if the hosts can exchange packets in both directions, as a new TCP connection requires. */
-export const canConnect = (a: Host, b: Host): boolean => canSend(a, b) && canSend(b, a);
+export const canConnect = (a: Host, b: Host, network?: Network): boolean =>
+  canSend(a, b, network) && canSend(b, a, network);
 
-export const drawLatencyMs = (from: Host, to: Host): number => {
+export const drawLatencyMs = (from: Host, to: Host, network: Network = 'management'): number => {
   let latencyMs = from === to ? world.random.between(0.02, 0.1) : world.random.between(0.05, 0.4);
-  for (const { delayMs, matches } of faults)
-    if (delayMs && matches(from, to)) latencyMs += world.random.next() * delayMs;
+  for (const fault of faults)
+    if (fault.delayMs && affects(fault, network) && fault.matches(from, to))
+      latencyMs += world.random.next() * fault.delayMs;
   return latencyMs;
 };
 

@@ -7,6 +7,7 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import type { FoundVolume, PoolSpace } from '@quorate/core/storage/pool-calls';
 import type { PoolCapabilities } from '@quorate/core/storage/pool-types';
+import type { Arbiter } from '@quorate/core/vms/arbiter';
 import type { PoolLocation, VmSpec, Volume } from '@quorate/core/vms/vm';
 import type { DiskLocation } from '@quorate/qemu/disk-location';
 import type { DiskTool } from '@quorate/qemu/disk-tool';
@@ -155,6 +156,15 @@ export type PoolFencing = {
   readonly requireNoOtherRun: (run: Run) => Promise<void>;
   /** Removes the records of a process that has exited, in the background. After a failure, `fence` removes them. */
   readonly release: (run: Run) => void;
+};
+
+/** Runs the programs with which a pool confirms that this host may run its HA VMs. See `heartbeat-files.ts`. */
+export type Heartbeats = {
+  /**
+   * Starts the arbiter's program unless it is running. The program outlives the agent, and exits when no claim file of a
+   * running process names it. Call this every second, after writing such a file. Throws the launcher's errors.
+   */
+  readonly ensure: (arbiter: Arbiter) => Promise<void>;
 };
 
 /**

@@ -1,8 +1,10 @@
 /** The table of this node's storage drivers, and the operations that cover the volumes of a VM in pools of any type. */
 import { LOCAL_POOL, type PoolType } from '@quorate/core/storage/pool-types';
 import type { PoolLocation, VmSpec, Volume } from '@quorate/core/vms/vm';
+import type { Launcher } from '@quorate/qemu/launcher';
 import { createDirectoryDriver } from './directory';
 import type { PoolDriver, PoolFencing, PoolTypeDriver } from './driver';
+import { createHeartbeats } from './rbd/heartbeat';
 import { createRbdTypeDriver, type RbdTypeContext } from './rbd/service';
 
 type SomeDrivers<Member extends keyof PoolTypeDriver> = Readonly<Record<string, Pick<PoolTypeDriver, Member>>>;
@@ -18,6 +20,7 @@ export const createPoolDrivers = (context: Omit<RbdTypeContext, 'staging'>) => {
     getDriver: (pool: PoolLocation): PoolDriver => drivers[pool.type].open(pool),
     activation: combineActivation(drivers),
     fencing: combineFencing(drivers),
+    createHeartbeats: (launcher: Pick<Launcher, 'helper'>) => createHeartbeats(context, launcher),
   };
 };
 export type PoolDrivers = ReturnType<typeof createPoolDrivers>;

@@ -114,6 +114,8 @@ export const createPoolService = (
     getPath,
     activation: drivers.activation,
     fencing: drivers.fencing,
+    /** Call this once, before a watchdog can start. */
+    createHeartbeats: drivers.createHeartbeats,
     watch,
     withImportLimit,
     locate: (volume: Volume) => getDriver(volume.pool).locate(volume),

@@ -2,7 +2,7 @@
  * The state of a Ceph cluster. The monitors share one database instead of running Paxos, and daemons exchange no
  * packets: once a second, the model looks at which processes run and which hosts reach each other.
  *
- * The pool stores no objects. Each placement group records which OSDs have a current copy, and clients are assumed to
+ * `pool.ts` has the objects and images. Each placement group records which OSDs have a current copy, and clients are assumed to
  * write all the time, so an OSD that misses a moment of an active group must be recovered.
  */
 import { TIMER_SECONDS } from '@quorate/host/service/ceph/monitor';
@@ -43,6 +43,8 @@ const TICK_MS = 1_000;
 /** How many copies of placement groups are recovered in each tick. */
 const COPIES_PER_TICK = 2;
 const ELECTION_MS = (TIMER_SECONDS.mon_lease + TIMER_SECONDS.mon_election_timeout) * 1_000;
+/** With this delay after an OSD is marked as down, requests wait for about eight seconds after the loss of a host. */
+const PEERING_MS = 2_250;
 /** The defaults of `mon_osd_down_out_interval` and `mgr_stats_period`. */
 const DOWN_OUT_MS = 600_000;
 const STATS_PERIOD_MS = 5_000;
@@ -50,7 +52,7 @@ const STATS_PERIOD_MS = 5_000;
 /** All Ceph clusters, by their ID. */
 export const cephClusters = new Map<string, CephCluster>();
 
-const isRunning = (process: Process | undefined): process is Process =>
+export const isRunning = (process: Process | undefined): process is Process =>
   process?.exit === null && process.freezeCount === 0;
 
 export class CephCluster {
@@ -74,6 +76,7 @@ export class CephCluster {
   /** What the manager knows about the placement groups. It is some seconds old. */
   report: readonly GroupReport[] = [];
   #reportedAtMs = 0;
+  #peeredAtMs = 0;
   #candidates: Monitor[] = [];
   #electedAtMs = 0;
   #manager: { readonly process: Process; seenAtMs: number } | undefined;
@@ -95,7 +98,7 @@ export class CephCluster {
   listReachable(host: Host, { isRead = false } = {}): Monitor[] {
     const running = this.quorum.filter((monitor) => this.#findHost(monitor) !== undefined);
     if (!isRead && running.length <= this.monitors.length / 2) return [];
-    return running.filter((monitor) => canConnect(host, this.#findHost(monitor) as Host));
+    return running.filter((monitor) => canConnect(host, this.#findHost(monitor) as Host, 'storage'));
   }
 
   /** Returns true if enough monitors and copies run to serve all data, also if a host stops. */
@@ -103,6 +106,19 @@ export class CephCluster {
     const monitors = this.monitors.filter((monitor) => ![undefined, without].includes(this.#findHost(monitor)));
     const serves = ({ process }: Osd): boolean => isRunning(process) && process.host !== without;
     return monitors.length > this.monitors.length / 2 && this.copies.every((c) => c.filter(serves).length >= MIN_SIZE);
+  }
+
+  /** Returns the OSD process to which clients send the requests for an object, and whether it can complete them now. */
+  locate(name: string): { readonly primary: Process | undefined; readonly isActive: boolean } {
+    const hash = [...name].reduce((sum, character) => (sum * 31 + character.charCodeAt(0)) % 65_521, 0);
+    const acting = this.copies[hash % this.copies.length]?.filter(({ isUp }) => isUp) ?? [];
+    const primary = acting[0]?.process;
+    const responds = ({ process }: Osd): boolean =>
+      isRunning(process) && primary !== undefined && canConnect(primary.host, process.host, 'storage');
+    return {
+      primary,
+      isActive: acting.length >= MIN_SIZE && world.nowMs >= this.#peeredAtMs && acting.every(responds),
+    };
   }
 
   /** Returns the OSDs that should store a placement group, even if they are down. Each is on another host. */
@@ -117,6 +133,7 @@ export class CephCluster {
   markDown(osd: Osd): void {
     if (!osd.isUp) return;
     Object.assign(osd, { isUp: false, downAtMs: world.nowMs });
+    this.#peeredAtMs = world.nowMs + PEERING_MS;
     note(`osd.${osd.id} is down`, 'ceph');
   }
 
@@ -154,7 +171,7 @@ export class CephCluster {
       const from = this.#findHost(leader);
       return this.monitors.filter((monitor) => {
         const to = this.#findHost(monitor);
-        return from !== undefined && to !== undefined && canConnect(from, to);
+        return from !== undefined && to !== undefined && canConnect(from, to, 'storage');
       });
     };
     const candidates = this.monitors.map(listPeers).find(({ length }) => length > this.monitors.length / 2) ?? [];

@@ -58,6 +58,7 @@ const READS: Readonly<Record<string, Handler>> = {
     quorum_names: quorum.map(({ name }) => name),
     monmap: { mons: monitors.map(({ name, address }) => ({ name, addr: `${address}:3300/0` })) },
   }),
+  fsid: ({ fsid }) => ({ fsid }),
   'mon getmap': ({ fsid, epoch, monitors }) => ({ fsid, epoch, monitors }),
   'mon dump': ({ monitors }) => ({
     mons: monitors.map(({ address }) => ({ public_addrs: toAddresses(address, 3_300) })),
@@ -71,7 +72,7 @@ const READS: Readonly<Record<string, Handler>> = {
     osd_xinfo: ceph.osds.map(({ id, downAtMs }) => ({ osd: id, down_stamp: new Date(EPOCH_MS + downAtMs) })),
     pools: listPools(ceph),
   }),
-  'osd pool ls detail': listPools,
+  'osd pool ls': listPools,
   // Without rules, Quorate takes the free space as reported.
   'osd crush dump': () => ({ rules: [], buckets: [] }),
   'osd metadata': ({ osds }) =>
@@ -92,7 +93,6 @@ const READS: Readonly<Record<string, Handler>> = {
     },
   }),
   df: readUsage,
-  'df detail': readUsage,
   'osd df': ({ osds, copies }) => ({
     nodes: osds.map((osd) => ({
       id: osd.id,
@@ -188,8 +188,6 @@ const CHANGES: Readonly<Record<string, Handler>> = {
     return setGroupCount(ceph, count);
   },
   'osd pool set': (ceph, { val }) => setGroupCount(ceph, Number(val)),
-  // Quorate tests its permission with this address, which no client has.
-  'osd blocklist add 192.0.2.1:0/1 1': () => undefined,
 };
 
 export const isRead = ({ prefix }: Command): boolean => prefix in READS;

@@ -1,4 +1,4 @@
-/** Ceph's daemons and clients, as far as the host service and the test of a storage pool use them. */
+/** Ceph's daemons and clients, as far as Quorate uses them. */
 import { randomUUID } from 'node:crypto';
 import { readFile, writeFile } from 'node:fs/promises';
 import { text } from 'node:stream/consumers';
@@ -6,54 +6,30 @@ import { CEPH_DIR } from '@quorate/host/service/disks/osd-disks';
 import { requireEntry } from '../../kernel/files';
 import type { Host } from '../../kernel/host';
 import { type Process, type Program, runForever } from '../../kernel/process';
-import { sleep, world } from '../../kernel/world';
 import { unmodeled } from '../../node/unmodeled';
 import { violate } from '../../timeline';
+import { runHeartbeat, runRadosClient } from './agent-scripts';
 import { CephCluster, cephClusters, type Monitor } from './cluster';
 import { type Command, isRead, KEY, runCommand } from './commands';
+import { connect, isFailure, poll, readSetting } from './connect';
+import { runRbd } from './rbd';
 
 type MonitorMap = { readonly fsid: string; readonly epoch: number; readonly monitors: readonly Monitor[] };
 /** A monitor's database: its identity, and the map with which it was created. */
 type Store = { readonly monitor: Monitor; readonly map: MonitorMap };
 
-/** The `client_mount_timeout` of Quorate's clients. */
-const CONNECT_TIMEOUT_MS = 8_000;
 const TIMED_OUT = -110;
-const POLL_MS = 500;
 
 const getOption = ({ argv }: Process, name: string): string => argv[argv.indexOf(name) + 1] ?? '';
 const readJson = async <T>(path: string): Promise<T> => JSON.parse(await readFile(path, 'utf8'));
-const readSetting = async (conf: string, name: string): Promise<string> =>
-  new RegExp(`^${name} = (.*)`, 'm').exec(await readFile(conf, 'utf8'))?.[1] ?? '';
 const findOwnCluster = async (self: Process) => cephClusters.get(await readSetting(getOption(self, '--conf'), 'fsid'));
-
-/** Returns the first truthy result, or undefined after the timeout. */
-const poll = async <T>(timeoutMs: number, find: () => T | undefined): Promise<T | undefined> => {
-  await sleep(world.random.between(1, 10));
-  for (const endMs = world.nowMs + timeoutMs; world.nowMs < endMs; await sleep(POLL_MS)) {
-    const found = find();
-    if (found) return found;
-  }
-  return undefined;
-};
-
-/** Connects to one of the monitors that a configuration file lists. */
-const connect = async (self: Process, conf: string): Promise<CephCluster | undefined> => {
-  const addresses: string[] = (await readSetting(conf, 'mon_host')).match(/\d+(\.\d+){3}/g) ?? [];
-  const responds = (ceph: CephCluster) =>
-    ceph.listReachable(self.host, { isRead: true }).some(({ address }) => addresses.includes(address));
-  const ceph = await poll(CONNECT_TIMEOUT_MS, () => [...cephClusters.values()].find(responds));
-  if (ceph === undefined) self.stderr.write('RADOS timed out (error connecting to the cluster)\n');
-  return ceph;
-};
 
 /** The script with which the host service sends commands through Ceph's Python binding. */
 const runCommandScript: Program = async (self) => {
   const [, , , script = '', conf = '', timeoutSeconds] = self.argv;
   if (!script.includes('rados.Rados(')) throw unmodeled('python3');
   const commands: Command[] = JSON.parse(await text(self.stdin));
-  const ceph = await connect(self, conf);
-  if (ceph === undefined) return 1;
+  const { ceph } = (await connect(conf)).pool;
   for (const command of commands) {
     const responds = () =>
       command.toManager ? ceph.manager : ceph.listReachable(self.host, { isRead: isRead(command) })[0];
@@ -65,20 +41,9 @@ const runCommandScript: Program = async (self) => {
   return 0;
 };
 
-/** The programs `ceph`, `rados` and `rbd`. The pool has no images, and a request for an object only waits for it. */
-const runClient: Program = async (self) => {
-  const command = [self.name, ...self.argv.slice(1)].join(' ').replace(/ --(conf|id|pool) \S+| --format=json/g, '');
-  const ceph = await connect(self, getOption(self, '--conf'));
-  if (ceph === undefined) return 1;
-  if (command === 'ceph fsid') return void self.stdout.write(ceph.fsid);
-  if (self.name === 'ceph')
-    return void self.stdout.write(runCommand(ceph, { prefix: command.slice('ceph '.length) } as Command).output);
-  if (!/^(rbd (pool init|ls) \S+|rados (stat rbd_directory|(setomapval|rm) quorate\.test\..*))$/.test(command))
-    throw unmodeled(command);
-  await poll(Number.POSITIVE_INFINITY, () => ceph.listReachable(self.host).length > 0 && ceph.isAvailable());
-  if (command.startsWith('rbd pool init') && ceph.pool !== null) ceph.pool.isInitialized = true;
-  if (self.argv.includes('--format=json')) self.stdout.write('[]');
-  return 0;
+const runPython: Program = (self) => {
+  if (self.argv[4] === 'quorate-rados') return runRadosClient(self);
+  return self.argv[4] === 'quorate-heartbeat' ? runHeartbeat(self) : runCommandScript(self);
 };
 
 const runMonmaptool: Program = async (self) => {
@@ -134,26 +99,24 @@ const runOsd: Program = async (self) => {
 };
 
 const PROGRAMS: Readonly<Record<string, Program>> = {
-  ceph: runClient,
   'ceph-authtool': ({ argv, stdout }) => void (argv.includes('--gen-print-key') && stdout.write(KEY)),
   'ceph-mgr': runManager,
   'ceph-mon': runMonitor,
   'ceph-osd': runOsd,
   monmaptool: runMonmaptool,
-  python3: runCommandScript,
-  rados: runClient,
-  rbd: runClient,
+  python3: runPython,
+  rbd: runRbd,
   sync: ({ host }) => host.disk.waitForFlush().then(() => host.disk.flush()),
 };
 
-/** Installs Ceph's packages. A program fails if it cannot read or write a file. */
+/** Installs Ceph's packages. A program fails if it cannot reach Ceph, or cannot read or write a file. */
 export const installCeph = (host: Host): void => {
   for (const [name, program] of Object.entries(PROGRAMS))
     host.installProgram(`/usr/bin/${name}`, async (self) => {
       try {
         return await program(self);
       } catch (error) {
-        if ((error as NodeJS.ErrnoException).syscall === undefined) throw error;
+        if (!isFailure(error)) throw error;
         self.stderr.write(`${error}\n`);
         return 1;
       }

@@ -2,7 +2,8 @@
 import { unmodeled } from '../../node/unmodeled';
 import { QemuError } from './images';
 import { type Commands, VERSION } from './monitor';
-import type { Device, NodeOptions, Vm } from './vm';
+import { RbdDisk } from './rbd-disk';
+import { type Device, isRbdNode, type NodeOptions, type Vm } from './vm';
 
 type NamedNode = { readonly 'node-name': string };
 type SnapshotAction = { readonly type: string; readonly data: { readonly device: string; readonly name: string } };
@@ -35,7 +36,10 @@ export const createPowerCommands = (vm: Vm): Commands => ({
     if (vm.state === 'finish-migrate') throw new QemuError('Migration is not finalized yet');
     vm.resume();
   },
-  stop: () => void (vm.state === 'running' && vm.halt('paused')),
+  stop: () => {
+    if (vm.state === 'running') vm.halt('paused');
+    return vm.pendingWrite;
+  },
   quit: () => void setTimeout(() => vm.process.kill('SIGTERM')),
   system_reset: () => void setTimeout(() => vm.reset()),
   system_powerdown: () => {
@@ -69,19 +73,26 @@ export const createDiskCommands = (vm: Vm): Commands => {
   const describeNode = (name: string) => ({ 'node-name': name, image: vm.requireNode(name).describe() });
   return {
     'query-block': () =>
-      [...vm.devices].flatMap(({ id, drive }) => (drive ? { qdev: id, inserted: describeNode(drive) } : [])),
+      [...vm.devices].flatMap(({ id, drive }) =>
+        drive
+          ? { qdev: id, inserted: describeNode(drive), 'io-status': vm.state === 'io-error' ? 'failed' : 'ok' }
+          : [],
+      ),
     'query-named-block-nodes': () => [...vm.nodes.keys()].map(describeNode),
     'query-blockstats': () => [],
     'query-block-jobs': () => [],
     'query-jobs': () => [...jobs].map((id) => ({ id, status: 'concluded' })),
     'job-dismiss': ({ id }: { id: string }) => void jobs.delete(id),
-    'blockdev-add': (options: NodeOptions) => vm.addNode(options),
+    'blockdev-add': (options: NodeOptions) => (isRbdNode(options) ? vm.addRbdNode(options) : vm.addNode(options)),
     'blockdev-del': ({ 'node-name': name }: NamedNode) => {
       if ([...vm.devices].some(({ drive }) => drive === name)) throw new QemuError(`Node ${name} is in use`);
       vm.requireNode(name).close();
       vm.nodes.delete(name);
     },
-    block_resize: (args: NamedNode & { size: number }) => vm.requireNode(args['node-name']).resize(args.size),
+    block_resize: (args: NamedNode & { size: number }) => {
+      const disk = vm.requireNode(args['node-name']);
+      return disk instanceof RbdDisk ? disk.submit(() => disk.resize(args.size)) : disk.resize(args.size);
+    },
     transaction: ({ actions }: { actions: SnapshotAction[] }) => {
       for (const { type, data } of actions) {
         if (type !== 'blockdev-snapshot-internal-sync') rejectAsUnmodeled(`the QMP action ${type}`);

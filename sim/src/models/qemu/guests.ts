@@ -2,7 +2,7 @@
 import type { Process } from '../../kernel/process';
 import { schedule, world } from '../../kernel/world';
 import { note, violate } from '../../timeline';
-import type { Image } from './images';
+import type { Disk } from './images';
 
 /** The HA guide's limit for a guest that has failed over while its whole host was frozen, and then resumes. */
 const MAX_MS_AFTER_THAW = 2_000;
@@ -55,13 +55,18 @@ export class Guest {
    * @param memory - The last write that the guest remembers, or null if it is booting.
    * @returns The new content of the guest's memory.
    */
-  write(disk: Image, memory: number | null): number | null {
+  write(disk: Disk, memory: number | null): number | null {
     // The guide lists the writes of a thawed duplicate as a limitation, so they are dropped.
-    if (this.process !== world.current || disk.inode.volume.isHung) return memory;
+    if (this.process !== world.current || disk.isHung) return memory;
+    return this.commit(disk, memory);
+  }
+
+  /** Like `write`, for a write that has reached the disk, whichever process has sent it. */
+  commit(disk: Disk, memory: number | null): number {
     const data = disk.read();
     if (memory === null) this.bootCount += 1;
     else if (memory !== this.counter) violate(`VM ${this.name} continues with outdated memory`);
-    if (disk.inode.linkCount === 0) violate(`the disk of the running VM ${this.name} was deleted`);
+    if (disk.isDeleted) violate(`the disk of the running VM ${this.name} was deleted`);
     if (data.counter !== this.counter && memory === null && this.mayRevert) this.mayRevert = false;
     else if (data.counter !== this.counter)
       violate(`VM ${this.name} has flushed the write ${this.counter}, but its disk has the write ${data.counter}`);

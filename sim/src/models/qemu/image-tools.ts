@@ -3,7 +3,8 @@ import { parseArgs } from 'node:util';
 import type { Process, Program } from '../../kernel/process';
 import { sleep, world } from '../../kernel/world';
 import { unmodeled } from '../../node/unmodeled';
-import { describeFailure, Image } from './images';
+import { type Disk, describeFailure, Image } from './images';
+import { RbdDisk } from './rbd-disk';
 
 const TEXT = { type: 'string' } as const;
 const FLAG = { type: 'boolean' } as const;
@@ -28,21 +29,32 @@ const parseImgArguments = (self: Process) => {
   }
 };
 
+const open = async (path: string, format: string | undefined, flag?: string): Promise<Disk> =>
+  path.startsWith('json:') ? RbdDisk.open(JSON.parse(path.slice('json:'.length)).file) : new Image(path, format, flag);
+
+/** Opens the argument of `--image-opts`. */
+const openOptions = async (text: string): Promise<Disk> => {
+  const options = Object.fromEntries(text.split(',').map((pair) => pair.split('=')));
+  if (options['file.driver'] === 'rbd')
+    return RbdDisk.open({ conf: options['file.conf'], image: options['file.image'] });
+  if (!/^driver=\w+,file\.driver=file,file\.filename=[^,]+$/.test(text)) throw unmodeled(`the image ${text}`);
+  return new Image(options['file.filename'], options.driver);
+};
+
 export const runQemuImg = reportingFailures(async (self) => {
   // The product takes any message other than "Unknown driver" to mean that the driver is installed.
   if (self.argv.at(-1) === 'driver=rbd') return self.stderr.write("qemu-img: Parameter 'pool' is missing\n");
   const { values, positionals } = parseImgArguments(self);
   const [command, file = '', size] = positionals;
-  const [, format, path] = values['image-opts']
-    ? (/^driver=(\w+),file\.driver=file,file\.filename=([^,]+)$/.exec(file) ?? [])
-    : [file, values.f, file];
-  if (path === undefined || !/^\d*$/.test(size ?? '')) throw unknownCommand(self);
-  const image = new Image(path, format, command === 'create' ? 'w+' : 'r+');
+  if (!/^\d*$/.test(size ?? '')) throw unknownCommand(self);
+  const image = await (values['image-opts']
+    ? openOptions(file)
+    : open(file, values.f, command === 'create' ? 'w+' : 'r+'));
   if (command === 'info' && values.output === 'json')
     return self.stdout.write(JSON.stringify(image.requireUnlocked('shared "write"').describe()));
   image.lock();
   await sleep(world.random.between(5, 50));
-  await image.inode.volume.waitForFlush();
+  await image.waitForFlush();
   if (command === 'create') image.write({ sizeBytes: Number(size), counter: 0, snapshots: [] });
   else if (command === 'resize') image.resize(Number(size));
   else if (command === 'snapshot' && values.c !== undefined) image.createSnapshot(values.c);

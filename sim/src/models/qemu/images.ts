@@ -14,7 +14,7 @@ export class QemuError extends Error {}
 
 type Content = { readonly sizeBytes: number; readonly counter: number };
 type Snapshot = Content & { readonly name: string; readonly createdAtMs: number };
-type ImageData = Content & { readonly snapshots: readonly Snapshot[] };
+export type DiskData = Content & { readonly snapshots: readonly Snapshot[] };
 
 const MAGIC = 0x514649fb;
 const DATA_OFFSET = 512;
@@ -29,8 +29,61 @@ export const describeFailure = (error: unknown): string => {
   return code === 'ENOSPC' ? 'No space left on device' : message;
 };
 
+/** An open file or RBD image. */
+export abstract class Disk {
+  abstract readonly isDeleted: boolean;
+  abstract readonly isHung: boolean;
+  abstract read(): DiskData;
+  abstract write(data: DiskData): void;
+  abstract requireSpace(): void;
+  abstract requireUnlocked(lock?: string): this;
+  abstract lock(): this;
+  abstract unlock(): void;
+  abstract close(): void;
+  /** Waits for as long as a flushed write takes. */
+  abstract waitForFlush(): Promise<void>;
+
+  /** Returns QEMU's `ImageInfo`. */
+  describe() {
+    const { sizeBytes, snapshots } = this.read();
+    const describeSnapshot = ({ name, createdAtMs }: Snapshot) => ({
+      name,
+      'date-sec': Math.floor(createdAtMs / 1_000),
+      'vm-state-size': 0,
+    });
+    return { 'virtual-size': sizeBytes, snapshots: snapshots.map(describeSnapshot) };
+  }
+
+  resize(sizeBytes: number): void {
+    this.write({ ...this.read(), sizeBytes });
+  }
+
+  findSnapshot(name: string): Snapshot | undefined {
+    return this.read().snapshots.find((snapshot) => snapshot.name === name);
+  }
+
+  createSnapshot(name: string): void {
+    this.requireSpace();
+    const { snapshots, ...content } = this.read();
+    this.write({ ...content, snapshots: [...snapshots, { ...content, name, createdAtMs: Date.now() }] });
+  }
+
+  deleteSnapshot(name: string): void {
+    const data = this.read();
+    const index = data.snapshots.findIndex((snapshot) => snapshot.name === name);
+    if (index < 0) throw new QemuError(`Could not delete snapshot '${name}': snapshot not found`);
+    this.write({ ...data, snapshots: data.snapshots.filter((_, position) => position !== index) });
+  }
+
+  revert(name: string): void {
+    const snapshot = this.findSnapshot(name);
+    if (snapshot === undefined) throw new QemuError(`Could not apply snapshot '${name}': Failed to load snapshot`);
+    this.write({ ...this.read(), sizeBytes: snapshot.sizeBytes, counter: snapshot.counter });
+  }
+}
+
 /** An open file. Its lock is visible only on the same host, so that the storage never hides a second start of a VM. */
-export class Image {
+export class Image extends Disk {
   readonly inode: Inode;
   readonly #path: string;
   readonly #isRaw: boolean;
@@ -38,6 +91,7 @@ export class Image {
   readonly #holders: Set<Process>;
 
   constructor(path: string, format: string | undefined, flag = 'r+') {
+    super();
     if (!['qcow2', 'raw'].includes(format ?? '') || path.startsWith('json:'))
       throw unmodeled(`the image ${path} with the format ${format}`);
     this.#path = path;
@@ -46,6 +100,18 @@ export class Image {
     this.inode = getOpenFile(this.#fd, 'open').inode;
     this.#holders = lockHolders.get(this.inode) ?? new Set();
     lockHolders.set(this.inode, this.#holders);
+  }
+
+  get isDeleted(): boolean {
+    return this.inode.linkCount === 0;
+  }
+
+  get isHung(): boolean {
+    return this.inode.volume.isHung;
+  }
+
+  waitForFlush(): Promise<void> {
+    return this.inode.volume.waitForFlush();
   }
 
   requireUnlocked(lock = '"write"'): this {
@@ -69,7 +135,7 @@ export class Image {
     closeSync(this.#fd);
   }
 
-  read(): ImageData {
+  read(): DiskData {
     const bytes = Buffer.concat([this.inode.read(0, FILE_BYTES)], FILE_BYTES);
     if (this.#isRaw) return { sizeBytes: this.inode.size, counter: bytes.readUInt32LE(DATA_OFFSET), snapshots: [] };
     if (bytes.readUInt32BE() !== MAGIC)
@@ -78,7 +144,7 @@ export class Image {
   }
 
   /** Replaces the image's data, and flushes it. */
-  write(data: ImageData): void {
+  write(data: DiskData): void {
     if (this.#isRaw) {
       ftruncateSync(this.#fd, data.sizeBytes);
       writeSync(this.#fd, Buffer.from(Uint32Array.of(data.counter).buffer), 0, 4, DATA_OFFSET);
@@ -86,54 +152,23 @@ export class Image {
     fsyncSync(this.#fd);
   }
 
-  /** Returns QEMU's `ImageInfo`. */
-  describe() {
-    const { sizeBytes, snapshots } = this.read();
-    const describeSnapshot = ({ name, createdAtMs }: Snapshot) => ({
-      name,
-      'date-sec': Math.floor(createdAtMs / 1_000),
-      'vm-state-size': 0,
-    });
-    return { 'virtual-size': sizeBytes, snapshots: snapshots.map(describeSnapshot) };
-  }
-
-  resize(sizeBytes: number): void {
-    const data = this.read();
-    if (sizeBytes < data.sizeBytes && !this.#isRaw) throw unmodeled('shrinking a qcow2 image');
-    this.write({ ...data, sizeBytes });
-  }
-
-  findSnapshot(name: string): Snapshot | undefined {
-    return this.read().snapshots.find((snapshot) => snapshot.name === name);
-  }
-
   requireSpace(): void {
     if (this.inode.volume.isFull) throw new QemuError('No space left on device');
   }
 
-  createSnapshot(name: string): void {
+  override resize(sizeBytes: number): void {
+    if (sizeBytes < this.read().sizeBytes && !this.#isRaw) throw unmodeled('shrinking a qcow2 image');
+    super.resize(sizeBytes);
+  }
+
+  override createSnapshot(name: string): void {
     if (this.#isRaw) throw unmodeled('a snapshot of a raw image');
-    this.requireSpace();
-    const { snapshots, ...content } = this.read();
-    this.write({ ...content, snapshots: [...snapshots, { ...content, name, createdAtMs: Date.now() }] });
-  }
-
-  deleteSnapshot(name: string): void {
-    const data = this.read();
-    const index = data.snapshots.findIndex((snapshot) => snapshot.name === name);
-    if (index < 0) throw new QemuError(`Could not delete snapshot '${name}': snapshot not found`);
-    this.write({ ...data, snapshots: data.snapshots.filter((_, position) => position !== index) });
-  }
-
-  revert(name: string): void {
-    const snapshot = this.findSnapshot(name);
-    if (snapshot === undefined) throw new QemuError(`Could not apply snapshot '${name}': Failed to load snapshot`);
-    this.write({ ...this.read(), sizeBytes: snapshot.sizeBytes, counter: snapshot.counter });
+    super.createSnapshot(name);
   }
 }
 
 /** The header's fields are described in QEMU's docs/interop/qcow2. */
-const encodeQcow2 = (data: ImageData): Buffer => {
+const encodeQcow2 = (data: DiskData): Buffer => {
   const bytes = Buffer.alloc(FILE_BYTES);
   const fields = { magic: [0, MAGIC], version: [4, 3], clusterBits: [20, 16], headerBytes: [100, 104] } as const;
   for (const [offset, value] of Object.values(fields)) bytes.writeUInt32BE(value, offset);

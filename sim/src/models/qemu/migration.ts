@@ -86,10 +86,12 @@ export class Migration {
 
   #send(socket: Socket): void {
     const vm = this.#vm;
-    const pause = (): void => {
+    const pause = async (): Promise<void> => {
       if (this.#socket !== socket) return;
       this.#stateBeforePause = vm.state;
       vm.halt('finish-migrate');
+      await vm.pendingWrite;
+      if (this.#socket !== socket) return;
       if (this.#pausesBeforeSwitchover) this.#setStatus('pre-switchover');
       else this.#switchOver();
     };

@@ -12,7 +12,7 @@ export type Monitor = {
   readonly sockets: Map<string, Socket>;
 };
 
-/** The commands by their name. A command without a result returns undefined. */
+/** The commands by their name. A command without a result returns undefined. A promise delays later commands. */
 export type Commands = Readonly<Record<string, (args: never, monitor: Monitor) => unknown>>;
 
 export const VERSION = { qemu: { major: 7, minor: 2, micro: 22 } };
@@ -30,15 +30,16 @@ export const readLines = (socket: Socket, onLine: (line: string) => void): void 
 /** Returns the function that accepts a client. */
 export const createMonitor = (vm: Vm, commands: Commands): ((socket: Socket) => void) => {
   const monitor: Monitor = { received: null, sockets: new Map() };
-  const execute = (name: string, args: unknown): object => {
+  const execute = async (name: string, args: unknown): Promise<object> => {
     const command = commands[name];
     try {
       if (command === undefined) throw new QemuError(unmodeled(`the QMP command ${name}`).message);
-      return { return: command(args as never, monitor) ?? {} };
+      return { return: (await command(args as never, monitor)) ?? {} };
     } catch (error) {
       return { error: { class: 'GenericError', desc: describeFailure(error) } };
     }
   };
+  let queue = Promise.resolve();
   const serve = (socket: Socket, descriptors: Descriptor[]): void => {
     const send = (message: object): void => void (socket.writable && socket.write(`${JSON.stringify(message)}\r\n`));
     const onEvent = (event: string, data?: object): void => send({ event, data });
@@ -46,9 +47,14 @@ export const createMonitor = (vm: Vm, commands: Commands): ((socket: Socket) => 
     send({ QMP: { version: VERSION, capabilities: ['oob'] } });
     readLines(socket, (line) => {
       const { id, arguments: args = {}, execute: name, 'exec-oob': urgentName } = JSON.parse(line);
-      if (name !== 'qmp_capabilities') monitor.received = descriptors.shift() ?? null;
-      else vm.listeners.add(onEvent);
-      send({ id, ...(name === 'qmp_capabilities' ? { return: {} } : execute(name ?? urgentName, args)) });
+      const received = name === 'qmp_capabilities' ? null : (descriptors.shift() ?? null);
+      const respond = async (): Promise<void> => {
+        monitor.received = received;
+        if (name === 'qmp_capabilities' && !socket.destroyed) vm.listeners.add(onEvent);
+        send({ id, ...(name === 'qmp_capabilities' ? { return: {} } : await execute(name ?? urgentName, args)) });
+      };
+      if (name === undefined) void respond();
+      else queue = queue.then(respond);
     });
   };
   let previous: Promise<unknown> = Promise.resolve();

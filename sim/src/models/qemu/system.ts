@@ -11,7 +11,7 @@ import { reportingFailures } from './image-tools';
 import { Image } from './images';
 import { Migration } from './migration';
 import { createMonitor, VERSION } from './monitor';
-import { Vm } from './vm';
+import { isRbdNode, type NodeOptions, Vm } from './vm';
 
 const FLAGS = ['-S', '-nodefaults', '-no-user-config'];
 const MODELED_OPTIONS = '-name -uuid -pidfile -qmp -chardev -blockdev -device -incoming'.split(' ');
@@ -67,6 +67,8 @@ export const runQemuSystem = reportingFailures(async (self) => {
   });
   for (const path of list('-pidfile')) writePidFile(self, path);
   await sleep(world.random.between(20, 200));
+  const nodes = list('-blockdev').map((option): NodeOptions => JSON.parse(option));
+  for (const node of nodes.filter(isRbdNode)) await vm.addRbdNode(node);
   for (const option of list('-qmp')) {
     const [path = '', mode] = option.slice('unix:'.length).split(',');
     const accept = createMonitor(vm, commands);
@@ -75,7 +77,7 @@ export const runQemuSystem = reportingFailures(async (self) => {
   }
   for (const option of list('-chardev')) openCharacterDevice(vm, option);
   if (incoming !== undefined) vm.halt('inmigrate');
-  for (const option of list('-blockdev')) vm.addNode(JSON.parse(option));
+  for (const node of nodes) if (!isRbdNode(node)) vm.addNode(node);
   for (const option of list('-device')) vm.addDevice(JSON.parse(option));
   if (id !== undefined) vm.guest = guests.get(id) ?? new Guest(id, list('-name')[0] ?? id);
   if (incoming?.startsWith('unix:')) listen(incoming.slice('unix:'.length), (socket) => migration.receive(socket));

@@ -4,12 +4,22 @@ import { TINY_GREETING } from '@quorate/qemu/tiny-guest';
 import type { Process } from '../../kernel/process';
 import { schedule, world } from '../../kernel/world';
 import { unmodeled } from '../../node/unmodeled';
+import { violate } from '../../timeline';
 import type { Guest } from './guests';
-import { Image, QemuError } from './images';
+import { type Disk, Image, QemuError } from './images';
+import { RbdDisk, type RbdOptions } from './rbd-disk';
 
-export type RunState = 'prelaunch' | 'running' | 'paused' | 'shutdown' | 'inmigrate' | 'finish-migrate' | 'postmigrate';
+export type RunState =
+  | 'prelaunch'
+  | 'running'
+  | 'paused'
+  | 'io-error'
+  | 'shutdown'
+  | 'inmigrate'
+  | 'finish-migrate'
+  | 'postmigrate';
 export type Device = { readonly driver: string; readonly id?: string; readonly drive?: string };
-type FileOptions = { readonly driver: string; readonly filename?: string };
+type FileOptions = RbdOptions & { readonly driver: string; readonly filename?: string };
 export type NodeOptions = FileOptions & {
   readonly 'node-name': string;
   readonly file?: FileOptions | string;
@@ -20,10 +30,12 @@ export type NodeOptions = FileOptions & {
 const WRITE_EVERY_MS = 2_000;
 const BOOT_DISK = 'disk0';
 
+export const isRbdNode = ({ file }: NodeOptions): boolean => typeof file === 'object' && file.driver === 'rbd';
+
 /** Whatever its disks contain, the guest boots immediately, keeps writing a counter, and obeys the power button. */
 export class Vm {
   readonly process: Process = world.current;
-  readonly nodes = new Map<string, Image>();
+  readonly nodes = new Map<string, Disk>();
   readonly devices = new Set<Device>();
   /** The files that were passed with `add-fd`, by the number of their set. */
   readonly passedFiles = new Map<number, { readonly path: string; readonly opaque: string }>();
@@ -35,6 +47,8 @@ export class Vm {
   /** Null for a process that only opens disks. */
   guest: Guest | null = null;
   consoleLog: string | null = null;
+  /** The guest's write that waits for Ceph. QEMU completes it before it reports a pause or migrates the guest. */
+  pendingWrite: Promise<void> | undefined;
   readonly #paths = new Map<string, string>();
   #writer: NodeJS.Timeout | undefined;
 
@@ -60,7 +74,12 @@ export class Vm {
     this.#paths.set(name, path);
   }
 
-  requireNode(name: string): Image {
+  async addRbdNode({ 'node-name': name, file }: NodeOptions): Promise<void> {
+    if (this.nodes.has(name)) throw new QemuError(`Duplicate nodes with node-name='${name}'`);
+    this.nodes.set(name, await RbdDisk.open(file as RbdOptions));
+  }
+
+  requireNode(name: string): Disk {
     const image = this.nodes.get(name);
     if (image === undefined) throw new QemuError(`Cannot find device='' nor node-name='${name}'`);
     return image;
@@ -116,11 +135,25 @@ export class Vm {
     setTimeout(() => this.state === 'running' && run(), world.random.between(50, 1_500));
   }
 
+  async #writeToCeph(disk: RbdDisk, guest: Guest): Promise<void> {
+    const commit = (): void => {
+      if (guest.process !== null && guest.process !== this.process)
+        violate(`a write of an old process of VM ${guest.name} has reached its disk`);
+      this.memory = guest.commit(disk, this.memory);
+    };
+    await disk.submit(commit).catch(() => {
+      this.emit('BLOCK_IO_ERROR', { 'node-name': BOOT_DISK, operation: 'write', action: 'stop', nospace: false });
+      if (this.state === 'running') this.halt('io-error');
+    });
+    this.pendingWrite = undefined;
+  }
+
   #write(): void {
     const disk = this.nodes.get(BOOT_DISK);
     if (disk === undefined || this.guest === null) return;
-    const isBoot = this.memory === null;
-    this.memory = this.guest.write(disk, this.memory);
+    const isBoot = this.memory === null && this.pendingWrite === undefined;
+    if (disk instanceof RbdDisk) this.pendingWrite ??= this.#writeToCeph(disk, this.guest);
+    else this.memory = this.guest.write(disk, this.memory);
     const { isFull, isHung } = this.process.host.disk;
     if (isBoot && this.consoleLog !== null && !isFull && !isHung)
       appendFileSync(this.consoleLog, `${TINY_GREETING}\r\n`);

@@ -43,6 +43,9 @@ const readPool = async ({ query, cephPool }: CephTools) => {
   return found && { copies: found.size, rule: found.crush_rule, isFull: found.flags_names.split(',').includes('full') };
 };
 
+export const readFsid = async ({ query }: CephTools): Promise<string> =>
+  (await query(['fsid'], z.object({ fsid: z.string() }))).fsid;
+
 /** Throws `POOL_FULL` if Ceph blocks writes to the pool. QEMU would then wait indefinitely, even to read an image. */
 export const requireNotFull = async (ceph: CephTools): Promise<void> => {
   if ((await readPool(ceph))?.isFull)

@@ -1,4 +1,4 @@
-/** Runs the programs `rbd`, `rados` and `ceph` for one pool, and converts their failures to clear errors. */
+/** Runs the program `rbd` and the requests of `rados-client.ts` for one pool, and converts failures to clear errors. */
 import { constants } from 'node:os';
 import { basename, dirname } from 'node:path';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
@@ -7,8 +7,9 @@ import { type ExecOptions, exec } from '@quorate/kit/exec';
 import { toJsonPath } from '@quorate/qemu/disk-location';
 import { z } from 'zod';
 import { type CephLogin, CONNECT_TIMEOUT_SECONDS } from './connections';
+import { NO_RESPONSE, type RadosRequest } from './rados-client';
 
-/** With `allowsMissing`, a command on an image or object that does not exist succeeds with empty output. */
+/** With `allowsMissing`, a command on an image that does not exist succeeds with empty output. */
 type RunOptions = Pick<ExecOptions, 'signal' | 'timeoutMs'> & { readonly allowsMissing?: boolean };
 
 const COMMAND_TIMEOUT_MS = 30_000;
@@ -25,6 +26,7 @@ const HINTS = {
 };
 /** The first match applies. A client whose key is rejected keeps retrying, so it also reports a timeout. */
 const KNOWN_FAILURES = [
+  [/No module named/, "Ceph's Python modules are not installed on this node", HINTS.install],
   // A key starts with its type, and type 2 (aes256k) is "Ag" in base64.
   [/failed to decode key '?Ag/, "this node's Ceph client is too old for keys of the type aes256k", HINTS.upgrade],
   [/handle_auth_bad_method|failed to decode key/, 'Ceph rejected the user or its key', HINTS.key],
@@ -37,7 +39,8 @@ const KNOWN_FAILURES = [
   ],
 ] as const;
 
-const StatusSchema = z.object({ watchers: z.array(z.object({ address: z.string() })) });
+const ObjectSchema = z.object({ version: z.string(), text: z.string() });
+const NamesSchema = z.array(z.string());
 
 /** Returns a volume's name in Ceph. RBD reserves "@" for snapshots, and no image is in qcow2 format. */
 export const toImageName = (volume: string): string => volume.replaceAll('@', '=').replace(/\.qcow2$/, '.rbd');
@@ -78,11 +81,11 @@ export const createCephTools = (pool: PoolLocation, searchPath: string, getLogin
       options.signal?.throwIfAborted();
       if (isAppError(error, 'UNSUPPORTED'))
         throw unusableError(pool, `${program} is not installed on this node`, HINTS.install);
-      throw isAppError(error, 'TIMEOUT') ? unusableError(pool, 'Ceph did not respond in time', HINTS.network) : error;
+      throw isAppError(error, 'TIMEOUT') ? unusableError(pool, NO_RESPONSE, HINTS.network) : error;
     });
-  const run = async (program: string, args: readonly string[], options: RunOptions = {}): Promise<string> => {
+  const rbd = async (args: readonly string[], options: RunOptions = {}): Promise<string> => {
     const { conf, user } = getLogin();
-    const { code, stdout, stderr } = await start(program, ['--conf', conf, '--id', user, ...args], options);
+    const { code, stdout, stderr } = await start('rbd', ['--conf', conf, '--id', user, ...args], options);
     if (code === 0) return stdout;
     const isMissing =
       stderr.includes(`(${constants.errno.ENOENT}) No such file`) &&
@@ -90,43 +93,56 @@ export const createCephTools = (pool: PoolLocation, searchPath: string, getLogin
     if (isMissing && options.allowsMissing === true) return '';
     throw toCephError(pool, stderr);
   };
-  const rbd = (args: readonly string[], options?: RunOptions) => run('rbd', args, options);
+  const send = async (request: RadosRequest, timeoutMs = COMMAND_TIMEOUT_MS): Promise<unknown> => {
+    const { result, error } = await getLogin().client.send({ ...request, path: `${pool.path}` }, timeoutMs);
+    if (error !== undefined) throw toCephError(pool, error);
+    return result;
+  };
   const toSpec = (name: string): string => `${pool.path}/${toImageName(name)}`;
-  const getPath = (name: string): string =>
-    toJsonPath({
-      driver: 'rbd',
-      pool: cephPool,
-      ...(namespace && { namespace }),
-      ...getLogin(),
-      image: toImageName(name),
-    });
+  const getPath = (name: string): string => {
+    const { conf, user } = getLogin();
+    const image = toImageName(name);
+    return toJsonPath({ driver: 'rbd', pool: cephPool, ...(namespace && { namespace }), conf, user, image });
+  };
   return {
     rbd,
     /** Returns a volume's name as `rbd` takes it. */
     toSpec,
     /** Returns a volume's name as QEMU takes it. */
     getPath,
-    rados: (args: readonly string[], options?: RunOptions) =>
-      run('rados', ['--pool', cephPool, ...(namespace ? ['--namespace', namespace] : []), ...args], options),
-    readFsid: async (): Promise<string> => (await run('ceph', ['fsid'])).trim(),
     pool,
     /** The name of the pool in Ceph, without the namespace. */
     cephPool,
-    /** Runs a `ceph` command, and parses its JSON output. */
-    query: async <S extends z.ZodType>(args: readonly string[], schema: S): Promise<z.output<S>> =>
-      schema.parse(JSON.parse(await run('ceph', [...args, '--format=json']))),
-    /** Returns the addresses of the clients that have a volume open. Ceph drops a silent client after 30 seconds. */
-    listWatchers: async (name: string): Promise<string[]> => {
-      const output = await rbd(['status', '--format=json', toSpec(name)], { allowsMissing: true });
-      return output === '' ? [] : StatusSchema.parse(JSON.parse(output)).watchers.map(({ address }) => address);
+    /** Sends a command to the monitors, and parses its output. A final word `detail` is passed as that argument. */
+    query: async <S extends z.ZodType>(words: readonly string[], schema: S): Promise<z.output<S>> => {
+      const prefix = words.filter((word) => word !== 'detail').join(' ');
+      const command = { prefix, ...(words.includes('detail') && { detail: 'detail' }) };
+      return schema.parse(await send({ op: 'command', command }));
     },
+    /** A missing object has the version "0". */
+    readObject: async (name: string, timeoutMs?: number) =>
+      ObjectSchema.parse(await send({ op: 'read', name }, timeoutMs)),
+    /** Replaces an object if it has this version, and otherwise returns false. */
+    writeObject: async (name: string, version: string, text: string): Promise<boolean> =>
+      (await send({ op: 'write', name, version, text })) === true,
+    removeObject: (name: string) => send({ op: 'remove', name }),
+    /** Returns the keys of an object's omap that start with `prefix`. */
+    listKeys: async (name: string, prefix: string): Promise<string[]> =>
+      NamesSchema.parse(await send({ op: 'list_keys', name, key: prefix })),
+    addKey: (name: string, key: string) => send({ op: 'add_key', name, key }),
+    removeKey: (name: string, key: string) => send({ op: 'remove_key', name, key }),
+    /** Returns the addresses of the clients that have a volume open. Ceph drops a silent client after 30 seconds. */
+    listWatchers: async (name: string): Promise<string[]> =>
+      NamesSchema.parse(await send({ op: 'list_watchers', name: toImageName(name) })),
     /** Makes Ceph reject every request of one client. */
     blocklist: async (address: string, seconds: number): Promise<void> => {
       // An address without a nonce would match all clients on that host.
       if (!/^[\w.:[\]]+\/[1-9]\d*$/.test(address))
         throw unusableError(pool, `${address} is not the address of a Ceph client`, HINTS.network);
-      await run('ceph', ['osd', 'blocklist', 'add', address, String(seconds)]);
+      await send({ op: 'blocklist', address, seconds });
     },
+    /** Releases a volume's exclusive lock if this client has it. The client must be blocklisted. */
+    breakLock: (name: string, address: string) => send({ op: 'break_lock', name: toImageName(name), address }),
     /** Writes the first `sizeBytes` bytes of a file to the start of a volume, with a single request. */
     writeOnce: async (name: string, file: string, sizeBytes: number): Promise<void> => {
       const args = ['-f', 'raw', '-t', 'none', '-c', `write -q -s ${basename(file)} 0 ${sizeBytes}`, getPath(name)];

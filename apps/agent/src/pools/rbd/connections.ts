@@ -1,6 +1,7 @@
 /**
  * Keeps one Ceph configuration file for each RBD pool of this node. The file contains the pool's key, so that the key
- * is on no command line, and so that VMs can start after a reboot while no replica is reachable.
+ * is on no command line, and so that VMs can start after a reboot while no replica is reachable. Each file has one
+ * long-lived client.
  */
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { mkdir, rm } from 'node:fs/promises';
@@ -12,9 +13,10 @@ import { withTimeout } from '@quorate/kit/abort';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { randomHex } from '@quorate/kit/ids';
 import type { AgentContext } from '../../context';
+import { createRadosClient, type RadosClient } from './rados-client';
 
 /** `conf` is the path of the configuration file. */
-export type CephLogin = { readonly conf: string; readonly user: string };
+export type CephLogin = { readonly conf: string; readonly user: string; readonly client: RadosClient };
 
 /** How long a Ceph client tries to reach a monitor. Ceph's default is five minutes. */
 export const CONNECT_TIMEOUT_SECONDS = 8;
@@ -22,19 +24,29 @@ const REQUEST_TIMEOUT_MS = 2_000;
 /** After a failed request, the stored settings are used for this long, so that not every operation waits. */
 const RETRY_DELAY_MS = 15_000;
 
-const writeConfig = async (path: string, { monitors, user, secret }: CephConnection): Promise<void> => {
+export const getConfigPath = (agentDir: string, { name }: PoolLocation): string =>
+  join(agentDir, 'ceph', `${name}.conf`);
+
+/**
+ * Returns true if the file has changed. After a long outage, TCP's backoff would keep a connection silent for up to two
+ * more minutes, so the idle timeout replaces it. The pings keep a working connection to a monitor below that timeout.
+ */
+const writeConfig = async (path: string, { monitors, user, secret }: CephConnection): Promise<boolean> => {
   const text = `[client.${user}]
 mon_host = ${monitors.join(',')}
 key = ${secret}
 keyring = /dev/null
 auth_client_required = cephx
 client_mount_timeout = ${CONNECT_TIMEOUT_SECONDS}
+ms_connection_idle_timeout = 10
+mon_client_ping_interval = 1
 admin_socket =
 log_file =
 `;
-  if ((await readFileIfExists(path)) === text) return;
+  if ((await readFileIfExists(path)) === text) return false;
   await mkdir(dirname(path), { recursive: true, mode: 0o700 });
   await writeFileAtomic(path, text, { mode: 0o600 });
+  return true;
 };
 
 const noKeyError = (pool: PoolLocation, reason: string | undefined): AppError =>
@@ -49,34 +61,44 @@ export const createCephConnections = (context: Pick<AgentContext, 'callReplica' 
   const testDir = join(dir, 'ceph', 'tests');
   // An agent that was killed during a test has left a key behind.
   rmSync(testDir, { recursive: true, force: true });
-  const getConfigPath = ({ name }: PoolLocation): string => join(dir, 'ceph', `${name}.conf`);
+  const clients = new Map<string, RadosClient>();
   const retryAtMs = new Map<string, number>();
   return {
     /** Returns the stored settings. */
     getLogin: (pool: PoolLocation): CephLogin => {
-      const conf = getConfigPath(pool);
+      const conf = getConfigPath(dir, pool);
       const user = existsSync(conf) ? /^\[client\.(.+)\]/.exec(readFileSync(conf, 'utf8'))?.[1] : undefined;
       if (user === undefined) throw noKeyError(pool, 'no replica has sent it yet');
-      return { conf, user };
+      const client = clients.get(pool.name) ?? createRadosClient(conf, signal);
+      clients.set(pool.name, client);
+      return { conf, user, client };
     },
     /** Fetches the current settings from a replica. If that fails, the stored settings remain in use. */
     refresh: async (pool: PoolLocation): Promise<void> => {
-      const path = getConfigPath(pool);
+      const path = getConfigPath(dir, pool);
       if (existsSync(path) && clock.monotonic() < (retryAtMs.get(pool.name) ?? 0)) return;
       try {
         const requestSignal = withTimeout(signal, REQUEST_TIMEOUT_MS);
-        await writeConfig(path, await callReplica(cephConnectionRequest, { pool: pool.name }, requestSignal));
+        const connection = await callReplica(cephConnectionRequest, { pool: pool.name }, requestSignal);
+        if (await writeConfig(path, connection)) clients.get(pool.name)?.disconnect();
       } catch (error) {
         if (!existsSync(path)) throw noKeyError(pool, errorChain(error)[0]);
         retryAtMs.set(pool.name, clock.monotonic() + RETRY_DELAY_MS);
       }
     },
-    forget: (pool: PoolLocation): Promise<void> => rm(getConfigPath(pool), { force: true }),
+    forget: async (pool: PoolLocation): Promise<void> => {
+      await rm(getConfigPath(dir, pool), { force: true });
+      clients.get(pool.name)?.disconnect();
+    },
     /** Provides a login for settings that are not saved yet, while `use` runs. */
     withTemporaryLogin: async <T>(connection: CephConnection, use: (login: CephLogin) => Promise<T>): Promise<T> => {
       const conf = join(testDir, randomHex(8));
       await writeConfig(conf, connection);
-      return use({ conf, user: connection.user }).finally(() => rm(conf, { force: true }));
+      const client = createRadosClient(conf, signal);
+      return use({ conf, user: connection.user, client }).finally(() => {
+        client.disconnect();
+        return rm(conf, { force: true });
+      });
     },
   };
 };

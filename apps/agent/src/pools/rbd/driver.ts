@@ -50,8 +50,8 @@ export const testRbdPool = async (pool: PoolLocation, ceph: CephTools): Promise<
   await ceph.rbd(['ls', `${pool.path}`], { timeoutMs: 15_000 });
   await requireNotFull(ceph);
   const object = `quorate.test.${randomHex(8)}`;
-  await ceph.rados(['setomapval', object, 'test', '1']);
-  await ceph.rados(['rm', object]);
+  await ceph.addKey(object, 'test');
+  await ceph.removeObject(object);
   await ceph.blocklist(UNUSED_CLIENT_ADDRESS, 1);
 };
 
@@ -77,17 +77,13 @@ export const createRbdDriver = (pool: PoolLocation, rbdContext: RbdContext): Poo
     space: () =>
       withPool(async () => {
         await ceph.requireQemuDriver();
-        // The monitors report the space even if no OSD responds, so an object is read too.
-        await ceph.rados(['stat', 'rbd_directory'], { allowsMissing: true });
+        // The monitors report the space even if no OSD responds, and an open connection outlives a revoked key.
+        await listNames(context);
         return readSpace(ceph);
       }),
     ping: async () => {
       try {
-        await ceph.rados(['stat', 'rbd_directory'], {
-          allowsMissing: true,
-          timeoutMs: PING_TIMEOUT_MS,
-          signal: rbdContext.signal,
-        });
+        await ceph.readObject('rbd_directory', PING_TIMEOUT_MS);
         return { kind: 'responding', rejectsFencedWrites: true };
       } catch (error) {
         if (isAppError(error, 'POOL_UNUSABLE') && error.data.isFinal === false) return { kind: 'lost', error };

@@ -12,10 +12,12 @@ it("blocklists the previous client of an HA VM only if the node has the VM's lea
   const steps: string[] = [];
   const ceph: Partial<cephTools.CephTools> = {
     query: async (_, schema) => schema.parse([]),
-    rados: async ([command = '']) => {
-      steps.push(command);
-      return 'ab old-run web.raw 192.0.2.1:0/7';
+    listKeys: async () => {
+      steps.push('list');
+      return ['ab old-run web.raw 192.0.2.1:0/7'];
     },
+    removeKey: async () => steps.push('forget'),
+    breakLock: async () => steps.push('unlock'),
     blocklist: async (address) => void steps.push(`blocklist ${address}`),
   };
   const createTools = vi.spyOn(cephTools, 'createCephTools').mockReturnValue(ceph as cephTools.CephTools);
@@ -25,8 +27,8 @@ it("blocklists the previous client of an HA VM only if the node has the VM's lea
   const { fence } = createRbdFencing(context, connections as CephConnections);
 
   await expect(fence(spec, () => Promise.reject(new Error('no lease')))).rejects.toThrow('no lease');
-  expect(steps.splice(0)).toEqual(['listomapkeys']);
+  expect(steps.splice(0)).toEqual(['list']);
 
   await fence(spec, async () => void steps.push('confirm'));
-  expect(steps).toEqual(['listomapkeys', 'confirm', 'blocklist 192.0.2.1:0/7', 'rmomapkey']);
+  expect(steps).toEqual(['list', 'confirm', 'blocklist 192.0.2.1:0/7', 'unlock', 'forget']);
 });

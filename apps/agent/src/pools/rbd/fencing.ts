@@ -38,12 +38,12 @@ const listPools = (spec: VmSpec): PoolLocation[] => {
 };
 
 const readClients = async (ceph: CephTools, spec: VmSpec): Promise<Client[]> =>
-  (await ceph.rados(['listomapkeys', getObjectName(spec)], { allowsMissing: true })).split('\n').flatMap((key) => {
-    const [id, run = '', volume = '', address = ''] = key.split(' ');
-    return id === spec.id ? [{ ceph, key, run, volume, address }] : [];
+  (await ceph.listKeys(getObjectName(spec), `${spec.id} `)).map((key) => {
+    const [, run = '', volume = '', address = ''] = key.split(' ');
+    return { ceph, key, run, volume, address };
   });
 
-const forgetClient = ({ ceph, key }: Client, spec: VmSpec) => ceph.rados(['rmomapkey', getObjectName(spec), key]);
+const forgetClient = ({ ceph, key }: Client, spec: VmSpec) => ceph.removeKey(getObjectName(spec), key);
 
 const isConnected = async ({ ceph, volume, address }: Client): Promise<boolean> =>
   (await ceph.listWatchers(volume)).includes(address);
@@ -55,8 +55,14 @@ const inUseError = ({ volume, address }: Pick<Client, 'volume' | 'address'>): Ap
     data: { isFinal: false },
   });
 
+/** The next QEMU would break the lock itself, but it would first wait for the owner and blocklist it a second time. */
+const evictClient = async ({ ceph, volume, address }: Client, seconds: number): Promise<void> => {
+  await ceph.blocklist(address, seconds);
+  await ceph.breakLock(volume, address);
+};
+
 const fenceClient = async (client: Client, spec: VmSpec): Promise<void> => {
-  await client.ceph.blocklist(client.address, FENCE_SECONDS).catch((error: unknown) => {
+  await evictClient(client, FENCE_SECONDS).catch((error: unknown) => {
     const { code, message, hint, data } = toAppError(error);
     const failure = `failed to blocklist the previous Ceph client ${client.address} of VM ${spec.name}`;
     throw new AppError(code, { message: `${failure}: ${message}`, hint, data });
@@ -87,8 +93,7 @@ export const createRbdFencing = (
     return async (): Promise<unknown> => {
       for (let attempt = 0; attempt < IDENTIFY.attempts; attempt += 1) {
         const added = (await ceph.listWatchers(volume)).filter((address) => !before.includes(address));
-        if (added.length === 1)
-          return ceph.rados(['setomapval', getObjectName(spec), [spec.id, run, volume, ...added].join(' '), '1']);
+        if (added.length === 1) return ceph.addKey(getObjectName(spec), [spec.id, run, volume, ...added].join(' '));
         await clock.sleep(IDENTIFY.intervalMs, signal);
       }
       throw new AppError('IN_USE', {
@@ -127,9 +132,7 @@ export const createRbdFencing = (
     release: ({ name, spec }: Run): void => {
       const releaseClient = async (client: Client): Promise<void> => {
         // A killed process would keep its lock and its watch for 30 seconds.
-        if (await isConnected(client)) await client.ceph.blocklist(client.address, EXITED_CLIENT_SECONDS);
-        // The deletion of a volume waits for this release, which must therefore not wait for free space.
-        await requireNotFull(client.ceph);
+        if (await isConnected(client)) await evictClient(client, EXITED_CLIENT_SECONDS);
         await forgetClient(client, spec);
       };
       const done: Promise<unknown> = listClients(spec)

@@ -7,6 +7,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { testImports } from '../../testing/import-suite';
 import { openPoolNode, testVms, testVolumes } from '../../testing/pool-suite';
 import { createCephTools } from './ceph-tools';
+import type { CephLogin } from './connections';
 
 const MIB = 2 ** 20;
 const POLL = { timeout: 90_000, interval: 2_000 };
@@ -66,7 +67,7 @@ describe.runIf(hasCeph)('an RBD pool', { timeout: 240_000 }, () => {
       expectFailure({}, 'does not exist', 'missing'),
       expectFailure({}, 'does not exist', 'vms/missing'),
     ]);
-    const withoutPackages = createCephTools(pool, '/nonexistent', () => ({ conf: '', user: '' }));
+    const withoutPackages = createCephTools(pool, '/nonexistent', () => ({ conf: '', user: '' }) as CephLogin);
     await expect(withoutPackages.rbd(['ls'])).rejects.toMatchObject(unusable('rbd is not installed'));
   });
 

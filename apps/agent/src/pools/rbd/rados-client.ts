@@ -1,0 +1,151 @@
+/** The agent's long-lived connection to one Ceph cluster: a Python child process that exchanges lines of JSON. */
+import { spawn } from 'node:child_process';
+import { createInterface } from 'node:readline';
+import { raceAbort, withTimeout } from '@quorate/kit/abort';
+import { z } from 'zod';
+import { PYTHON, RADOS_SCRIPT } from './rados-script';
+
+/** `name` is that of an object or an image. Versions are decimal strings. */
+export type RadosRequest =
+  | { readonly op: 'command'; readonly command: { readonly prefix: string; readonly detail?: string } }
+  | { readonly op: 'blocklist'; readonly address: string; readonly seconds: number }
+  | { readonly op: 'read' | 'remove'; readonly name: string }
+  | { readonly op: 'write'; readonly name: string; readonly version: string; readonly text: string }
+  | { readonly op: 'list_keys' | 'add_key' | 'remove_key'; readonly name: string; readonly key: string }
+  | { readonly op: 'list_watchers'; readonly name: string }
+  | { readonly op: 'break_lock'; readonly name: string; readonly address: string };
+/** `path` is a Ceph pool, optionally with a namespace. */
+type PoolRequest = RadosRequest & { readonly path: string };
+
+/** `error` is the message of Ceph or Python. It can contain the key. */
+const ResponseSchema = z.object({ id: z.number(), result: z.unknown().optional(), error: z.string().optional() });
+type Response = Omit<z.infer<typeof ResponseSchema>, 'id'>;
+
+/** The `error` of a request that has timed out. */
+export const NO_RESPONSE = 'Ceph did not respond in time';
+const MAX_STDERR_CHARS = 8_192;
+
+/**
+ * Each request has its own thread. The reply to a blocklist command is no barrier, so the script waits for the new OSD
+ * map. Its later requests carry that map's epoch, which an OSD fetches before it serves them. An image that is opened
+ * for reading gets no watcher.
+ */
+const SCRIPT = `${RADOS_SCRIPT}
+import rbd
+def command(pool, command):
+    code, output, message = cluster.mon_command(json.dumps({'format': 'json', **command}), b'')
+    if code: raise OSError(-code, f'{os.strerror(-code)}: {message}')
+    return json.loads(output.strip() or 'null')
+def blocklist(pool, address, seconds):
+    command(pool, {'prefix': 'osd blocklist', 'blocklistop': 'add', 'addr': address, 'expire': float(seconds)})
+    if cluster.wait_for_latest_osdmap(): raise TimeoutError('timed out')
+def read(pool, name):
+    version, text = read_object(pool, name)
+    return {'version': str(version), 'text': text}
+def write(pool, name, version, text): return write_object(pool, name, int(version), text)
+def remove(pool, name): operate(pool, name, lambda op: op.remove())
+def add_key(pool, name, key): operate(pool, name, lambda op: pool.set_omap(op, (key,), (b'1',)))
+def remove_key(pool, name, key): operate(pool, name, lambda op: pool.remove_omap_keys(op, (key,)))
+def list_keys(pool, name, key):
+    keys = []
+    while True:
+        with rados.ReadOpCtx() as op:
+            entries, _ = pool.get_omap_vals(op, keys[-1] if keys else '', key, 1000)
+            try: pool.operate_read_op(op, name)
+            except rados.ObjectNotFound: return keys
+            page = [found for found, _ in entries]
+        if not page: return keys
+        keys += page
+def list_watchers(pool, name):
+    try:
+        with rbd.Image(pool, name, read_only=True) as image: return [each['addr'] for each in image.watchers_list()]
+    except rbd.ImageNotFound: return []
+def break_lock(pool, name, address):
+    try:
+        with rbd.Image(pool, name, read_only=True) as image:
+            for client, cookie, owner in (image.list_lockers() or {}).get('lockers', []):
+                if owner == address: image.break_lock(client, cookie)
+    except rbd.ImageNotFound: pass
+def serve(id, op, path, **arguments):
+    try:
+        with open_pool(cluster, path) as pool: response = {'result': globals()[op](pool, **arguments)}
+    except Exception as error: response = {'error': str(error)}
+    with printing: print(json.dumps({'id': id, **response}), flush=True)
+cluster = connect(sys.argv[2], rbd_blocklist_on_break_lock='false', rbd_cache='false')
+printing = threading.Lock()
+for line in sys.stdin: threading.Thread(target=serve, kwargs=json.loads(line), daemon=True).start()
+os._exit(0)
+`;
+
+const startProcess = (conf: string, agentSignal: AbortSignal) => {
+  const child = spawn(PYTHON, ['-I', '-c', SCRIPT, 'quorate-rados', conf], { env: {} as NodeJS.ProcessEnv });
+  const pending = new Map<number, (response: Response) => void>();
+  let nextId = 0;
+  let stderr = '';
+  let isRetired = false;
+  const stopIfUnused = (): void => void (isRetired && pending.size === 0 && child.kill('SIGKILL'));
+  const retire = (): void => {
+    isRetired = true;
+    stopIfUnused();
+  };
+  agentSignal.addEventListener('abort', retire, { once: true });
+  const failAll = (error: string): void => {
+    isRetired = true;
+    agentSignal.removeEventListener('abort', retire);
+    for (const respond of pending.values()) respond({ error });
+  };
+  child.on('error', () => failAll("No module named 'rados'")).on('close', () => failAll(stderr));
+  // A write fails only if the process has exited, which the event `close` reports.
+  child.stdin.on('error', () => undefined);
+  child.stderr.on('data', (chunk: Buffer) => {
+    stderr = `${stderr}${chunk}`.slice(-MAX_STDERR_CHARS);
+  });
+  createInterface(child.stdout).on('line', (line) => {
+    // A process that is killed can leave an incomplete line.
+    if (!line.endsWith('}') || child.killed) return;
+    const response = ResponseSchema.parse(JSON.parse(line));
+    pending.get(response.id)?.(response);
+  });
+  return {
+    isRetired: () => isRetired,
+    /** Stops the process as soon as no request waits for it. */
+    retire,
+    send: (request: PoolRequest, signal: AbortSignal): Promise<Response> => {
+      const id = nextId++;
+      const responded = new Promise<Response>((resolve) => pending.set(id, resolve));
+      child.stdin.write(`${JSON.stringify({ id, ...request })}\n`);
+      return raceAbort(responded, signal).finally(() => {
+        pending.delete(id);
+        stopIfUnused();
+      });
+    },
+  };
+};
+
+/**
+ * Creates a client that connects with its first request. After any failure, the next request gets a new connection,
+ * because the old one may be stuck in TCP's backoff or have outdated permissions.
+ *
+ * @param conf - The path of the configuration file.
+ * @param signal - Closes the client permanently.
+ */
+export const createRadosClient = (conf: string, signal: AbortSignal) => {
+  let current: ReturnType<typeof startProcess> | undefined;
+  return {
+    /** Closes the connection after the requests that are in progress. */
+    disconnect: (): void => current?.retire(),
+    /** A change that has failed or timed out can still take effect later. Throws only the reason of `signal`. */
+    send: async (request: PoolRequest, timeoutMs: number): Promise<Response> => {
+      signal.throwIfAborted();
+      if (current === undefined || current.isRetired()) current = startProcess(conf, signal);
+      const { send, retire } = current;
+      const response = await send(request, withTimeout(signal, timeoutMs)).catch((): Response => {
+        signal.throwIfAborted();
+        return { error: NO_RESPONSE };
+      });
+      if (response.error !== undefined) retire();
+      return response;
+    },
+  };
+};
+export type RadosClient = ReturnType<typeof createRadosClient>;

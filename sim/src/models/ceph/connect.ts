@@ -1,0 +1,36 @@
+/** How the models of Ceph's clients reach the monitors. */
+import { readFile } from 'node:fs/promises';
+import { CONNECT_TIMEOUT_SECONDS } from '@quorate/agent/pools/rbd/connections';
+import { sleep, world } from '../../kernel/world';
+import { type CephCluster, cephClusters } from './cluster';
+import { CephError, type Client, getPool } from './pool';
+
+const POLL_MS = 500;
+
+/** Returns true for an error of Ceph or of a system call, and false for a bug of a model. */
+export const isFailure = (error: unknown): boolean =>
+  error instanceof CephError || (error as NodeJS.ErrnoException).syscall !== undefined;
+
+export const readSetting = async (conf: string, name: string): Promise<string> =>
+  new RegExp(`^${name} = (.*)`, 'm').exec(await readFile(conf, 'utf8'))?.[1] ?? '';
+
+/** Returns the first truthy result, or undefined after the timeout. */
+export const poll = async <T>(timeoutMs: number, find: () => T | undefined): Promise<T | undefined> => {
+  await sleep(world.random.between(1, 10));
+  for (const endMs = world.nowMs + timeoutMs; world.nowMs < endMs; await sleep(POLL_MS)) {
+    const found = find();
+    if (found) return found;
+  }
+  return undefined;
+};
+
+/** Connects the current process to one of the monitors that a configuration file lists. Throws a `CephError`. */
+export const connect = async (conf: string): Promise<Client> => {
+  const { host } = world.current;
+  const addresses: string[] = (await readSetting(conf, 'mon_host')).match(/\d+(\.\d+){3}/g) ?? [];
+  const responds = (ceph: CephCluster) =>
+    ceph.listReachable(host, { isRead: true }).some(({ address }) => addresses.includes(address));
+  const ceph = await poll(CONNECT_TIMEOUT_SECONDS * 1_000, () => [...cephClusters.values()].find(responds));
+  if (ceph === undefined) throw new CephError('RADOS timed out (error connecting to the cluster)');
+  return getPool(ceph).createClient();
+};
