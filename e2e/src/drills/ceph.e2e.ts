@@ -10,6 +10,7 @@ import { hasCeph, startTestCeph, type TestCeph } from '@quorate/qemu/testing/cep
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { findCommand, readDocumentedCommands } from '../documents/commands';
 import { createNodeHosts, createVmHelpers, type NodeHost } from '../harness/node-host';
+import { findChildrenByName } from '../harness/process-tree';
 import { isAlive, sendSignal } from '../harness/processes';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
@@ -160,6 +161,8 @@ describe.runIf(hasCeph && hasQemu())('Ceph RBD pools', { timeout: 240_000 }, () 
       ceph.run('ceph', 'auth', 'caps', 'client.quorate', 'mon', caps, 'osd', `profile rbd pool=${ceph.pool}`);
     const oldPid = await create('blocked', { ha: true });
     await setMonitorCaps('allow r');
+    // An open connection keeps its permissions.
+    for (const pid of findChildrenByName(getHost('b').agent().pid ?? 0, 'python3')) sendSignal(pid, 'SIGKILL');
     const thawNode = freezeNode([oldPid]);
     await expect
       .poll(() => api().vmStatus('blocked'), POLL)

@@ -15,7 +15,7 @@ import { type Command, runCommand } from './commands';
 import { connect, isFailure, poll } from './connect';
 import { CephError, type Client, type Pool } from './pool';
 
-/** The monitors commit their changes at most once per `paxos_propose_interval`. */
+/** The monitors commit their changes at most once per `paxos_propose_interval`. This is Ceph's default. */
 const COMMIT_MS = [50, 1_000] as const;
 
 const applyToObject = (pool: Pool, request: Extract<RadosRequest, { name: string }>): unknown => {

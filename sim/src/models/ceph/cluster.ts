@@ -43,7 +43,10 @@ const TICK_MS = 1_000;
 /** How many copies of placement groups are recovered in each tick. */
 const COPIES_PER_TICK = 2;
 const ELECTION_MS = (TIMER_SECONDS.mon_lease + TIMER_SECONDS.mon_election_timeout) * 1_000;
-/** With this delay after an OSD is marked as down, requests wait for about eight seconds after the loss of a host. */
+/**
+ * With this delay after an OSD is marked as down, requests wait for about eight seconds after the loss of a host. A real
+ * Ceph takes that long with its default `paxos_propose_interval`, and about 6.5 seconds with Quorate's.
+ */
 const PEERING_MS = 2_250;
 /** The defaults of `mon_osd_down_out_interval` and `mgr_stats_period`. */
 const DOWN_OUT_MS = 600_000;

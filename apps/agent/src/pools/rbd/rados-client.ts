@@ -1,7 +1,7 @@
 /** The agent's long-lived connection to one Ceph cluster: a Python child process that exchanges lines of JSON. */
-import { spawn } from 'node:child_process';
-import { createInterface } from 'node:readline';
+
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
+import { execLines } from '@quorate/kit/exec-lines';
 import { z } from 'zod';
 import { PYTHON, RADOS_SCRIPT } from './rados-script';
 
@@ -23,7 +23,6 @@ type Response = Omit<z.infer<typeof ResponseSchema>, 'id'>;
 
 /** The `error` of a request that has timed out. */
 export const NO_RESPONSE = 'Ceph did not respond in time';
-const MAX_STDERR_CHARS = 8_192;
 
 /**
  * Each request has its own thread. The reply to a blocklist command is no barrier, so the script waits for the new OSD
@@ -78,33 +77,26 @@ os._exit(0)
 `;
 
 const startProcess = (conf: string, agentSignal: AbortSignal) => {
-  const child = spawn(PYTHON, ['-I', '-c', SCRIPT, 'quorate-rados', conf], { env: {} as NodeJS.ProcessEnv });
   const pending = new Map<number, (response: Response) => void>();
   let nextId = 0;
-  let stderr = '';
   let isRetired = false;
-  const stopIfUnused = (): void => void (isRetired && pending.size === 0 && child.kill('SIGKILL'));
+  const stopIfUnused = (): void => void (isRetired && pending.size === 0 && child.kill());
   const retire = (): void => {
     isRetired = true;
     stopIfUnused();
   };
   agentSignal.addEventListener('abort', retire, { once: true });
-  const failAll = (error: string): void => {
-    isRetired = true;
-    agentSignal.removeEventListener('abort', retire);
-    for (const respond of pending.values()) respond({ error });
-  };
-  child.on('error', () => failAll("No module named 'rados'")).on('close', () => failAll(stderr));
-  // A write fails only if the process has exited, which the event `close` reports.
-  child.stdin.on('error', () => undefined);
-  child.stderr.on('data', (chunk: Buffer) => {
-    stderr = `${stderr}${chunk}`.slice(-MAX_STDERR_CHARS);
-  });
-  createInterface(child.stdout).on('line', (line) => {
-    // A process that is killed can leave an incomplete line.
-    if (!line.endsWith('}') || child.killed) return;
-    const response = ResponseSchema.parse(JSON.parse(line));
-    pending.get(response.id)?.(response);
+  const child = execLines(PYTHON, ['-I', '-c', SCRIPT, 'quorate-rados', conf], {
+    env: {},
+    onLine: (line) => {
+      const response = ResponseSchema.parse(JSON.parse(line));
+      pending.get(response.id)?.(response);
+    },
+    onExit: (stderr) => {
+      isRetired = true;
+      agentSignal.removeEventListener('abort', retire);
+      for (const respond of pending.values()) respond({ error: stderr ?? "No module named 'rados'" });
+    },
   });
   return {
     isRetired: () => isRetired,
@@ -113,7 +105,7 @@ const startProcess = (conf: string, agentSignal: AbortSignal) => {
     send: (request: PoolRequest, signal: AbortSignal): Promise<Response> => {
       const id = nextId++;
       const responded = new Promise<Response>((resolve) => pending.set(id, resolve));
-      child.stdin.write(`${JSON.stringify({ id, ...request })}\n`);
+      child.writeLine(JSON.stringify({ id, ...request }));
       return raceAbort(responded, signal).finally(() => {
         pending.delete(id);
         stopIfUnused();

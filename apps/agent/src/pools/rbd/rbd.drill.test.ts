@@ -1,6 +1,7 @@
 import { writeFile } from 'node:fs/promises';
 import { poolCalls, volumeCalls } from '@quorate/core/storage/pool-calls';
 import { cephDaemonsCall, testRbdPoolCall } from '@quorate/core/storage/rbd';
+import { arbiterCalls } from '@quorate/core/vms/arbiter';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { hasCeph, startTestCeph, type TestCeph } from '@quorate/qemu/testing/ceph';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
@@ -135,6 +136,9 @@ describe.runIf(hasCeph)('the capacity of an RBD pool', { timeout: 240_000 }, () 
       () => call(testRbdPoolCall, { pool, connection: ceph.connection }),
     ];
     for (const operation of operations) await expect(operation()).rejects.toMatchObject({ code: 'POOL_FULL' });
+    const arbiter = { pool, owner: 'host' };
+    for (const run of ['first', 'second']) await call(arbiterCalls.revoke, { ...arbiter, runs: [run], version: null });
+    expect(await call(arbiterCalls.read, arbiter)).toMatchObject({ revokedRuns: ['first', 'second'] });
     await terminal.type('C', 'count 1');
     await call(volumeCalls.remove, { volume: vm.volume });
   });

@@ -31,6 +31,8 @@ export const TIMER_SECONDS = {
   mon_lease: 2,
   mon_election_timeout: 2,
   mon_tick_interval: 1,
+  // By default, each new OSD map waits for up to a second. A failover needs several, including one for the blocklist.
+  paxos_propose_interval: 0.1,
   mon_mgr_beacon_grace: 15,
   mon_client_ping_interval: 1,
   mon_client_ping_timeout: 4,
