@@ -5,8 +5,8 @@ import { afterAll, describe, expect, it } from 'vitest';
 import { buildSimulator } from './build.mjs';
 import { runSimulation } from './run.mjs';
 
-/** Consecutive seeds cover the ten workloads in turn. `npm test` runs those of VM operations and migrations. */
-const SEEDS = Array.from({ length: 10 }, (_, index) => index + 1);
+/** Consecutive seeds cover the twelve workloads in turn. `npm test` runs those of VM operations and migrations. */
+const SEEDS = Array.from({ length: 12 }, (_, index) => index + 1);
 const SHORT_SEEDS = [5, 6];
 const extended = { tags: ['extended'] };
 

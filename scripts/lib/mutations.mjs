@@ -19,8 +19,8 @@ const procedures = {
 export const mutations = {
   'deadline-after-lease': {
     file: 'packages/core/src/vms/claims.ts',
-    original: 'ttlSeconds * 1_000 - Math.max(2_000, sixthMs)',
-    replacement: 'ttlSeconds * 1_000 + 2_000',
+    original: 'ttlMs - Math.max(2_000, ttlMs / 6)',
+    replacement: 'ttlMs + 2_000',
     test: 'packages/core/src/vms/claims.test.ts',
   },
   'operations-ignore-the-table': {
@@ -42,7 +42,7 @@ export const mutations = {
     test: `${OPERATIONS}/service.int.test.ts`,
   },
   'deadline-from-reply': {
-    file: 'apps/agent/src/claims.ts',
+    file: 'apps/agent/src/held-claim.ts',
     original: 'requestedAtMs + holdsMs',
     replacement: 'sinceBootMs() + holdsMs',
     test: 'apps/agent/src/claims.test.ts',
@@ -61,8 +61,8 @@ export const mutations = {
   },
   'renews-foreign-claim': {
     file: `${VMS}/leases/node-lease.ts`,
-    original: 'claim?.node === node && claim.run === run',
-    replacement: 'claim',
+    original: 'claim?.node !== node || claim.run !== run',
+    replacement: '!claim',
     test: FAILOVER_TEST,
   },
   'no-wait-after-restore': {

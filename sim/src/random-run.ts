@@ -54,6 +54,7 @@ const RANDOM_FAULTS: readonly RandomFault[] = [
   ({ etcdProcess }) => etcdProcess && faults.killProcess(etcdProcess),
   ({ etcdProcess }) => etcdProcess && faults.freezeProcess(etcdProcess),
   (server, { random }) => faults.isolate(server, random.pick(['both', 'outgoing', 'incoming'] as const)),
+  (server, { random }) => faults.isolate(server, 'both', { network: random.pick(['management', 'storage'] as const) }),
   (server, { cluster, random }) =>
     faults.cutLink(server, random.pick(cluster.hosts.filter((other) => other !== server)) ?? server, {
       isOneWay: random.next() < 0.5,

@@ -1,4 +1,3 @@
-import { join } from 'node:path';
 import { claimRequests, claimTimes } from '@quorate/core/vms/claims';
 import type { VmSpec } from '@quorate/core/vms/vm';
 import { createFakeClock } from '@quorate/kit/testing/fake-clock';
@@ -27,6 +26,6 @@ it('counts the deadline from the request, so that a late response does not let a
   const spec = { id: '00000000-0000-0000-0000-000000000001', name: 'db' } as VmSpec;
   const run = { pid: 1, startTime: 'never', name: 'run', dir: context.dir };
   await createClaimService(context, {} as Launcher).hold(spec, run, context.signal);
-  const stored = openClaimFiles(join(context.dir, 'claims')).read(spec.id);
-  expect(stored?.deadlineMs).toBe(requestedAtMs + claimTimes(30).holdsMs);
+  const stored = openClaimFiles(context.dir).read(spec.id);
+  expect(stored?.deadlineMs).toBe(requestedAtMs + claimTimes({ ttlSeconds: 30 }).holdsMs);
 });

@@ -11,7 +11,7 @@ import { processStartTime } from '@quorate/kit/process-info';
 import { detachedLauncher } from '@quorate/qemu/launcher';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { createClaimService } from './claims';
-import { startHaSuspension } from './ha-suspension';
+import { loadAgentId, startHaSuspension } from './ha-suspension';
 import { startHostWatchdog } from './host-watchdog';
 import { linkInMemory } from './testing/link-in-memory';
 
@@ -54,7 +54,11 @@ const startNode = async () => {
     const stopping = new AbortController();
     const agentContext = { ...context, signal: AbortSignal.any([context.signal, stopping.signal]) };
     const { ensure, isArmed } = await startHostWatchdog(agentContext, { launcher, device, sysfsDir });
-    const deps = { claims: createClaimService(agentContext, launcher, ensure), isDeviceArmed: isArmed };
+    const deps = {
+      agentId: await loadAgentId(agentContext),
+      claims: createClaimService(agentContext, launcher, { ensureHostWatchdog: ensure }),
+      isDeviceArmed: isArmed,
+    };
     return { claims: await startHaSuspension(agentContext, deps), isArmed, stop: () => stopping.abort() };
   };
   const agent = await startAgent();

@@ -27,7 +27,7 @@ import type { AgentContext } from './context';
 import type { Claims } from './vms/deps';
 
 type Context = Pick<AgentContext, 'callReplica' | 'clock' | 'dir' | 'handle' | 'isRemoved' | 'logger' | 'signal'>;
-type Deps = { readonly claims: ClaimService; readonly isDeviceArmed: () => Promise<boolean> };
+type Deps = { readonly agentId: string; readonly claims: ClaimService; readonly isDeviceArmed: () => Promise<boolean> };
 
 const SuspensionSchema = z.object({ id: z.string().regex(/^[\w-]{1,64}$/), roster: RosterSchema.nullable() });
 type Suspension = z.infer<typeof SuspensionSchema>;
@@ -42,17 +42,11 @@ const IDLE_DELAY_MS = 3_600_000;
 /** What the node reports if it has disarmed processes and could not store their suspension. */
 const UNKNOWN_SUSPENSION: Suspension = { id: 'unknown', roster: null };
 
-/**
- * Starts following the suspension. Returns the claims for the VM service, which keep the replicas informed, and the ID
- * with which this agent reports.
- */
-export const startHaSuspension = async (
-  context: Context,
-  deps: Deps,
-): Promise<Required<Claims> & { readonly agentId: string }> => {
+/** Starts following the suspension. Returns the claims for the VM service, which keep the replicas informed. */
+export const startHaSuspension = async (context: Context, deps: Deps): Promise<Required<Claims>> => {
   const { clock, logger, signal } = context;
   const { claims } = deps;
-  const { agentId, sync, isInvolved, isSuspended, whileAcquiring } = await createSync(context, deps);
+  const { sync, isInvolved, isSuspended, whileAcquiring } = await createSync(context, deps);
   // A node that is armed has nothing to report until a replica has connected.
   let isNeeded = isInvolved();
   let isSettled = true;
@@ -89,10 +83,7 @@ export const startHaSuspension = async (
     if (isSuspended() && claims.hasDeadline(id)) throw new AppError('NO_QUORUM', { message });
   };
   return {
-    agentId,
-    resume: claims.resume,
-    hasExpired: claims.hasExpired,
-    getMsUntilFencing: claims.getMsUntilFencing,
+    ...claims,
     verify: (spec, startSignal) => reportFirst(startSignal).then(() => claims.verify(spec, startSignal)),
     hold: async (spec, process, startSignal) => {
       if (claims.isHeld(spec.id, process.name)) return claims.hold(spec, process, startSignal);
@@ -104,6 +95,10 @@ export const startHaSuspension = async (
         if (isInvolved()) loop.wake();
       }
     },
+    dismiss: (spec) => {
+      claims.dismiss(spec);
+      if (isInvolved()) loop.wake();
+    },
     release: (spec) => {
       claims.release(spec);
       if (isInvolved()) loop.wake();
@@ -111,11 +106,10 @@ export const startHaSuspension = async (
   };
 };
 
-const createSync = async (context: Context, { claims, isDeviceArmed }: Deps) => {
+const createSync = async (context: Context, { agentId, claims, isDeviceArmed }: Deps) => {
   const { callReplica, logger } = context;
   const path = join(context.dir, 'ha-suspension');
   const mutex = createMutex();
-  const agentId = await loadAgentId(context);
   let token: FencingReport['token'] = null;
   let acquisitions = 0;
   let isSuspended = false;
@@ -174,7 +168,6 @@ const createSync = async (context: Context, { claims, isDeviceArmed }: Deps) => 
     }
   };
   return {
-    agentId,
     /** Sends one report and applies the response. Returns false if another report must follow soon. */
     sync: (signal: AbortSignal): Promise<boolean> => {
       const deadline = withTimeout(signal, REQUEST_TIMEOUT_MS);
@@ -198,7 +191,7 @@ const createSync = async (context: Context, { claims, isDeviceArmed }: Deps) => 
 };
 
 /** Returns the ID of this agent's directory, and creates it if necessary. A full disk must not keep the agent down. */
-const loadAgentId = async ({ dir, logger }: Context): Promise<string> => {
+export const loadAgentId = async ({ dir, logger }: Pick<Context, 'dir' | 'logger'>): Promise<string> => {
   const path = join(dir, 'agent-id');
   const stored = (await readFileIfExists(path))?.match(/^[\w-]{1,64}$/)?.[0];
   if (stored !== undefined) return stored;

@@ -12,9 +12,9 @@ it('omits a process that has exited, but not a process whose state cannot be rea
   const procDir = join(dir, 'proc');
   mkdirSync(join(procDir, 'sys/kernel/random'), { recursive: true });
   writeFileSync(join(procDir, 'sys/kernel/random/boot_id'), 'boot\n');
-  const files = openClaimFiles(join(dir, 'claims'));
+  const files = openClaimFiles(dir);
   const process = { name: 'run', pid: 7, startTime: 'boot:1' };
-  files.write({ id: 'vm', process, deadlineMs: NO_DEADLINE_MS, watchdog: null });
+  files.write({ id: 'vm', process, deadlineMs: NO_DEADLINE_MS, watchdog: null, rule: 'kill', heartbeat: null });
   const { listProcesses } = createArming(silentLogger, new Map(), files);
   expect(await listProcesses(procDir)).toEqual([]);
   mkdirSync(join(procDir, '7/stat'), { recursive: true });

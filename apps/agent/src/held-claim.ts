@@ -1,7 +1,8 @@
-/** The state of one HA process's claim, and how a suspension of HA changes its deadline. `claims.ts` renews it. */
+/** The state of one HA process's claim, and how grants, denials and a suspension of HA change it. `claims.ts` renews it. */
 
-import { isAppError } from '@quorate/core/errors/app-error';
-import type { ProcessRef } from '@quorate/core/vms/claims';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { type Arbiter, CONFIRMATION_MS } from '@quorate/core/vms/arbiter';
+import { claimTimes, type Grant, type ProcessRef } from '@quorate/core/vms/claims';
 import type { FencingReport } from '@quorate/core/vms/ha-suspension';
 import type { VmSpec } from '@quorate/core/vms/vm';
 import type { Alarm } from '@quorate/kit/alarm';
@@ -19,8 +20,16 @@ export type HeldClaim = {
   readonly process: ClaimedProcess;
   /** Aborted when the claim is released or replaced, or when the agent stops. */
   readonly renewal: AbortController;
-  /** When the watchdog kills the process, in milliseconds since boot, or 0 if the claim has not been granted yet. */
+  /** When etcd's last confirmation expires, in milliseconds since boot, or 0 if the claim has not been granted yet. */
   deadlineMs: number;
+  rule: ClaimFile['rule'];
+  /** The arbiter that the agent requests, or null for self-fencing. Once it is null, it stays null. */
+  arbiter: Arbiter | null;
+  heartbeat: string | null;
+  /** True if the watchdog had stopped the process at the last check. */
+  isPaused: boolean;
+  /** True if a replica has denied the claim of a process that silence alone would not kill. */
+  isDenied: boolean;
   watchdog: QemuProcess | null;
   /** When the request that set the deadline was sent, in milliseconds since boot, or 0 for a resumed claim. */
   requestedAtMs: number;
@@ -64,7 +73,7 @@ export const createArming = (logger: Logger, claims: ReadonlyMap<string, HeldCla
     for (const claim of claims.values()) claim.isRearming = false;
     for (const { id, run } of pinned) {
       const claim = claims.get(id);
-      if (claim?.process.name !== run || claim.deadlineMs <= sinceBootMs()) continue;
+      if (claim?.process.name !== run || hasEnded(claim) || claim.deadlineMs <= sinceBootMs()) continue;
       files.write({ ...claim, deadlineMs: NO_DEADLINE_MS });
       claim.deadlineMs = NO_DEADLINE_MS;
     }
@@ -82,24 +91,71 @@ export const createArming = (logger: Logger, claims: ReadonlyMap<string, HeldCla
       logger.warn({ id: file.id, reason }, 'powering off a disarmed HA VM');
       const claim = claims.get(file.id);
       if (claim?.process.name === file.process.name) expire(claim, files);
-      else files.write({ ...file, deadlineMs: sinceBootMs() });
+      else files.write({ ...file, deadlineMs: sinceBootMs(), rule: 'kill' });
     }
   },
 });
 
 export const isDisarmed = ({ deadlineMs }: Pick<ClaimFile, 'deadlineMs'>): boolean => deadlineMs === NO_DEADLINE_MS;
 
-/** Returns true if an earlier agent set the claim's deadline, and this agent has not renewed the claim yet. */
+/** Returns true if the process must be killed. */
+export const hasEnded = ({
+  rule,
+  deadlineMs,
+  isDenied,
+}: Pick<HeldClaim, 'deadlineMs' | 'isDenied' | 'rule'>): boolean =>
+  isDenied || (rule === 'kill' && deadlineMs > 0 && deadlineMs <= sinceBootMs());
+
+/** Returns true if an earlier agent set a deadline that kills the process, and this agent has not renewed it yet. */
 export const awaitsRenewal = (claim: HeldClaim): boolean =>
-  claim.requestedAtMs === 0 && !isDisarmed(claim) && claim.deadlineMs > sinceBootMs();
+  claim.requestedAtMs === 0 && claim.rule === 'kill' && !isDisarmed(claim) && !hasEnded(claim);
 
 /** Returns how long an operation for the claim may take, in milliseconds. */
-export const getTimeLeftMs = (claim: HeldClaim, nowMs: number): number =>
-  isDisarmed(claim) ? DISARMED_TIMEOUT_MS : claim.deadlineMs - nowMs;
+export const getTimeLeftMs = (claim: HeldClaim, nowMs: number): number => {
+  if (isDisarmed(claim)) return DISARMED_TIMEOUT_MS;
+  return claim.rule === 'kill' ? claim.deadlineMs - nowMs : CONFIRMATION_MS;
+};
+
+export const leaseExpiredError = (): AppError =>
+  new AppError('JOB_LEASE_LOST', { message: 'the HA lease was not renewed in time' });
+
+/** Ceph confirms a process only while its claim cannot expire, and a grant from before a change does not undo it. */
+const chooseRule = ({ rule, arbiter }: HeldClaim, { arbitration }: Grant): ClaimFile['rule'] => {
+  if (arbitration === undefined) return 'kill';
+  if (arbiter === null) return rule;
+  return arbitration === 'active' ? 'arbitrated' : 'pause';
+};
+
+/**
+ * Extends a claim's deadline after a replica has granted it. Throws if the claim was released or has ended.
+ *
+ * @param grant - `requestedAtMs` is when the request was sent, in milliseconds since boot.
+ */
+export const applyGrant = (
+  claim: HeldClaim,
+  grant: Grant & { readonly requestedAtMs: number },
+  files: ClaimFiles,
+): void => {
+  const { requestedAtMs, arbitration } = grant;
+  claim.renewal.signal.throwIfAborted();
+  if (hasEnded(claim)) throw leaseExpiredError();
+  const rule = chooseRule(claim, grant);
+  // The node's request and an individual request can overlap. The later one determines the deadline.
+  if (requestedAtMs < claim.requestedAtMs && rule === claim.rule) return;
+  const { holdsMs, renewEveryMs } = claimTimes(grant);
+  // A late grant does not re-arm a process, because its watchdog could miss the deadline or kill it immediately.
+  const isFresh = sinceBootMs() - requestedAtMs < holdsMs / 2;
+  const staysDisarmed = isDisarmed(claim) && !(claim.isRearming && isFresh);
+  const deadlineMs = staysDisarmed ? NO_DEADLINE_MS : requestedAtMs + holdsMs;
+  const changes = { deadlineMs, rule, ...(rule === 'kill' && { arbiter: null, heartbeat: null }) };
+  files.write({ ...claim, ...changes });
+  const needsOwnRequest = arbitration !== undefined && rule !== 'arbitrated';
+  Object.assign(claim, changes, { requestedAtMs, renewEveryMs, needsOwnRequest, failure: null, deniedSinceMs: null });
+};
 
 /** Sets the deadline to now, so that the watchdog or the agent kills the process. */
 const expire = (claim: HeldClaim, files: ClaimFiles): void => {
-  claim.deadlineMs = sinceBootMs();
+  Object.assign(claim, { deadlineMs: sinceBootMs(), rule: 'kill', isDenied: claim.rule !== 'kill' });
   claim.alarm.ring();
   try {
     files.write(claim);
@@ -108,11 +164,15 @@ const expire = (claim: HeldClaim, files: ClaimFiles): void => {
   }
 };
 
-/** A disarmed process outlasts any outage, but not replicas that keep denying its claim. */
+/**
+ * Records why an individual request has failed. An arbitrated or disarmed process outlasts any outage, but not replicas
+ * that deny its claim.
+ */
 export const noteFailure = (claim: HeldClaim, error: unknown, files: ClaimFiles): void => {
   const isDenied = isAppError(error, 'JOB_LEASE_LOST') || isAppError(error, 'VM_BUSY');
   claim.failure = error;
   claim.deniedSinceMs = isDenied ? (claim.deniedSinceMs ?? sinceBootMs()) : null;
-  const deniedForMs = sinceBootMs() - (claim.deniedSinceMs ?? Number.POSITIVE_INFINITY);
-  if (isDisarmed(claim) && !claim.renewal.signal.aborted && deniedForMs >= MAX_DENIAL_MS) expire(claim, files);
+  if (claim.deniedSinceMs === null || claim.renewal.signal.aborted) return;
+  const isFinal = isDisarmed(claim) ? sinceBootMs() - claim.deniedSinceMs >= MAX_DENIAL_MS : claim.rule !== 'kill';
+  if (isFinal) expire(claim, files);
 };

@@ -43,7 +43,7 @@ const runHaProcess = async ({ nowayout = 0, timeout = 60, ttlSeconds = 600 } = {
   const { ensure, getFailure } = await start();
   const pid = child.pid ?? Number.NaN;
   const qemu = { pid, startTime: (await processStartTime(pid)) ?? '', name: 'a-run', dir: context.dir };
-  await createClaimService(agentContext, launcher, ensure).hold(SPEC, qemu, context.signal);
+  await createClaimService(agentContext, launcher, { ensureHostWatchdog: ensure }).hold(SPEC, qemu, context.signal);
   const readDevice = () => readFileSync(device, 'utf8');
   return {
     ...{ child, agent, start, ensure, getFailure, helper, error, readDevice, sysfsDir },

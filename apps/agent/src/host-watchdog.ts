@@ -52,7 +52,7 @@ const UNUSED_AFTER_MS = 180_000;
  * Every write is the magic character `V`, so the kernel disarms the device whenever the feeder exits, even after
  * SIGKILL. The script prints only errors. It reads the clock before the deadlines, so that a delay cannot make a renewed
  * claim look expired. A claim file counts only if two reads agree, because the file can change during a read. The
- * script ignores disarmed processes, so it exits while HA is suspended.
+ * script ignores disarmed processes, so it exits while HA is suspended. It also ignores those that Ceph fences.
  */
 const SCRIPT = `device=$1 sysfs=$2 claims=$3 armed=
 fail() { echo "$device $1"; exit 1; }
@@ -65,8 +65,8 @@ read -r boot < /proc/sys/kernel/random/boot_id || exit
 while read -r up _ < /proc/uptime; do
   now=$((\${up%.*} * 100 + 1\${up#*.} - 100)) needed= fenced=1
   for file in "$claims"/*; do
-    read -r due _ _ _ pid began _ < "$file" && read -r again _ < "$file" && runs || continue
-    [ "$due" != ${formatDeadline(NO_DEADLINE_MS)} ] || continue
+    read -r due _ _ _ pid began rule _ < "$file" && read -r again _ < "$file" && runs || continue
+    [ "$due" != ${formatDeadline(NO_DEADLINE_MS)} ] && [ "\${rule:-kill}" = kill ] || continue
     needed=1
     if [ "$due" = "$again" ] && [ "$due" -le "$now" ]; then kill -KILL "$pid" || fenced=; fi
   done 2> /dev/null

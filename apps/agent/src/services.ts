@@ -22,7 +22,7 @@ import { createClaimService } from './claims';
 import type { AgentContext } from './context';
 import { createDiskIoProbe } from './disk-io';
 import { listFirmwareCapabilities } from './firmware/capabilities';
-import { startHaSuspension } from './ha-suspension';
+import { loadAgentId, startHaSuspension } from './ha-suspension';
 import { startHostWatchdog } from './host-watchdog';
 import { startImportService } from './imports/service';
 import { listNfsServers } from './networks/filter';
@@ -68,8 +68,13 @@ export const startServices = async (
   });
   const seeds = await startSeedService(context, { img: qemu?.img ?? null, pools });
   const hostWatchdog = await startHostWatchdog(context, { launcher, device: config.watchdog_device });
-  const claimService = createClaimService(context, launcher, hostWatchdog.ensure);
-  const { agentId, ...claims } = await startHaSuspension(context, {
+  const agentId = await loadAgentId(context);
+  const claimService = createClaimService(context, launcher, {
+    ensureHostWatchdog: hostWatchdog.ensure,
+    heartbeats: { owner: agentId, ...pools.createHeartbeats(launcher) },
+  });
+  const claims = await startHaSuspension(context, {
+    agentId,
     claims: claimService,
     isDeviceArmed: hostWatchdog.isArmed,
   });

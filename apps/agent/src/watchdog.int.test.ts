@@ -20,14 +20,14 @@ const startWatchedProcess = async (inMs: number, startTime?: string) => {
   const child = spawn('sleep', ['600']);
   const exited = once(child, 'exit').then(([, signal]) => ({ signal, atMs: sinceBootMs() }));
   onTestFinished(() => {
-    child.kill();
+    child.kill('SIGKILL');
     rmSync(dir, { recursive: true });
   });
   const file = join(dir, 'claim');
   const logPath = join(dir, 'log');
-  const setDeadline = (ms: number): number => {
+  const setDeadline = (ms: number, rule = ''): number => {
     const deadlineMs = sinceBootMs() + ms;
-    writeFileSync(`${file}.new`, `${formatDeadline(deadlineMs)} a-run\n`);
+    writeFileSync(`${file}.new`, `${formatDeadline(deadlineMs)} a-run${rule && ` 0 - 0 - ${rule} pool.host`}\n`);
     renameSync(`${file}.new`, file);
     return deadlineMs;
   };
@@ -36,6 +36,7 @@ const startWatchedProcess = async (inMs: number, startTime?: string) => {
   const watchdog = await startWatchdog(detachedLauncher('/usr/bin:/bin'), {
     process: { ...watched, startTime: startTime ?? watched.startTime },
     file,
+    heartbeatDir: dir,
     logPath,
   });
   const waitForWatchdogExit = () => expect.poll(() => watchdog !== null && isAlive(watchdog), POLL_OPTIONS).toBe(false);
@@ -45,11 +46,14 @@ const startWatchedProcess = async (inMs: number, startTime?: string) => {
     exited,
     setDeadline,
     waitForWatchdogExit,
+    confirmInCeph: (ms: number) => writeFileSync(join(dir, 'pool.host'), `${formatDeadline(sinceBootMs() + ms)} 1 -\n`),
+    untilState: (state: 'S' | 'T') =>
+      expect.poll(() => readFileSync(`/proc/${child.pid}/stat`, 'utf8').split(' ')[2], POLL_OPTIONS).toBe(state),
     readLog: () => readFileSync(logPath, 'utf8'),
   };
 };
 
-describe.runIf(process.platform === 'linux')('self-fencing watchdog', { timeout: 30_000 }, () => {
+describe.runIf(process.platform === 'linux')('watchdog', { timeout: 30_000 }, () => {
   it('kills the process at the latest deadline, not earlier, and logs the kill', async () => {
     const { setDeadline, exited, readLog, waitForWatchdogExit } = await startWatchedProcess(600_000);
     const deadlineMs = setDeadline(500);
@@ -60,6 +64,19 @@ describe.runIf(process.platform === 'linux')('self-fencing watchdog', { timeout:
       true,
       expect.stringContaining('quorate-watchdog-kill'),
     ]);
+  });
+
+  it('stops an arbitrated process while neither source confirms it, and leaves it running when HA is switched off', async () => {
+    const { setDeadline, confirmInCeph, untilState, waitForWatchdogExit } = await startWatchedProcess(600_000);
+    setDeadline(0, 'arbitrated');
+    await untilState('T');
+    confirmInCeph(600_000);
+    await untilState('S');
+    setDeadline(0, 'pause');
+    await untilState('T');
+    setDeadline(600_000, 'none');
+    await waitForWatchdogExit();
+    await untilState('S');
   });
 
   it('does not kill another process that has the same PID', async () => {

@@ -287,9 +287,7 @@ describe('quorate storage move-vms', () => {
     const listMoved = await serveVms();
     expect(await quorate('storage move-vms --live-only --yes')).toMatchObject({
       status: 65,
-      out: expect.stringMatching(
-        /do not fail over yet: logs, old.*vm shutdown logs && .*vm start logs\n +quorate vm set old --ha/s,
-      ),
+      out: expect.stringContaining('Add --ha to enable it'),
       err: expect.stringMatching(/were not moved: db1 \(snapshots.*web1 \(it requires a restart/),
     });
     expect(await listMoved()).toEqual([
@@ -303,13 +301,13 @@ describe('quorate storage move-vms', () => {
     expect(await listMoved()).toMatchObject([{ name: 'web1', acceptedDowntime: 'restart' }]);
   });
 
-  it('enables HA only on request, and only for a stopped VM', async () => {
+  it('enables HA only on request', async () => {
     const listMoved = await serveVms();
     expect((await quorate('storage move-vms old --dry-run')).out).toMatch(/old +offline .* stays off/);
     const { status, out } = await quorate('storage move-vms logs old --ha --yes');
     expect(status).toBe(0);
-    expect(out).toMatch(/logs +live .* stays off\nold +offline .* will be enabled\n.*fail over yet: logs\./s);
-    expect(await listMoved()).toMatchObject([{ enablesHa: false }, { enablesHa: true }]);
+    expect(out).toMatch(/logs +live .* will be enabled\nold +offline .* will be enabled\n/);
+    expect(await listMoved()).toMatchObject([{ enablesHa: true }, { enablesHa: true }]);
   });
 });
 

@@ -311,13 +311,12 @@ describe('notices about the backups in storage pools', () => {
 });
 
 describe('the warning about high availability', () => {
-  it.each(['dir', 'rbd'] as const)('mentions late writes only for a directory pool (type %s)', async (type) => {
+  it.each(['dir', 'rbd'] as const)('is printed only for a directory pool (type %s)', async (type) => {
     const { quorate, services } = await connect();
     const pool = await services.pools.get('local', new AbortController().signal);
     vi.spyOn(services.pools, 'get').mockResolvedValue({ ...pool, spec: { ...pool.spec, type } });
     const { err } = await quorate('vm create app --ha --no-wait');
-    expect(err).toContain('self-fencing');
-    expect(err.includes('directory pool')).toBe(type === 'dir');
+    expect(err.includes('self-fencing')).toBe(type === 'dir');
   });
 });
 

@@ -311,7 +311,7 @@ test.describe('the VM and node pages', () => {
       const disk = { slot: 0, pool: 'shared', volume: 'web1.qcow2', sizeBytes: 2 ** 30, image: null };
       const disks: Vm['status']['disks'] = [{ ...disk, bus: 'virtio', isPending: false }];
       await showPage(page, '/vms?name=web1', { vm: { spec: { ha: true }, status: { disks } } });
-      await expectText(page, /File locking does not work between nodes on pool shared.*no power or storage fencing/);
+      await expectText(page, /self-fencing.*File locking does not work between nodes on pool shared/);
       await vmsPage.press('Edit…');
       await page.getByLabel('Port forwarding').fill('22');
       await expect(page.getByRole('button', { name: 'Save' })).toBeDisabled();

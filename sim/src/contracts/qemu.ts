@@ -46,17 +46,23 @@ const launchPair = async ({ launch }: QemuSubject): Promise<{ source: Run; targe
 
 /** Starts a watchdog for a new process. */
 const launchWatched = async ({ launch, launcher }: QemuSubject, deadlineMs: number) => {
-  const { dir, process } = await launch();
+  const { dir, process, getState } = await launch();
   const file = join(dir, 'claim');
   const logPath = join(dir, FILES.log);
   const setDeadline = (atMs: number, flag = 'r+') => writeFile(file, `${formatDeadline(atMs).padEnd(20)}\n`, { flag });
   await setDeadline(sinceBootMs() + deadlineMs, 'w');
-  const watchdog = (await startWatchdog(launcher, { process, file, logPath })) ?? assert.fail('no watchdog');
+  const watchdog =
+    (await startWatchdog(launcher, { process, file, heartbeatDir: dir, logPath })) ?? assert.fail('no watchdog');
   const untilKilled = async (): Promise<void> => {
     for (const exiting of [process, watchdog]) assert.ok(await waitForProcessExit(exiting, EXIT_TIMEOUT_MS));
     assert.ok((await readFile(logPath, 'utf8')).includes(WATCHDOG_KILL_MARKER));
   };
-  return { watchdog, setDeadline, untilKilled };
+  /** Sets the deadline of an arbitrated process, and that of its heartbeat. */
+  const arbitrate = async (etcdMs: number, cephMs: number): Promise<void> => {
+    await writeFile(join(dir, 'pool.host'), `${formatDeadline(cephMs)}\n`);
+    await writeFile(file, `${formatDeadline(etcdMs)} run 0 - 0 - arbitrated pool.host\n`, { flag: 'r+' });
+  };
+  return { watchdog, setDeadline, arbitrate, getState, untilKilled };
 };
 
 export const qemuContract: Record<string, (subject: QemuSubject) => Promise<void>> = {
@@ -200,6 +206,20 @@ export const qemuContract: Record<string, (subject: QemuSubject) => Promise<void
     await setDeadline(deadlineMs);
     await untilKilled();
     assert.ok(sinceBootMs() >= deadlineMs);
+  },
+
+  'the watchdog stops an arbitrated process until either source confirms it': async (subject) => {
+    const { arbitrate, getState } = await launchWatched(subject, 3_600_000);
+    const responds = () => Promise.race([getState().then(() => true), delay(1_000, false)]);
+    for (const [etcdMs, cephMs] of [
+      [3_600_000, 0],
+      [0, 3_600_000],
+    ] as const) {
+      await arbitrate(0, 0);
+      await waitFor(async () => !(await responds()));
+      await arbitrate(sinceBootMs() + etcdMs, sinceBootMs() + cephMs);
+      await waitFor(responds);
+    }
   },
 
   'the watchdog kills the process when it is terminated itself': async (subject) => {

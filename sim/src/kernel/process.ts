@@ -37,6 +37,8 @@ export class Process {
   readonly heldTasks: Task[] = [];
   /** Run at the exit, in the context of the process that caused it. They may only change models and call `schedule`. */
   readonly exitHandlers = new Set<() => void>();
+  /** Run when SIGSTOP or SIGCONT has changed the process. The limits of `exitHandlers` apply. */
+  readonly stopHandlers = new Set<(isStopped: boolean) => void>();
   /** A signal without a handler terminates the process. */
   readonly signalHandlers = new Map<NodeJS.Signals, () => void>();
   stdin: Readable = new PassThrough().end();
@@ -96,8 +98,9 @@ export class Process {
   }
 
   #setStopped(isStopped: boolean): void {
-    if (isStopped === this.#isStopped) return;
+    if (isStopped === this.#isStopped || this.exit !== null) return;
     this.#isStopped = isStopped;
+    for (const handler of this.stopHandlers) handler(isStopped);
     if (isStopped) this.freeze();
     else this.#thaw();
   }

@@ -1,4 +1,5 @@
 import { access } from './access';
+import { cephVms } from './ceph-vms';
 import { clusterShutdown } from './cluster-shutdown';
 import { haVms } from './ha-vms';
 import { hostUpdates } from './host-updates';
@@ -28,4 +29,6 @@ export const ADMINISTRATION: readonly (readonly Workload[])[] = [
   [hostUpdates],
   [clusterShutdown],
   [storage],
+  [cephVms],
+  [cephVms, restore],
 ];

@@ -130,6 +130,11 @@ export const createTpms = (deps: FirmwareDeps) => {
         await saveAndRemove(vm);
       });
     },
+    /** Like `release`, but loses the changes that were not saved yet, as a power failure would. */
+    discard: async (vm: VmLocation): Promise<void> => {
+      if (!existsSync(join(vm.dir, TPM_DIR))) return;
+      await withLock(vm, () => rm(descriptionPath(vm.dir), { force: true }).then(() => saveAndRemove(vm)));
+    },
     /** Brings the volume up to date, and returns the TPM's state in base64. */
     readState: (vm: VmLocation, volume: Volume) =>
       withLock(vm, async () => {

@@ -15,7 +15,7 @@ import { addQemuOutput, logSize } from '@quorate/qemu/exit-report';
 import { isAwaitingKvm } from '@quorate/qemu/hardware/emulators';
 import type { QemuProcess } from '@quorate/qemu/process';
 import type { Qmp } from '@quorate/qemu/qmp';
-import type { VmContext } from './deps';
+import type { ClaimedProcess, VmContext } from './deps';
 import type { GuestAgent } from './guest-agent';
 import type { LocalVmRecord } from './record';
 
@@ -97,6 +97,13 @@ export const compareWithRun = (activeRun: ActiveRun | null, spec: VmSpec, { qemu
     ...(run.bootIso && { bootIso: run.bootIso.image }),
   };
 };
+
+/** Describes a VM's process for its claim. `name` is the name of the run. */
+export const toClaimedProcess = (
+  vm: { readonly activeRun: ActiveRun | null; readonly dir: string },
+  process: QemuProcess,
+  name: string,
+): ClaimedProcess => ({ ...process, name, dir: vm.dir, onResumed: () => vm.activeRun?.guestAgent?.checkClock() });
 
 /** Returns the VM state for one of QEMU's run states, or undefined if there is none. */
 export const observeState = async (

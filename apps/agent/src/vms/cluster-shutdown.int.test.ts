@@ -39,6 +39,7 @@ it.skipIf(installedQemu === null)(
     };
     const launcher = { ...detachedLauncher(context.searchPath), isHostStopping };
     const claims = await startHaSuspension(context, {
+      agentId: 'agent',
       claims: createClaimService(context, launcher),
       isDeviceArmed: async () => false,
     });

@@ -12,6 +12,7 @@ import { withQemuOutput } from './active-run';
 import type { VmContext } from './deps';
 import type { ApplyOptions } from './devices/device';
 import { DEVICES } from './devices/table';
+import { applyHaSetting } from './ha-setting';
 import type { ManagedVm } from './managed-vm';
 import { interruptForForcedStop, start, stop } from './power';
 import type { VmTable } from './table';
@@ -51,6 +52,7 @@ export const applyDesiredState = async (
     await vm.trySave({ spec });
     await stop(vm, { waitMs: power.waitMs, isForced: power.isForced }, signal);
   }
+  if (isPartOfJob || vm.activeRun?.run.spec.ha !== spec.ha) await applyHaSetting(vm, signal);
   for (const device of DEVICES) await device.apply?.(vm, { signal, isPartOfJob });
 };
 

@@ -16,20 +16,33 @@ import type { PoolWatch } from '../pools/watch';
 import type { RecordStore } from './record';
 
 /** A QEMU process that needs a claim. `name` is the name of this run, which is also its unit name under systemd. */
-export type ClaimedProcess = QemuProcess & { readonly name: string; readonly dir: string };
+export type ClaimedProcess = QemuProcess & {
+  readonly name: string;
+  readonly dir: string;
+  /** Called when the watchdog continues the process after it has stopped it. */
+  readonly onResumed?: () => void;
+};
 
 /** Manages claims. A claim is the HA lease that allows this node to run an HA VM. */
 export type Claims = {
   /**
-   * Acquires the claim for a process that has opened the disks but has not run the guest. The guest may run once this
-   * resolves. If this throws, for example `VM_BUSY` or `NO_QUORUM`, the caller terminates the process.
+   * Acquires the claim for a process that has opened the disks. The guest may run as an HA VM once this resolves. If
+   * this throws, for example `VM_BUSY` or `NO_QUORUM`, the caller terminates the process or calls `dismiss`.
    */
   readonly hold: (spec: VmSpec, process: ClaimedProcess, signal: AbortSignal) => Promise<void>;
   /** Throws like `hold` unless this node could acquire the claim now. The VM must have no process on this node. */
   readonly verify: (spec: VmSpec, signal: AbortSignal) => Promise<void>;
   /** Resumes renewing the claim of a process that a restarted agent found running. */
-  readonly resume: (spec: VmSpec, process: ClaimedProcess) => void;
-  /** Returns true if the deadline of this run's claim has passed. Call this before `release`. */
+  readonly resume: (spec: VmSpec, process: ClaimedProcess, options?: { readonly isIncoming?: boolean }) => void;
+  /** Makes the VM's process self-fencing, unless Ceph can still confirm it with the disks of `spec`. Throws like `hold`. */
+  readonly adaptRule?: (spec: VmSpec, signal: AbortSignal) => Promise<void>;
+  /** Returns true if the VM has a claim, and its process is killed without a quorum. */
+  readonly isSelfFencing?: (id: string) => boolean;
+  /** Returns true if etcd or Ceph has denied this run, so that another node may run the VM. Call this before `release`. */
+  readonly wasTakenOver?: (id: string, run: string) => boolean;
+  /** Ends the watchdog and releases the claim of a process that keeps running. Throws the error of writing a file. */
+  readonly dismiss?: (spec: VmSpec) => void;
+  /** Returns true if this run has lost its claim. Call this before `release`. */
   readonly hasExpired?: (id: string, run: string) => boolean;
   /** Returns the time until the VM's process is killed if its claim's renewal is overdue, and otherwise null. */
   readonly getMsUntilFencing?: (id: string) => number | null;

@@ -135,6 +135,7 @@ describe.skipIf(installedQemu === null)('VM snapshots', () => {
     onTestFinished(() => void startGuestAgent.mockRestore());
     startGuestAgent.mockReturnValue({
       getReport: () => undefined,
+      checkClock: () => undefined,
       whileFrozen: async (work) => {
         snapshots.atFreeze = inspectImage(vm.disk).snapshots;
         await work();

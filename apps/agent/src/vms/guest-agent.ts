@@ -58,6 +58,8 @@ type GuestAgentOptions = Pick<AgentContext, 'clock' | 'logger'> & {
 export type GuestAgent = {
   /** Returns undefined unless the guest agent responds. A paused guest keeps its last report. */
   readonly getReport: () => GuestAgentReport | undefined;
+  /** Sets the guest's clock soon if it is wrong. Call this after a pause for which QEMU sends no event. */
+  readonly checkClock: () => void;
   /**
    * Runs `work` while the guest's file systems are frozen, and thaws them afterward. If they cannot be frozen, `work`
    * runs anyway. Throws the errors of `work` and of the monitor.
@@ -116,6 +118,7 @@ export const startGuestAgent = (options: GuestAgentOptions): GuestAgent => {
 
   return {
     getReport: reports.get,
+    checkClock: () => onEvent('RESUME'),
     whileFrozen: (work, callerSignal) =>
       withLock(() => runWhileFrozen(options, work, callerSignal), callerSignal).finally(schedule.wake),
   };

@@ -24,7 +24,7 @@ import type { Qemu } from '@quorate/qemu/probe';
 import { launchQemu, waitForProcessExit } from '@quorate/qemu/process';
 import type { Qmp } from '@quorate/qemu/qmp';
 import type { CallContext } from '../context';
-import { describeDiskError } from './active-run';
+import { describeDiskError, toClaimedProcess } from './active-run';
 import type { VmContext } from './deps';
 import { DEVICES, getRequiredNetworkAccess, prepareDevices } from './devices/table';
 import { waitForDiskLocks } from './disk-locks';
@@ -230,9 +230,10 @@ export const acquireExclusiveUse = async (vm: ManagedVm, signal: AbortSignal): P
 };
 
 /** Acquires the claim (HA lease) for an HA VM's process. Does nothing for other VMs. */
-export const acquireClaim = async ({ activeRun, context, dir }: ManagedVm, signal: AbortSignal): Promise<void> => {
-  if (activeRun?.run.spec.ha === true)
-    await context.claims?.hold(activeRun.run.spec, { ...activeRun.process, name: activeRun.run.name, dir }, signal);
+export const acquireClaim = async (vm: ManagedVm, signal: AbortSignal): Promise<void> => {
+  if (vm.activeRun?.run.spec.ha !== true) return;
+  const { run, process } = vm.activeRun;
+  await vm.context.claims?.hold(run.spec, toClaimedProcess(vm, process, run.name), signal);
 };
 
 /**

@@ -6,6 +6,7 @@ import { closeBitmapStore } from '@quorate/qemu/backup/bitmaps';
 import { removePointInTime } from '@quorate/qemu/backup/point-in-time';
 import { resumeGuest } from '@quorate/qemu/migration';
 import { findQemu } from '@quorate/qemu/process';
+import { toClaimedProcess } from './active-run';
 import { DEVICES } from './devices/table';
 import type { ManagedVm } from './managed-vm';
 import { startSampling } from './periodic-tasks';
@@ -36,9 +37,8 @@ export const reattach = async (vm: ManagedVm): Promise<void> => {
     return;
   }
   vm.setTransientState('unresponsive');
-  // A VM that is being migrated to this node has no claim yet.
-  if (run.spec.ha && record.migration?.role !== 'target')
-    context.claims?.resume(run.spec, { ...qemuProcess, name: run.name, dir });
+  const isIncoming = record.migration?.role === 'target';
+  if (run.spec.ha) context.claims?.resume(run.spec, toClaimedProcess(vm, qemuProcess, run.name), { isIncoming });
   const inspect = async (): Promise<void> => {
     const qmp = await vm.attach(qemuProcess, run);
     if (qmp === null) return;

@@ -28,7 +28,7 @@ export const releaseRunResources = async (vm: DeviceVm, spec: VmSpec): Promise<v
     // The bitmaps and the devices save their state while the claim is still held.
     () => storeExportedBitmaps(vm),
     ...DEVICES.toReversed().map((device) => () => device.release?.(vm, spec)),
-    () => spec.ha && context.claims?.release(spec),
+    () => context.claims?.release(spec),
     () => record.run && context.fencing.release(record.run),
     () => {
       for (const file of RUN_FILES) rmSync(join(dir, file), { force: true });

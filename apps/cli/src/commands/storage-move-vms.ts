@@ -51,7 +51,7 @@ export const moveVmsCommand: CommandFactory = (run) =>
   )
     .argument('[vms...]', 'names of the VMs (default: all VMs of the selected project, or of all projects)')
     .option('--dry-run', 'show the plan without moving a VM')
-    .option('--ha', 'also enable high availability for the VMs that are stopped')
+    .option('--ha', 'also enable high availability for the VMs')
     .option('--allow-downtime', 'accept the plan without a prompt, including its restarts and pauses')
     .addOption(new Option('--live-only', 'skip the VMs that would have downtime').conflicts('allowDowntime'))
     .option('--bandwidth <size>', 'bandwidth limit per second for a live migration, such as 100M')
@@ -101,7 +101,6 @@ const moveVms = async (session: Session, options: MoveOptions, names: readonly s
       await requestTask(session, (api, call) => api.tasks.start.mutate(request, call)),
       options,
     );
-    if (options.wait && !session.isJson) session.terminal.out(formatHaAdvice(moves));
   }
   const remaining = vms.filter((vm) => !moves.includes(vm));
   if (remaining.length === 0) return;
@@ -147,9 +146,7 @@ const planMove = async (session: Session, vm: Vm, { pool, enablesHa }: MoveTarge
     const { method, reason } = await client.request(PlannedMigrationSchema, (api, call) =>
       api.vms.planMigration.query({ name, pool }, withFullNames(call)),
     );
-    // A node takes an HA VM's lease and arms its watchdog when the VM starts, so a running guest would not be fenced.
-    const isEnabled = enablesHa && !vm.spec.ha && method === 'offline';
-    return { ...move, method, reason, ...(isEnabled && { ha: 'enable' }) };
+    return { ...move, method, reason, ...(enablesHa && !vm.spec.ha && { ha: 'enable' }) };
   } catch (error) {
     session.signal.throwIfAborted();
     return { ...move, method: 'stay', reason: toAppError(error).message };
@@ -171,8 +168,7 @@ const formatPlan = ({ terminal }: Session, { vms, moves, capacity }: Plan): stri
   );
   const notes = vms.flatMap(({ name, method, reason }) => (reason === null ? [] : [`${name} (${method}): ${reason}`]));
   if (moves.some(({ method }) => method === 'live')) notes.push('A live migration also moves the VM to another node.');
-  if (moves.some(({ ha }) => ha === 'off'))
-    notes.push('A VM without HA does not fail over. --ha enables HA for stopped VMs. A running VM needs a restart.');
+  if (moves.some(({ ha }) => ha === 'off')) notes.push('A VM without HA does not fail over. Add --ha to enable it.');
   const totalBytes = moves.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
   const freeBytes = capacity === null ? totalBytes : Math.max(0, capacity.safeBytes - (capacity.usedBytes ?? 0));
   if (totalBytes > freeBytes)
@@ -180,19 +176,4 @@ const formatPlan = ({ terminal }: Session, { vms, moves, capacity }: Plan): stri
       `Warning: The disks can hold ${formatBytes(totalBytes)}, but only ${formatBytes(freeBytes)} more fit so that Ceph can restore all copies after a failure.`,
     );
   return notes.length === 0 ? table : `${table}\n${formatLines(notes)}`;
-};
-
-const formatHaAdvice = (moved: readonly Move[]): string => {
-  const withoutHa = moved.filter(({ ha }) => ha === 'off');
-  const advice = [
-    `These VMs do not fail over yet: ${withoutHa.map(({ name }) => name).join(', ')}.`,
-    'To enable high availability, run these commands. They restart the VMs that are running.',
-    ...withoutHa.map(({ name, method }) => {
-      const enable = `quorate vm set ${name} --ha`;
-      return method === 'offline'
-        ? `  ${enable}`
-        : `  quorate vm shutdown ${name} && ${enable} && quorate vm start ${name}`;
-    }),
-  ];
-  return withoutHa.length === 0 ? '' : formatLines(advice);
 };

@@ -72,13 +72,9 @@ const parseHardwareOptions = ({ cpus, memory, ha, device, ...others }: HardwareO
   ha,
 });
 
-const SELF_FENCING_WARNING = `Warning: high availability uses self-fencing. If the node cannot reach a quorum for most of the node.lease period,
-the node powers off this VM, even if the VM is healthy. See "VM high availability" in the documentation.
+const SELF_FENCING_WARNING = `Warning: outside Ceph, high availability uses self-fencing. The VM is powered off if its host cannot reach a quorum for
+about 20 seconds, and a host that freezes and resumes can briefly write to its disks. See "VM high availability".
 `;
-const FROZEN_HOST_WARNING = `Quorate does not fence hosts in hardware, so a host that freezes and later resumes can briefly write to a disk in a
-directory pool.
-`;
-const DISABLE_HA_HINT = 'To disable high availability, stop the VM and run "quorate vm set NAME --no-ha".\n';
 
 /** Returns true if the storage of every disk rejects the writes of a VM's previous process. */
 const hasStorageFencing = async (session: Session, name: string): Promise<boolean> => {
@@ -92,7 +88,7 @@ const warnAboutHa = async (session: Session, name: string): Promise<void> => {
   if (session.isJson) return;
   // The request has succeeded, so a failed read must not make the command fail.
   const isFenced = await hasStorageFencing(session, name).catch(() => false);
-  session.terminal.err(`${SELF_FENCING_WARNING}${isFenced ? '' : FROZEN_HOST_WARNING}${DISABLE_HA_HINT}`);
+  if (!isFenced) session.terminal.err(SELF_FENCING_WARNING);
 };
 
 /**

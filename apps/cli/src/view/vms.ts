@@ -234,7 +234,10 @@ export const formatVm = (vm: Vm, nowMs: number): string => {
     ['Node', `${status.node}${status.pid === null ? '' : ` (QEMU PID ${status.pid})`}`],
     ['Guest agent', status.state === 'running' ? formatGuestAgent(status) : null],
     ['SSH', status.ssh?.command ?? null],
-    ['High availability', spec.ha ? 'enabled' : 'disabled'],
+    [
+      'High availability',
+      spec.ha ? `enabled${status.isSelfFencing ? ' (powered off without quorum)' : ''}` : 'disabled',
+    ],
     ['vCPUs', String(spec.cpus)],
     ['Memory', formatBytes(toBytes(spec.memory))],
     ...getStorageLines(vm),

@@ -59,6 +59,8 @@ const VM_STATUS = {
   isRestartNeeded: z.boolean(),
   /** The values that apply until the next restart. Present while `isRestartNeeded` is true. */
   running: RunningConfigSchema.optional(),
+  /** Present while an HA VM runs that is powered off if its host cannot reach a quorum. */
+  isSelfFencing: z.boolean().optional(),
   /** True if the QEMU guest agent in the VM responds. */
   hasGuestAgent: z.boolean(),
   /** The attached disks, with their volumes. */
@@ -260,7 +262,7 @@ export const UpdateVmInputSchema = vmKind.updateSchema.extend({
       devices: field.devices.describe(
         'The complete new list of PCI and USB devices. Adding one needs a restart, and removing one a stopped VM.',
       ),
-      ha: field.ha.describe('Enable or disable high availability (HA). The VM must be stopped.'),
+      ha: field.ha.describe('Enable or disable high availability (HA).'),
       ...VM_SETTING_FIELDS,
       placement: field.placement.describe(
         'Placement rules. Each given list replaces the current list. The VM is not migrated.',

@@ -274,7 +274,9 @@ export const ConfigSchema = z.strictObject({
         ),
       heartbeat: duration('5s')
         .refine((ms) => ms >= 2_000 && ms <= 60_000, 'must be between 2s and 1m')
-        .describe('Interval between node heartbeats. A node that misses two heartbeats is marked as not ready.'),
+        .describe(
+          'Interval between node heartbeats. A node that misses two heartbeats is marked as not ready, and its HA VMs in Ceph fail over.',
+        ),
       power_on_wait: duration('5m')
         .refine((ms) => ms >= 5_000 && ms <= 3_600_000, 'must be between 5s and 1h')
         .describe(
@@ -286,7 +288,7 @@ export const ConfigSchema = z.strictObject({
           'must be a whole number of seconds between 6s and 10m',
         )
         .describe(
-          'How long a node can be unreachable before its HA VMs are restarted on another node. If the cluster has no quorum for half this time, nodes may power off their HA VMs (self-fencing).',
+          'How long a node can be unreachable before its HA VMs outside Ceph are restarted on another node. If the cluster has no quorum for half this time, nodes may power off these VMs (self-fencing).',
         ),
     })
     .prefault({}),

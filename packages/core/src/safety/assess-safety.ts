@@ -16,6 +16,8 @@ export type PredictedVm = {
   readonly hasSharedDisks: boolean;
   /** The hosts whose failure would make the VM's replicated storage unavailable. */
   readonly criticalHosts?: readonly string[] | undefined;
+  /** True if Ceph keeps the VM running without a quorum. */
+  readonly isArbitrated?: boolean;
   /** The result of `findOutage`. */
   readonly outage: OutageReason | null;
   /** For a running HA VM. `node` and `problem` are null if the prediction is only an estimate. */
@@ -118,7 +120,8 @@ const toStrandedVm = ({ name, ha, hasSharedDisks, failover }: PredictedVm, loses
 const describeFailures = (hosts: readonly Host[], running: readonly PredictedVm[], only?: string): HostFailure[] => {
   const vmsByHost = new Map(hosts.map(({ name }) => [name, [] as PredictedVm[]]));
   for (const vm of running) vmsByHost.get(vm.node)?.push(vm);
-  const isArmed = ({ ha, failover }: PredictedVm) => ha && !(failover?.kind === 'suspended' && failover.isDisarmed);
+  const isArmed = ({ ha, isArbitrated, failover }: PredictedVm) =>
+    ha && !isArbitrated && !(failover?.kind === 'suspended' && failover.isDisarmed);
   const haCount = running.filter(isArmed).length;
   const atRisk = running.filter(({ criticalHosts }) => criticalHosts?.length);
   const describe = (host: Host): HostFailure => {

@@ -5,7 +5,7 @@ describe('claimTimes', () => {
   it.each([6, 7, 30, 600])(
     'leaves 2 s of a %i s lease for the process to exit, and time for failed renewals',
     (ttlSeconds) => {
-      const { holdsMs, renewEveryMs } = claimTimes(ttlSeconds);
+      const { holdsMs, renewEveryMs } = claimTimes({ ttlSeconds: ttlSeconds });
       expect(ttlSeconds * 1_000 - holdsMs).toBeGreaterThanOrEqual(2_000);
       expect(holdsMs - renewEveryMs).toBeGreaterThanOrEqual(ttlSeconds * 500);
     },

@@ -1,10 +1,11 @@
 /**
- * The protocol and the rules for HA claims. A claim is an etcd key, attached to a lease, that allows one QEMU process
- * on one node to run a high-availability VM. Agents use this file to renew claims, and replicas use it to decide when
+ * The protocol and the rules for HA claims. A claim is an etcd key that allows one QEMU process on one node
+ * to run a high-availability VM. Agents use this file to renew claims, and replicas use it to decide when
  * to restart a VM that has no claim.
  */
 import { z } from 'zod';
-import { agentRequest } from '../nodes/link';
+import { agentRequest, nodeCall } from '../nodes/link';
+import { ArbiterSchema, CONFIRM_EVERY_MS, CONFIRMATION_MS } from './arbiter';
 import { hasTaskTrait } from './task-kinds';
 import { hasProcess, type ProcessState, VmIdSchema } from './vm';
 
@@ -18,17 +19,32 @@ export const MAX_CLAIMS_PER_RENEWAL = 1_000;
 /** The most VMs in one `claim.check-takeover` request, which must fit in 16 KiB. */
 export const MAX_VMS_PER_TAKEOVER = 300;
 
+/**
+ * A confirmation from etcd. `arbitration` is absent for a self-fencing claim. It is `pending` while the claim has an
+ * arbiter and still a lease, and `active` once only a release or a takeover can end the claim.
+ */
+const GrantSchema = z.object({
+  ttlSeconds: z.number().int().positive(),
+  arbitration: z.enum(['pending', 'active']).optional(),
+});
+export type Grant = z.infer<typeof GrantSchema>;
+
 /** The requests that an agent sends to a replica about its HA claims. */
 export const claimRequests = {
   /**
-   * Acquires or renews the claim. `isHeld` means that this process already had the claim and its deadline has not
-   * passed. Throws `VM_BUSY` while another process holds or may hold the claim, and `JOB_LEASE_LOST` if this node is
-   * not supposed to run the VM.
+   * Acquires or renews the claim. `isHeld` means that this process already had the claim. With `hasLapsed`, its
+   * deadline has passed, so it cannot get a new claim. Without `arbiter`, the claim is or becomes self-fencing.
+   * Throws `VM_BUSY` while another process holds or may hold the claim, and `JOB_LEASE_LOST` if this node is not
+   * supposed to run the VM.
    */
   hold: agentRequest(
     'claim.hold',
-    ProcessRefSchema.extend({ isHeld: z.boolean() }),
-    z.object({ ttlSeconds: z.number().int().positive() }),
+    ProcessRefSchema.extend({
+      isHeld: z.boolean(),
+      hasLapsed: z.boolean().optional(),
+      arbiter: ArbiterSchema.optional(),
+    }),
+    GrantSchema,
   ),
   /**
    * Renews the claims of all HA processes of the node, and returns those that are still valid. It never acquires a
@@ -42,7 +58,7 @@ export const claimRequests = {
         .max(MAX_CLAIMS_PER_RENEWAL)
         .refine((all) => new Set(all.map(({ id }) => id)).size === all.length, 'must name each VM only once'),
     }),
-    z.object({ renewed: z.array(z.object({ id: VmIdSchema, ttlSeconds: z.number().int().positive() })) }),
+    z.object({ renewed: z.array(GrantSchema.extend({ id: VmIdSchema })) }),
   ),
   /**
    * Asks which of the node's HA VMs, whose pool the node has lost, could run on other nodes now. It changes nothing.
@@ -57,13 +73,23 @@ export const claimRequests = {
   release: agentRequest('claim.release', ProcessRefSchema, z.object({})),
 };
 
+/** Asks a node for the names of all processes that may have a claim. */
+export const listClaimedRunsCall = nodeCall('claim.list', z.object({}), z.object({ runs: z.array(z.string()) }));
+
+/** The time that an arbitrated process has to stop, between its deadline and the earliest takeover. */
+export const PAUSE_MARGIN_MS = 1_000;
+
 /**
- * Derives the agent's timing from the TTL of a claim's lease. `holdsMs` is how long the process may run, measured from
- * just before a renewal was requested. The rest of the lease gives the process time to exit.
+ * Derives the agent's timing from a grant. `holdsMs` is how long the process may run, measured from just before a
+ * renewal was requested. The rest of the lease gives the process time to exit or to stop.
  */
-export const claimTimes = (ttlSeconds: number): { readonly holdsMs: number; readonly renewEveryMs: number } => {
-  const sixthMs = (ttlSeconds * 1_000) / 6;
-  return { holdsMs: ttlSeconds * 1_000 - Math.max(2_000, sixthMs), renewEveryMs: sixthMs };
+export const claimTimes = ({
+  ttlSeconds,
+  arbitration,
+}: Grant): { readonly holdsMs: number; readonly renewEveryMs: number } => {
+  const ttlMs = ttlSeconds * 1_000;
+  if (arbitration === undefined) return { holdsMs: ttlMs - Math.max(2_000, ttlMs / 6), renewEveryMs: ttlMs / 6 };
+  return { holdsMs: Math.min(ttlMs - PAUSE_MARGIN_MS, CONFIRMATION_MS), renewEveryMs: CONFIRM_EVERY_MS };
 };
 
 /** A VM is restarted after at most `maxRestarts` of its own crashes within `withinMs`. Other failures have no limit. */

@@ -403,6 +403,8 @@ export const VmStatusSchema = z.object({
   detail: z.string().nullable(),
   /** True if the state is `crashed` because of the host, its storage or its HA lease, and not because of the VM. */
   isHostFault: z.boolean().optional(),
+  /** Present while an HA process runs that is killed if its host cannot reach a quorum. */
+  isSelfFencing: z.boolean().optional(),
   /** True if the spec has changed since the process started. The changes take effect after a stop and a start. */
   isRestartNeeded: z.boolean(),
   /** Present while `isRestartNeeded` is true. */

@@ -20,6 +20,8 @@ export class Guest {
   /** The QEMU process in which the guest is running, or null if it is paused or off. */
   process: Process | null = null;
   bootCount = 0;
+  /** How often a watchdog has stopped the guest's process. */
+  pauseCount = 0;
   /** The last value that the guest has written to its first disk and flushed. */
   counter = 0;
   /** Set this before a revert to a snapshot. It allows one boot from an older disk. */
@@ -34,14 +36,19 @@ export class Guest {
     guests.set(id, this);
   }
 
-  /** Records that the guest runs in the current process from now on. */
-  start(isBoot: boolean): void {
+  /** Records that the guest runs in this process from now on. */
+  start(isBoot: boolean, process = world.current): void {
     const previous = this.process;
     const failAsDuplicate = () => violate(`VM ${this.name} runs on ${previous?.host.name} and in another process`);
-    this.process = world.current;
+    this.process = process;
     note(`VM ${this.name} ${isBoot ? 'boots' : 'resumes'}`);
     if (previous?.host.isFrozen) schedule(0, () => schedule(MAX_MS_AFTER_THAW, failAsDuplicate), previous);
     else if (previous !== null) failAsDuplicate();
+  }
+
+  pause(process: Process): void {
+    this.pauseCount += 1;
+    this.stop(process, 'SIGSTOP');
   }
 
   stop(process: Process, reason: string): void {

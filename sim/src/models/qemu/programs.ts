@@ -12,14 +12,15 @@ import { runQemuSystem } from './system';
 
 export const QEMU_SYSTEM = 'qemu-system-x86_64';
 const MAX_WATCHDOG_SLEEP_MS = 2_000;
+const PAUSED_SLEEP_MS = 500;
 
 /** The simulated time at which a watchdog will kill a process, as it has last read it. */
 export const watchdogDeadlines = new WeakMap<Process, number>();
 
-/** The script in the agent's `watchdog.ts`. Its arguments are a PID, that process's start time, and a file. */
+/** The script in the agent's `watchdog.ts`. Its arguments are a PID, that process's start time, a file and a directory. */
 const runWatchdog: Program = async (self) => {
   const { host, argv } = self;
-  const [pid, startTime, file = ''] = argv.slice(4);
+  const [pid, startTime, file = '', heartbeatDir] = argv.slice(4);
   const target = host.processes.get(Number(pid));
   if (target === undefined || readFileSync(`/proc/${pid}/stat`, 'utf8').split(' ')[21] !== startTime) return;
   const killAndExit = (): void => {
@@ -30,13 +31,23 @@ const runWatchdog: Program = async (self) => {
     self.terminate({ code: 0, signal: null });
   };
   for (const signal of ['SIGHUP', 'SIGINT', 'SIGTERM'] as const) self.signalHandlers.set(signal, killAndExit);
-  for (let dueMs = 0; target.exit === null; ) {
-    const line = existsSync(file) ? readFileSync(file, 'utf8') : '';
-    if (line.includes('\n')) dueMs = 10 * Number.parseInt(line, 10);
-    watchdogDeadlines.set(target, host.bootedAtMs + dueMs);
+  const readWords = (path: string): string[] | undefined => {
+    const line = existsSync(path) ? readFileSync(path, 'utf8') : '';
+    return line.includes('\n') ? line.trim().split(' ') : undefined;
+  };
+  for (let claim = ['0'], isStopped = true; target.exit === null; ) {
+    claim = readWords(file) ?? claim;
+    const [rule = 'kill', heartbeat] = claim.slice(6);
+    const confirmed = rule === 'arbitrated' ? readWords(`${heartbeatDir}/${heartbeat}`) : undefined;
+    const dueMs = 10 * Math.max(Number(claim[0]), Number(confirmed?.[0] ?? 0));
+    if (rule === 'kill') watchdogDeadlines.set(target, host.bootedAtMs + dueMs);
+    else watchdogDeadlines.delete(target);
     const leftMs = dueMs - 10 * Math.floor(host.uptimeMs / 10);
-    if (!(leftMs > 0)) break;
-    await sleep(Math.min(leftMs, MAX_WATCHDOG_SLEEP_MS));
+    if (!(leftMs > 0) && rule === 'kill') break;
+    if (leftMs <= 0 || isStopped) target.kill(leftMs <= 0 ? 'SIGSTOP' : 'SIGCONT');
+    isStopped = leftMs <= 0;
+    if (rule === 'none') return;
+    await sleep(isStopped ? PAUSED_SLEEP_MS : Math.min(leftMs, MAX_WATCHDOG_SLEEP_MS));
   }
   killAndExit();
 };

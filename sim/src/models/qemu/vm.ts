@@ -55,6 +55,11 @@ export class Vm {
   constructor() {
     const { process } = this;
     process.exitHandlers.add(() => this.state === 'running' && this.guest?.stop(process, 'QEMU has exited'));
+    process.stopHandlers.add((isStopped) => {
+      if (this.state !== 'running' || this.guest === null) return;
+      if (isStopped) this.guest.pause(process);
+      else this.guest.start(false, process);
+    });
   }
 
   emit(event: string, data?: object): void {

@@ -89,6 +89,7 @@ const watchRemovals = (vm: DeviceVm, qmp: Qmp): void =>
 const applyDisks = async (target: Target): Promise<void> => {
   const { vm, activeRun, qmp, signal } = target;
   const { spec } = vm.record;
+  await vm.context.claims?.adaptRule?.(spec, signal);
   const desired = getAttachedDisks(spec);
   let present = await recordPresentDisks(target);
 

@@ -48,10 +48,13 @@ export const TPM_DEVICE: Device = {
   prepare: async ({ context, spec, dir, signal }) => ({ args: await context.firmware.startTpm({ spec, dir }, signal) }),
   createSync,
   beforeMigration: (vm, wasRunning) => vm.context.firmware.tpms.save(locate(vm), wasRunning),
-  release: (vm, { ha }) => {
+  release: (vm, { id, ha }) => {
+    const { claims, firmware } = vm.context;
+    // The volume may already belong to the VM's next process, and no blocklist stops the agent's own write.
+    const isTakenOver = claims?.wasTakenOver?.(id, vm.record.run?.name ?? '') === true;
     // The guest of an HA VM may never have run, if an agent died during the start. Its first synchronization tells.
     const hasGuestRun = !ha && vm.transientState !== 'starting' && vm.record.migration?.role !== 'target';
-    const released = vm.context.firmware.tpms.release(locate(vm), hasGuestRun);
+    const released = isTakenOver ? firmware.tpms.discard(locate(vm)) : firmware.tpms.release(locate(vm), hasGuestRun);
     return raceAbort(released, withTimeout(undefined, SAVE_TIMEOUT_MS));
   },
   // An in-place restore replaces the volume. An unsaved working copy must not overwrite the restored state.

@@ -12,7 +12,12 @@ import { withTimeout } from '@quorate/kit/abort';
 import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../platform/context';
 import { commit } from '../../platform/store/txn';
-import { buildNodeRecord, type KnownNodes, type NodesStore } from '../resources/definitions/node';
+import {
+  buildNodeRecord,
+  getLivenessTtlSeconds,
+  type KnownNodes,
+  type NodesStore,
+} from '../resources/definitions/node';
 import { type NodeCaller, serialForKey } from './admission';
 import { type NodeHealthContext, startNodeHealth } from './health';
 
@@ -64,7 +69,7 @@ export const startPresence = (context: PresenceContext, { store, links, onChange
         ({ value }) => value.isAlive && !knownNodes?.leases.has(value.name),
       );
     // After a restore, no node has a lease, so give the nodes one TTL to connect.
-    const waitMs = watchingSinceMs + getTtlSeconds(config) * 1_000 - clock.monotonic();
+    const waitMs = watchingSinceMs + getLivenessTtlSeconds(config) * 1_000 - clock.monotonic();
     if (silent().length > 0 && waitMs > 0) await clock.sleep(waitMs, runSignal);
     const suspects = await Promise.all(
       silent().map(async (record) => ({ ...record, isAnswering: await isResponding(record.value.name, runSignal) })),
@@ -129,7 +134,7 @@ const createHeartbeatHandler = (context: PresenceContext, { store, getKnown }: H
     ) {
       // The lease is replaced after a change of `node.heartbeat`.
       const ttlSeconds = await store.keepAlive(lease, runSignal);
-      const desired = getTtlSeconds(config);
+      const desired = getLivenessTtlSeconds(config);
       return ttlSeconds === desired || (ttlSeconds > desired && requestedTtls.get(name) === desired);
     }
     // The first result of a slow probe must not delay the next change. The record keeps each fact, so this is bounded.
@@ -152,7 +157,7 @@ const createHeartbeatHandler = (context: PresenceContext, { store, getKnown }: H
     runSignal: AbortSignal,
   ): Promise<{ everyMs: number }> => {
     const everyMs = config.node.heartbeat;
-    const ttlSeconds = getTtlSeconds(config);
+    const ttlSeconds = getLivenessTtlSeconds(config);
     if (await tryRenewLease(name, facts, runSignal)) return { everyMs };
     const found = await store.get(name, runSignal);
     // The node of a joining replica is created once the join can no longer be undone.
@@ -191,9 +196,6 @@ const createHeartbeatHandler = (context: PresenceContext, { store, getKnown }: H
 
 const describeFacts = ({ cpus, qemuVersion, accel }: NodeFacts): string =>
   `${pluralize(cpus, 'CPU')}, ${qemuVersion === null ? 'QEMU not installed' : `QEMU ${qemuVersion} (${accel})`}`;
-
-/** Subtracts a second from two heartbeat intervals, because etcd checks for expired leases only twice a second. */
-const getTtlSeconds = ({ node }: PresenceContext['config']): number => Math.floor((2 * node.heartbeat) / 1_000) - 1;
 
 const areFactsUnchanged = (recorded: NodeFacts, reported: NodeFacts): boolean =>
   Object.entries(reported).every(([key, value]) => isDeepStrictEqual(recorded[key as keyof NodeFacts], value));

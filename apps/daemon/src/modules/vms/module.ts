@@ -1,4 +1,5 @@
 /** The entry point of the VMs module, which manages VMs with their high availability, consoles and SSH keys. */
+
 import type { ContextOf, ServiceContext } from '../../platform/context';
 import type { Parsing } from '../../platform/parsing/service';
 import type { JobsModule } from '../jobs/module';
@@ -8,6 +9,7 @@ import type { PublishProblems } from '../resources/definitions/problems';
 import type { StorageModule, StoragePort } from '../storage/module';
 import type { VmBackupsModule } from '../vm-backups/module';
 import { createConsolesService } from './consoles/service';
+import { startReconnectWait } from './ha/reconnect-wait';
 import { startHaSuspensionService } from './ha-suspension/service';
 import { registerMoveToPool } from './migration/move-to-pool';
 import { createSafetyService } from './safety/service';
@@ -17,7 +19,7 @@ import { createSshKeysService } from './ssh-keys/service';
 type VmsContext = ContextOf<
   typeof createConsolesService | typeof createSshKeysService | typeof startHaSuspensionService | typeof startVmsService
 > &
-  Pick<ServiceContext, 'operations'>;
+  Pick<ServiceContext, 'observer' | 'operations'>;
 type VmsDeps = {
   readonly jobs: JobsModule;
   readonly networks: NetworksModule;
@@ -47,6 +49,7 @@ export const startVmsModule = (
     backups: vmBackups.backups.forVms,
     readReplicatedPool: storageGuards.readPool,
     reportUnmanaged: (facts) => publishProblems({ VM_UNMANAGED: facts }),
+    startReconnectWait: () => startReconnectWait({ ...context, links, nodeRecords: nodes.store }),
     queue: jobs.queue,
   });
   const ha = startHaSuspensionService(context, {

@@ -128,7 +128,7 @@ const PlanStep = ({ pool, vms, onBack, onClose }: PlanProps) => {
       <MigrationPlan vms={result.plans.map((plan) => ({ ...plan, to: null }))} />
       {withoutHa.length > 0 && (
         <p className="wrap-anywhere text-soft">
-          {`HA stays off for ${withoutHa.join(', ')}. After the migration, shut a VM down, select "Change high availability…" in its menu, and start it again.`}
+          {`HA stays off for ${withoutHa.join(', ')}. After the migration, select "Change high availability…" in a VM's menu.`}
         </p>
       )}
       <Rejections {...result} />

@@ -73,10 +73,7 @@ const HaCheckbox = ({ draft, problem }: { readonly draft: VmDraft; readonly prob
   // Without a choice or a default, the replica may pick any shared pool, so the text can describe only a single one.
   const pool =
     findResource(shared, draft.pool) ?? findDefaultPool(draft, shared) ?? (shared.length === 1 ? shared[0] : undefined);
-  const description =
-    ha && pool !== undefined
-      ? describeFencing(pool)
-      : 'HA stores the disks in a shared pool. An HA VM stops if the cluster has no quorum for about 20 seconds.';
+  const description = ha && pool !== undefined ? describeFencing(pool) : 'HA stores the disks in a shared pool.';
   return (
     <>
       <Checkbox checked={ha} disabled={problem !== null && !ha} onChange={(isChecked) => setValue('ha', isChecked)}>

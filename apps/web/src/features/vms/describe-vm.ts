@@ -69,7 +69,7 @@ export const VM_STATE_DISPLAY: Readonly<Record<VmState, StateDisplay>> = {
 /** Explains what happens to a VM that was running when its node stopped responding. */
 export const describeUnreachableVm = ({ ha, powerState }: Pick<Vm['spec'], 'ha' | 'powerState'>): string | undefined =>
   ha && powerState !== 'stopped'
-    ? 'An HA VM powers itself off when its host loses contact with the cluster. When its lease has expired, it is restarted on another host, if the cluster has quorum and another host can run it.'
+    ? 'As soon as the VM can no longer run on its host, it is restarted on another host, if the cluster has quorum and another host can run it.'
     : VM_STATE_DISPLAY.unknown.meaning;
 
 /** Returns whether the VM is stopped, powered off or crashed. */
@@ -145,24 +145,15 @@ export const getBlockedReason = (vm: Vm, operation: VmOperation): string | null 
   return STATE_CHECKS[operation]?.(vm) ?? null;
 };
 
-const describeFileLocking = ({ metadata: { name }, status: { supportsLocks } }: Pool): string => {
-  if (supportsLocks === true)
-    return `File locking works between nodes on pool ${name}, which adds a second layer of protection.`;
-  if (supportsLocks === false)
-    return `File locking does not work between nodes on pool ${name}, so self-fencing is the only protection.`;
-  return `File locking between nodes has not been tested on pool ${name}.`;
-};
-
-/**
- * Explains what prevents an HA VM in this pool from running on two nodes at once, and the limits of that protection.
- */
-export const describeFencing = (pool: Pool | undefined): string => {
+/** Says what an outage does to an HA VM in this pool. `isSelfFencing` comes from the status of a running VM. */
+export const describeFencing = (pool: Pool | undefined, isSelfFencing = false): string => {
   if (!pool?.spec.shared)
     return "High availability requires a shared storage pool, so that another node can access the VM's disks.";
-  const { capabilities, label } = POOL_TYPES[pool.spec.type];
-  const storage =
-    capabilities.fencing === 'blocklist'
-      ? `${label} also blocklists the previous process, so a guest on a node that freezes and then resumes cannot write to this pool.`
-      : `${describeFileLocking(pool)} There is no power or storage fencing, so a node that freezes and then resumes may briefly write to the VM's disks.`;
-  return `A node that loses contact with the cluster powers off its HA VMs before another node starts them (self-fencing). HA VMs therefore also stop if the cluster has no quorum for about 20 seconds. ${storage}`;
+  if (POOL_TYPES[pool.spec.type].capabilities.fencing === 'blocklist' && !isSelfFencing)
+    return 'The VM keeps running without quorum, as long as its host reaches Ceph.';
+  const locks =
+    pool.status.supportsLocks === false
+      ? ` File locking does not work between nodes on pool ${pool.metadata.name}.`
+      : '';
+  return `The VM is powered off if its host has no quorum for about 20 seconds (self-fencing).${locks}`;
 };

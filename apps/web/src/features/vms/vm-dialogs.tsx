@@ -87,10 +87,6 @@ export const EditDialog = ({ vm, onClose }: Props) => {
     },
     onSuccess: onClose,
   });
-  const submitBlockedReason =
-    'ha' in changes && !isOff(vm)
-      ? 'Shut down the VM before changing its high availability setting.'
-      : validateNics(values.nics);
   return (
     <FormDialog
       form={form}
@@ -98,7 +94,7 @@ export const EditDialog = ({ vm, onClose }: Props) => {
       description="If the VM is running, most changes to NICs and the CD take effect immediately, and most other changes at the next reboot."
       verb="Save"
       icon={Save}
-      disabledReason={Object.keys(changes).length === 0 ? 'There are no changes to save.' : submitBlockedReason}
+      disabledReason={Object.keys(changes).length === 0 ? 'There are no changes to save.' : validateNics(values.nics)}
       mutation={edit}
       errorTitle="Failed to update the VM"
       onSubmit={() => edit.mutate(changes)}

@@ -93,7 +93,7 @@ const Failover = ({ vm, actions }: VmPanelProps) => {
     return (
       <>
         <HaOutcome vm={vm} host={host} disable={<FixButton action={haAction}>Disable HA…</FixButton>} />
-        {pool && <p className="pt-1 text-xs text-soft">{describeFencing(pool)}</p>}
+        {pool && <p className="pt-1 text-xs text-soft">{describeFencing(pool, vm.status.isSelfFencing)}</p>}
       </>
     );
   }
@@ -160,13 +160,14 @@ const HaOutcome = ({ vm: { metadata, spec, status }, host, disable }: HaOutcomeP
   if (status.isStale && restart !== undefined)
     return (
       <Verdict tone="warning" label="Enabled, failing over" fix={disable}>
-        {status.node} is not responding. The VM restarts on {restart.on ?? 'another host'} when its lease has expired.
+        {status.node} is not responding. The VM is about to restart on {restart.on ?? 'another host'}.
       </Verdict>
     );
   if (!isMember && quorum.hasQuorum && quorum.toleranceNow === 0 && spec.powerState !== 'stopped')
     return (
       <Verdict tone="warning" label="Enabled, but quorum is at risk" fix={disable}>
-        If one more voter fails, the cluster loses its quorum, and the VM is powered off until quorum returns.
+        If one more voter fails, the cluster loses its quorum, and the VM{' '}
+        {status.isSelfFencing ? 'is powered off' : 'cannot fail over'} until quorum returns.
       </Verdict>
     );
   const unconfirmed =

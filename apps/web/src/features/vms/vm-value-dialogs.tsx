@@ -106,7 +106,6 @@ export const HaDialog = ({ vm, onClose }: Props) => {
       icon={ha ? ShieldCheck : ShieldOff}
       variant={ha ? 'primary' : 'danger'}
       rule="developer"
-      disabledReason={isOff(vm) ? null : 'Shut down the VM before changing its high availability setting.'}
       request={(api) => api.vms.update.mutate}
       input={{ name, spec: { ha } }}
       refresh="compute"
@@ -118,7 +117,6 @@ export const HaDialog = ({ vm, onClose }: Props) => {
           ? `If its host fails, the VM is restarted on another host. ${describeFencing(pool)}`
           : 'If its host fails, the VM stays down until the host is back.'}
       </p>
-      {!isOff(vm) && <p>This setting can be changed only while the VM is shut down.</p>}
     </ConfirmDialog>
   );
 };

@@ -162,7 +162,6 @@ export const validateVmUpdate = (update: Update<'VM'>, steps: readonly Step[], {
         `Apply it with "powerState: stopped"${alternative}.`,
       );
   };
-  if (spec.ha !== current.spec.ha) requireStopped('ha');
   if (losesDevice(update)) requireStopped('devices');
   validateDiskSteps(update, steps);
   if (Number(spec.hardwareVersion) < Number(current.spec.hardwareVersion))

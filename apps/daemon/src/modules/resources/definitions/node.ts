@@ -21,6 +21,11 @@ import { grantLease, type Txn } from '../../../platform/store/txn';
 
 const NODES = keysForKind('compute/nodes');
 const ALIVE = keysForKind('compute/nodes-alive');
+/** Returns the key that exists while a node sends heartbeats. */
+export const getLivenessKey = ALIVE.getKey;
+/** Subtracts a second from two heartbeat intervals, because etcd checks for expired leases only twice a second. */
+export const getLivenessTtlSeconds = ({ node }: { readonly node: { readonly heartbeat: number } }): number =>
+  Math.floor((2 * node.heartbeat) / 1_000) - 1;
 /** The common prefix of the records and the liveness keys. */
 const WATCH_PREFIX = NODES.prefix.slice(0, -1);
 

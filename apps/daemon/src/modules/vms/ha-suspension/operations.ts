@@ -6,7 +6,8 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { awaitsNodes } from '../../../platform/restore-hold';
 import { commit, type Idempotency, type Txn } from '../../../platform/store/txn';
 import { getSuspensionId, isConfirmedOff, isReplaced, mayBeDisarmed } from '../../resources/definitions/ha-suspension';
-import { removePin } from '../leases/claims-store';
+import { getLivenessKey } from '../../resources/definitions/node';
+import { createClaimsStore, removePin } from '../leases/claims-store';
 import { type HaDeps, putPermit, putReport, putState } from './deps';
 import { describeHa } from './status';
 
@@ -112,8 +113,8 @@ export const createHaOperations = (deps: HaDeps) => {
       }
     },
     /**
-     * Records that a node is powered off, so that its HA VMs can fail over. It changes nothing if neither a suspension nor the
-     * hold after a restore waits for the node. If another host has reported under the node's name, the confirmation is about the former host.
+     * Records that a node is powered off, so that its HA VMs can fail over. It changes nothing unless a suspension, the hold
+     * after a restore or a takeover waits for the node. If another host has reported under the node's name, the confirmation is about the former host.
      *
      * @throws AppError `CONFIRMATION_REQUIRED` unless `confirm` is the name, `NOT_FOUND`, or `CONFLICT` for a live node.
      */
@@ -124,7 +125,7 @@ export const createHaOperations = (deps: HaDeps) => {
           message: `if node ${name} is not powered off, its HA VMs will run twice and corrupt their disks`,
           hint: 'Power off the host. Then send the request again with "confirm" set to the name of the node.',
         });
-      await writeOnce(deps, caller, () => planConfirmation(deps, name, caller));
+      await confirm(deps, name, caller);
       return status(caller.signal);
     },
     /**
@@ -136,13 +137,22 @@ export const createHaOperations = (deps: HaDeps) => {
     confirmSiteOff: async (lostNodes: readonly string[], caller: Omit<Caller, 'idempotency'>): Promise<void> => {
       const replaced = (await status(caller.signal)).nodes.filter((node) => node.isReplaced).map(({ name }) => name);
       for (const name of new Set([...lostNodes, ...replaced]))
-        await writeOnce(deps, caller, () => planConfirmation(deps, name, caller)).catch((error: unknown) => {
+        await confirm(deps, name, caller).catch((error: unknown) => {
           if (!isAppError(error, 'NOT_FOUND')) throw error;
         });
     },
   };
 };
 export type HaSuspension = ReturnType<typeof createHaOperations>;
+
+/** The confirmation also replaces the takeover of the node's arbitrated claims, which needs Ceph. */
+const confirm = async (deps: HaDeps, name: string, caller: Caller): Promise<void> => {
+  await writeOnce(deps, caller, () => planConfirmation(deps, name, caller));
+  const store = createClaimsStore(deps.etcd);
+  const isSilent = { kind: 'create-revision', key: getLivenessKey(name), equals: 0n } as const;
+  for (const claim of (await store.listArbitrated(caller.signal)).claims)
+    if (claim.node === name) await store.removeAll([claim], [isSilent], caller.signal);
+};
 
 const planConfirmation = async (deps: HaDeps, name: string, caller: Caller): Promise<Txn | null> => {
   const { events, generation, store } = deps;

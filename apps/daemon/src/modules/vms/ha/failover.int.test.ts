@@ -339,7 +339,7 @@ describe('failover', () => {
     const replica = startReplica(server.client, { nodes });
     await untilRestartedOn('n2', spec);
     expect(await readEvents('vm.restarted')).toEqual([
-      "Restarting VM web on node n2 because its node n1 is unreachable and the VM's lease has expired",
+      'Restarting VM web on node n2 because its node n1 is unreachable and can no longer run the VM',
     ]);
     await expect(replica.hold('n1', firstRun(spec, true))).rejects.toMatchObject({ code: 'VM_BUSY' });
   });
@@ -564,7 +564,8 @@ describe('failover', () => {
     n1.vms.set(spec.id, { spec, fence: '1', ...status });
     n1.isAlive = isAlive;
     await expireLease(spec);
-    await untilRestartedOn('n2', spec);
+    // A VM returns to a host that has rebooted.
+    await untilRestartedOn(status.state === 'stopped' ? 'n1' : 'n2', spec);
   });
 
   it('reports failing starts, and retries them beyond the restart limit', async () => {

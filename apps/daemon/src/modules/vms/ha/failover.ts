@@ -12,7 +12,11 @@ import { createStartBarrier, sortInTurns } from '@quorate/core/vms/start-order';
 import { hasTaskTrait } from '@quorate/core/vms/task-kinds';
 import { runLoop } from '@quorate/kit/loop';
 import type { Txn } from '../../../platform/store/txn';
-import { createHaSuspensionStore, isFailoverSuspended } from '../../resources/definitions/ha-suspension';
+import {
+  createHaSuspensionStore,
+  isConfirmedOff,
+  isFailoverSuspended,
+} from '../../resources/definitions/ha-suspension';
 import { readShutdown } from '../../resources/definitions/shutdown';
 import type { VmRecord, VmResource } from '../../resources/definitions/vm';
 import { getRequirements, type PlacementState, readPlacementState } from '../placement/placement-state';
@@ -23,6 +27,7 @@ import { fetchVmStatuses } from '../state/queries';
 import { planStartOrder } from '../state/start-order';
 import { getPendingJob, isJobActive } from '../state/tasks';
 import { cancelWaitingTask, canYieldToRestart, isWaitingTask } from '../state/waiting-task';
+import { startArbitration } from './arbitration';
 import { type Restart, restartVms, updateUnclaimedVm } from './restart-vms';
 import {
   GIVEN_UP_TEXTS,
@@ -57,6 +62,8 @@ type Failover = {
    * When each stranded VM is placed again, in monotonic milliseconds, so that other events do not repeat the search.
    */
   readonly retryAtMs: WeakMap<VmResource, number>;
+  /** Says whether a node still has time to reconnect after an outage. */
+  readonly isAwaited: (node: string) => boolean;
 };
 type VmCheck = {
   readonly stored: VmResource;
@@ -74,11 +81,12 @@ type NodeView = {
   readonly hasCrashed: (record: VmRecord) => Promise<boolean>;
 };
 
-/** Starts the failover loop and the watch that wakes it. Both run until the replica stops. */
+/** Starts the failover loop, the watch that wakes it, and the takeovers. They run until the replica stops. */
 export const startFailoverLoop = (deps: VmsDeps): void => {
   const { logger, signal } = deps;
   const unclaimed = startUnclaimedVmTracker(deps, () => loop.wake());
-  const failover: Failover = { unclaimed, retryAtMs: new WeakMap() };
+  const failover: Failover = { unclaimed, retryAtMs: new WeakMap(), isAwaited: deps.startReconnectWait() };
+  startArbitration(deps, failover.isAwaited);
   let nextCheckMs = IDLE_DELAY_MS;
   const run = async (runSignal: AbortSignal): Promise<void> => {
     await deps.untilServing(runSignal);
@@ -102,7 +110,7 @@ export const startFailoverLoop = (deps: VmsDeps): void => {
  */
 const checkUnclaimedVms = async (
   deps: VmsDeps,
-  { unclaimed, retryAtMs }: Failover,
+  { unclaimed, retryAtMs, isAwaited }: Failover,
   signal: AbortSignal,
 ): Promise<number> => {
   if (unclaimed.list().length === 0) return IDLE_DELAY_MS;
@@ -122,9 +130,13 @@ const checkUnclaimedVms = async (
   const { getNode } = await createHaSuspensionStore(deps.etcd).readCluster(signal);
   const isSuspended = ({ value: { node } }: VmResource): boolean =>
     !view.isAlive(node) && isFailoverSuspended(getNode(node), deps.generation);
-  // The claim of a VM on a lost node is about to expire, so later VMs wait for that VM.
+  const mayReturn = (node: string): boolean =>
+    !view.isAlive(node) && isAwaited(node) && !isConfirmedOff(getNode(node), deps.generation);
+  // The claim of a VM on a lost node is about to end, so later VMs wait for that VM. A takeover can also take forever.
+  const isRecent = ({ name, since }: NodeInfo): boolean =>
+    mayReturn(name) || Math.abs(deps.clock.now() - Date.parse(since)) < 2 * deps.clusterSettings.getLease().longestMs;
   const expiring = nodes
-    .flatMap(({ name, isAlive }) => (isAlive ? [] : cache.find('node', name)))
+    .flatMap((node) => (node.isAlive || !isRecent(node) ? [] : cache.find('node', node.name)))
     .filter(({ name, value }) => needsClaim(value) && !view.isAlive(value.node) && !unclaimed.has(name))
     .filter((vm) => !isSuspended(vm));
   const { barrier } = planStartOrder(deps, { shutdown, nodes, isFailover: true });
@@ -134,6 +146,7 @@ const checkUnclaimedVms = async (
   for (const vm of expiring) holdLaterVms(vm);
   const check = async (vm: VmResource): Promise<CheckResult> => {
     if (isSuspended(vm)) return { nextCheckMs: LONG_DELAY_MS };
+    if (mayReturn(vm.value.node)) return { nextCheckMs: SHORT_DELAY_MS, blocksLaterVms: true };
     if (wasGivenUpWithoutCrashes(vm.value)) return resumeFailover(deps, vm, signal);
     const waitMs = (retryAtMs.get(vm) ?? 0) - deps.clock.monotonic();
     if (waitMs > 0) return { nextCheckMs: waitMs };

@@ -1,9 +1,11 @@
 /** Places several unclaimed HA VMs in one plan, and starts their jobs in one transaction. */
+
 import { isDeepStrictEqual } from 'node:util';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { toVmSubject } from '@quorate/core/events/event';
 import { FAILOVER_QUEUE } from '@quorate/core/jobs/built-in-kinds';
 import type { NetworkPlan } from '@quorate/core/networks/network';
+import type { NodeInfo } from '@quorate/core/nodes/node';
 import type { UnclaimedVm } from '@quorate/core/vms/claims';
 import { commit, grantLease } from '../../../platform/store/txn';
 import type { StoredVm, VmRecord } from '../../resources/definitions/vm';
@@ -39,6 +41,10 @@ type PlacedRestart = Restart & { readonly record: VmRecord };
 const MAX_RESTARTS_PER_TRANSACTION = 25;
 /** How long a replica that dies during a failover can keep other changes waiting. */
 const RESERVATION_SECONDS = 5;
+/** A node reports a pool that has returned within about ten seconds, and the nodes do not reach it at the same time. */
+const FORMER_NODE_WAIT_MS = 20_000;
+/** Since when another node could take each VM that waits for its former node, in monotonic milliseconds. */
+const placeableSinceMs = new WeakMap<StoredVm, number>();
 const SYSTEM_ACTOR = 'quorate';
 const PLACEMENT_ERROR_CODES = [
   'NODE_UNSCHEDULABLE',
@@ -93,7 +99,7 @@ const restartBatch = async (deps: VmsDeps, batch: readonly Restart[], signal: Ab
   const cluster = await readPlacementState(deps, signal, { isFailover: true });
   const networks = await deps.networks.places(signal);
   if (hasChanged()) return 'changed' as const;
-  const { placed, stranded } = await planRestarts(cluster, batch, networks);
+  const { placed, stranded } = await planRestarts(cluster, batch, { networks, nowMs: deps.clock.monotonic() });
   if (placed.length === 0 || (await commitRestarts(deps, { placed, cluster }, signal))) return stranded;
   const { allocationGuard } = await store.inventory(signal, { isFailover: true });
   const isSameGuard = isDeepStrictEqual(allocationGuard.compares, cluster.inventory.allocationGuard.compares);
@@ -145,7 +151,7 @@ export const updateUnclaimedVm = async (
 const planRestarts = async (
   cluster: PlacementState,
   restarts: readonly Restart[],
-  networks: readonly NetworkPlan[],
+  { networks, nowMs }: { readonly networks: readonly NetworkPlan[]; readonly nowMs: number },
 ) => {
   const placed: PlacedRestart[] = [];
   const stranded: { readonly stored: StoredVm; readonly message: string }[] = [];
@@ -168,10 +174,10 @@ const planRestarts = async (
       stranded.push({ stored, message: blocker });
       continue;
     }
-    // The first restart prefers the current node. After repeated failures, that node is the last choice.
-    const preference = powerOn || restartsMs.length === 1 ? { node: previousNode } : { excludedNodes: [previousNode] };
+    const preference = prefersFormerNode(restart) ? { node: previousNode } : { excludedNodes: [previousNode] };
     try {
       const node = await cluster.place({ ...request, ...preference }).catch(() => cluster.place(request));
+      if (node !== previousNode && waitsForFormerNode(restart, previous, nowMs)) continue;
       const record = {
         ...current,
         node,
@@ -185,10 +191,26 @@ const planRestarts = async (
       placed.push({ ...restart, record });
     } catch (error) {
       if (!isAppError(error) || !PLACEMENT_ERROR_CODES.includes(error.code)) throw error;
+      placeableSinceMs.delete(stored);
       stranded.push({ stored, message: error.message });
     }
   }
   return { placed, stranded };
+};
+
+/** After repeated failures, the current node is the last choice. A reboot of its host is no such failure. */
+const prefersFormerNode = ({ powerOn, restartsMs, state, stored }: Restart): boolean =>
+  powerOn !== undefined || restartsMs.length === 1 || (state === 'stopped' && stored.value.task?.isDone !== false);
+
+/**
+ * After an outage, all VMs would start on the first node that sees their pool. A node that has lost a pool under a running
+ * VM reports that VM as crashed, and is not waited for.
+ */
+const waitsForFormerNode = ({ state, stored }: Restart, former: NodeInfo | undefined, nowMs: number): boolean => {
+  const lacksPool = stored.value.spec.disks.some(({ volume }) => former?.lostPools?.includes(volume.pool.name));
+  if (state !== 'stopped' || !lacksPool) return false;
+  placeableSinceMs.set(stored, placeableSinceMs.get(stored) ?? nowMs);
+  return nowMs - (placeableSinceMs.get(stored) ?? 0) < FORMER_NODE_WAIT_MS;
 };
 
 /**
@@ -239,7 +261,7 @@ const commitRestarts = async (
 };
 
 const restartReason = (state: UnclaimedVm['state'], node: string, lostPool?: string): string => {
-  if (state === 'lost') return `its node ${node} is unreachable and the VM's lease has expired`;
+  if (state === 'lost') return `its node ${node} is unreachable and can no longer run the VM`;
   if (lostPool !== undefined) return `its node ${node} lost storage pool ${lostPool}`;
   if (state === 'crashed') return `its QEMU process on ${node} exited unexpectedly`;
   if (state === 'absent') return `it should be running, but its node ${node} has no record of it`;

@@ -1,10 +1,13 @@
 /**
  * Stores HA claims in etcd. A claim allows one QEMU process on one node to run a high-availability VM. Claims are keyed
  * by VM ID, and each starts with its own etcd lease. `node-lease.ts` renews them and moves them to a shared lease.
+ * A claim with an arbiter loses its lease instead. See ../ha/DESIGN.md.
  * A rival claim has the key `<id>/<node>` and keeps its own lease. See "Rival claims" in DESIGN.md.
  * A pin has the key `<id>/<node>/pin` and no lease. It protects a disarmed process while HA is suspended.
  */
+
 import { randomUUID } from 'node:crypto';
+import { type Arbiter, ArbiterSchema } from '@quorate/core/vms/arbiter';
 import type { ProcessRef } from '@quorate/core/vms/claims';
 import type { Compare, EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
 import { z } from 'zod';
@@ -18,13 +21,20 @@ const OPEN = keysForKind('compute/claims-open');
 
 /** `run` identifies the QEMU process. `by` is a random value that distinguishes one write from another. */
 // @stored etcd/compute/claims
-export const ClaimSchema = z.object({ v: z.literal(1), node: z.string(), run: z.string(), by: z.string() });
+export const ClaimSchema = z.object({
+  v: z.literal(1),
+  node: z.string(),
+  run: z.string(),
+  by: z.string(),
+  arbiter: ArbiterSchema.optional(),
+});
 export const claimCodec = createCodec(ClaimSchema);
 export type ClaimRequest = {
   readonly id: string;
   readonly node: string;
   readonly run: string;
   readonly ttlSeconds: number;
+  readonly arbiter?: Arbiter | undefined;
   readonly precondition?: Compare | undefined;
   /** True for a process that is already running, which rival claims do not exclude. */
   readonly isHeld?: boolean;
@@ -36,10 +46,24 @@ export type StoredClaim = z.infer<typeof ClaimSchema> & {
   readonly isRival: boolean;
   readonly isPin: boolean;
 };
+/** A claim that only a release or a takeover ends. */
+export type ArbitratedClaim = ProcessRef & { readonly node: string; readonly arbiter: Arbiter; readonly kv: KeyValue };
 type ClaimList = { readonly ids: Set<string>; readonly keys: readonly string[]; readonly revision: bigint };
+
+/** Returns a comparison that succeeds if a key was not written since it was read. */
+export const unchanged = ({ key, modRevision }: Pick<KeyValue, 'key' | 'modRevision'>): Compare => ({
+  kind: 'mod-revision',
+  key,
+  equals: modRevision,
+});
 
 const isRivalKey = (key: string): boolean => key.includes('/', CLAIMS.prefix.length);
 const toVmId = (key: string): string => key.slice(CLAIMS.prefix.length).split('/')[0] ?? '';
+
+const toArbitrated = (kv: KeyValue): ArbitratedClaim | null => {
+  const claim = kv.lease === 0n ? tryDecode(claimCodec, kv) : null;
+  return claim?.arbiter ? { id: toVmId(kv.key), node: claim.node, run: claim.run, arbiter: claim.arbiter, kv } : null;
+};
 
 const getPinKey = (node: string, id: string): string => CLAIMS.getKey(`${id}/${node}/pin`);
 
@@ -70,6 +94,8 @@ export const createClaimsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGra
   const absent = (key: string): Compare => ({ kind: 'create-revision', key, equals: 0n });
   // All VM IDs have the same length, so the prefix matches the keys of only one VM.
   const unclaimed = (id: string): Compare => ({ kind: 'none-created-after', prefix: CLAIMS.getKey(id), revision: 0n });
+  const changeIfUnchanged = async (kv: Pick<KeyValue, 'key' | 'modRevision'>, op: Op, signal: AbortSignal) =>
+    (await commit({ etcd }, { compares: [unchanged(kv)], then: [op] }, { signal })).ok;
   const getAll = async (id: string, signal: AbortSignal): Promise<StoredClaim[]> => {
     const { kvs } = await confirmedRead(etcd, () => etcd.range({ prefix: CLAIMS.getKey(id) }, { signal }));
     return kvs.map((kv) => {
@@ -103,18 +129,45 @@ export const createClaimsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGra
     },
     /** Creates a claim. Returns false if another claim excludes it, or if `precondition` fails. */
     take: async (request: ClaimRequest, signal: AbortSignal): Promise<boolean> => {
-      const { id, node, run, ttlSeconds, precondition, isHeld, isRival } = request;
+      const { id, node, run, arbiter, ttlSeconds, precondition, isHeld, isRival } = request;
       const key = CLAIMS.getKey(isRival ? `${id}/${node}` : id);
-      const value = records.codec.encode({ v: 1, node, run, by: randomUUID() });
+      const value = records.codec.encode({ v: 1, node, run, arbiter, by: randomUUID() });
       const lease = await grantLease({ etcd }, ttlSeconds, { signal });
       const compares: Compare[] = [isHeld ? absent(key) : unclaimed(id)];
       if (precondition !== undefined) compares.push(precondition);
       return (await commit({ etcd }, { compares, then: [{ kind: 'put', key, value, lease }] }, { signal })).ok;
     },
+    /** Removes the lease of a claim with an arbiter. Returns false if the claim was written after it was read. */
+    removeLease: ({ key, value, modRevision }: KeyValue, signal: AbortSignal): Promise<boolean> =>
+      changeIfUnchanged({ key, modRevision }, { kind: 'put', key, value }, signal),
+    /** Replaces the arbiter of a claim with a lease. Returns false if the claim was written after it was read. */
+    removeArbiter: async (
+      { kv, node, run }: StoredClaim,
+      ttlSeconds: number,
+      signal: AbortSignal,
+    ): Promise<boolean> => {
+      const value = records.codec.encode({ v: 1, node, run, by: randomUUID() });
+      const lease = await grantLease({ etcd }, ttlSeconds, { signal });
+      return changeIfUnchanged(kv, { kind: 'put', key: kv.key, value, lease }, signal);
+    },
     /** Deletes a claim. Returns false if the claim was written after it was read. Other claims may share its lease. */
-    remove: async ({ key, modRevision }: KeyValue, signal: AbortSignal): Promise<boolean> => {
-      const compares: Compare[] = [{ kind: 'mod-revision', key, equals: modRevision }];
-      return (await commit({ etcd }, { compares, then: [{ kind: 'delete', key }] }, { signal })).ok;
+    remove: (kv: KeyValue, signal: AbortSignal): Promise<boolean> =>
+      changeIfUnchanged(kv, { kind: 'delete', key: kv.key }, signal),
+    /** Deletes claims in one transaction. Returns false if one of them has changed, or if a condition fails. */
+    removeAll: async (all: readonly ArbitratedClaim[], conditions: readonly Compare[], signal: AbortSignal) => {
+      const compares = [...conditions, ...all.map(({ kv }) => unchanged(kv))];
+      const then = all.map(({ kv }): Op => ({ kind: 'delete', key: kv.key }));
+      return (await commit({ etcd }, { compares, then }, { signal })).ok;
+    },
+    /** Returns the arbitrated claims of all nodes, and the revision of the read. */
+    listArbitrated: async (signal: AbortSignal) => {
+      const { kvs, revision } = await confirmedRead(etcd, () => etcd.range({ prefix: CLAIMS.prefix }, { signal }));
+      return { claims: kvs.flatMap((kv) => toArbitrated(kv) ?? []), revision };
+    },
+    /** Yields each write or deletion after a revision. `claim` is null unless the key now has an arbitrated claim. */
+    watchArbitrated: async function* (revision: bigint, signal: AbortSignal) {
+      for await (const { events } of etcd.watch({ prefix: CLAIMS.prefix, fromRevision: revision + 1n, signal }))
+        for (const { kind, kv } of events) yield { key: kv.key, claim: kind === 'put' ? toArbitrated(kv) : null };
     },
     /** Returns a comparison that succeeds if the VM has no claim. */
     unclaimed,

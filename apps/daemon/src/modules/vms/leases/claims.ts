@@ -4,11 +4,13 @@
  */
 
 import { AppError, errorChain } from '@quorate/core/errors/app-error';
-import type { ProcessRef } from '@quorate/core/vms/claims';
+import type { claimRequests, Grant, ProcessRef } from '@quorate/core/vms/claims';
 import { hasTaskTrait } from '@quorate/core/vms/task-kinds';
+import type { z } from 'zod';
 import type { ServiceContext } from '../../../platform/context';
 import { awaitsNodes } from '../../../platform/restore-hold';
 import { createHaSuspensionStore, isReplaced } from '../../resources/definitions/ha-suspension';
+import { getLivenessTtlSeconds } from '../../resources/definitions/node';
 import type { VmRecord, VmsStore } from '../../resources/definitions/vm';
 import { createClaimsStore, type StoredClaim } from './claims-store';
 import { createNodeLeases, type Requester } from './node-lease';
@@ -23,9 +25,9 @@ type StoreDeps = Deps & {
   readonly claims: ReturnType<typeof createClaimsStore>;
   readonly nodeLeases: ReturnType<typeof createNodeLeases>;
 };
-type HoldRequest = ProcessRef & { readonly isHeld: boolean };
+type HoldRequest = z.output<typeof claimRequests.hold.input>;
 /** The requester's own claim, and all claims of the VM. */
-type HeldClaim = { readonly id: string; readonly own: StoredClaim; readonly all: readonly StoredClaim[] };
+type HeldClaim = { readonly request: HoldRequest; readonly own: StoredClaim; readonly all: readonly StoredClaim[] };
 
 export const createClaims = (deps: Deps) => {
   const { config, etcd, store } = deps;
@@ -48,30 +50,40 @@ export const createClaims = (deps: Deps) => {
     return conditions;
   };
 
-  /** Acquires or renews one claim. */
-  const hold = async (process: HoldRequest, requester: Requester): Promise<{ ttlSeconds: number }> => {
-    const { id, run } = process;
+  /** Acquires the claim of a process that has none. Returns null if the VM's claims must be read again. */
+  const acquire = async (
+    process: HoldRequest,
+    stored: readonly StoredClaim[],
+    requester: Requester,
+  ): Promise<Grant | null> => {
+    const { id, run, arbiter } = process;
     const { node, signal } = requester;
+    if (process.hasLapsed) throw lapsedError(await previous.isReclaimPeriod(signal));
+    const own = stored.find((claim) => !claim.isPin && claim.node === node);
+    const { isHeld, holder } = findHolder(stored, process, node);
+    // An undo or a recovery can return the claim of an earlier process on the same node.
+    if (isHeld && own !== undefined && (await previous.isReclaimPeriod(signal)))
+      return claims.remove(own.kv, signal).then(() => null);
+    if (holder !== undefined && (!isHeld || own !== undefined)) throw heldByError(holder.node);
+    const conditions = await checkAssigned({ id, isHeld }, requester);
+    if (conditions === null) throw holder === undefined ? notAssignedError(node) : heldByError(holder.node);
+    // Only one process can be within its deadline, but recovered data can have the claim of an earlier one.
+    const isRival = holder?.isRival === false;
+    const ttlSeconds = config.node.lease / 1_000;
+    const request = { ...conditions, id, node, run, arbiter, ttlSeconds, isHeld, isRival };
+    return (await claims.take(request, signal)) ? toLeasedGrant(deps, { ttlSeconds, arbiter }) : null;
+  };
+
+  /** Acquires or renews one claim. */
+  const hold = async (request: HoldRequest, requester: Requester): Promise<Grant> => {
     for (;;) {
-      const stored = await claims.getAll(id, signal);
+      const stored = await claims.getAll(request.id, requester.signal);
       const all = stored.filter(({ isPin }) => !isPin);
-      const own = all.find((claim) => claim.node === node);
-      if (own?.run === run) return renewClaim(storeDeps, { id, own, all }, requester);
-      const { isHeld, holder } = findHolder(stored, process, node);
-      // An undo or a recovery can return the claim of an earlier process on the same node.
-      if (isHeld && own !== undefined && (await previous.isReclaimPeriod(signal))) {
-        await claims.remove(own.kv, signal);
-        continue;
-      }
-      if (holder !== undefined && (!isHeld || own !== undefined)) throw heldByError(holder.node);
-      const conditions = await checkAssigned({ id, isHeld }, requester);
-      if (conditions === null) throw holder === undefined ? notAssignedError(node) : heldByError(holder.node);
-      // Only one process can be within its deadline, but recovered data can have the claim of an earlier one.
-      const isRival = holder?.isRival === false;
-      const ttlSeconds = config.node.lease / 1_000;
-      const request = { ...conditions, id, node, run, ttlSeconds, isHeld, isRival };
-      if (!(await claims.take(request, signal))) continue;
-      return { ttlSeconds };
+      const own = all.find((claim) => claim.node === requester.node);
+      const grant = await (own?.run === request.run
+        ? renewClaim(storeDeps, { request, own, all }, requester)
+        : acquire(request, stored, requester));
+      if (grant !== null) return grant;
     }
   };
 
@@ -87,11 +99,13 @@ export const createClaims = (deps: Deps) => {
     const all = await claims.getAll(spec.id, signal);
     for (const { node } of all.filter(({ isPin }) => isPin))
       if (node !== exceptNode || isReplaced(await createHaSuspensionStore(etcd).readNode(node, signal)))
-        throw disarmedError(spec.name, node, 'has not re-armed since HA was suspended');
-    const holder = all.find(({ node }) => node !== exceptNode)?.node;
+        throw mayStillRunError(spec.name, node, 'has not re-armed since HA was suspended');
+    const holder = all.find(({ node }) => node !== exceptNode);
+    if (holder?.arbiter !== undefined)
+      throw mayStillRunError(spec.name, holder.node, 'keeps the VM until another node has taken it over in Ceph');
     if (holder !== undefined)
       throw vmBusyError(
-        `VM ${spec.name} may still be running on node ${holder}, whose HA lease expires within ${getLongestMs(deps) / 1_000} s unless it is renewed`,
+        `VM ${spec.name} may still be running on node ${holder.node}, whose HA lease expires within ${getLongestMs(deps) / 1_000} s unless it is renewed`,
       );
   };
   return {
@@ -149,7 +163,7 @@ const trackPreviousClaims = (deps: StoreDeps) => {
     const [unknownNode] = await suspension.listUnknownNodes(generation, signal);
     throw unknownNode === undefined
       ? previousClaimsError(name, getLongestMs(deps) / 1_000)
-      : disarmedError(name, unknownNode, 'has not reported since the cluster was restored or recovered');
+      : mayStillRunError(name, unknownNode, 'has not reported since the cluster was restored or recovered');
   };
 
   return { isReclaimPeriod, havePreviousClaimsExpired, requirePreviousClaimsExpired };
@@ -162,31 +176,47 @@ const findHolder = (stored: readonly StoredClaim[], process: HoldRequest, node: 
   return { isHeld, holder: stored.find(({ isPin }) => !isHeld || !isPin) };
 };
 
-const renewClaim = async (deps: StoreDeps, held: HeldClaim, requester: Requester): Promise<{ ttlSeconds: number }> => {
-  const renewedSeconds = held.own.isRival
-    ? await renewRival(deps, held, requester.signal)
-    : await deps.nodeLeases.renewOne({ id: held.id, run: held.own.run }, requester);
-  if (renewedSeconds !== null) return { ttlSeconds: renewedSeconds };
-  throw new AppError('JOB_LEASE_LOST', { message: "the VM's HA lease has expired" });
+/** A claim with an arbiter can lose its lease at any time, so its grant must not outlast the node's liveness key. */
+const toLeasedGrant = ({ config }: Deps, { ttlSeconds, arbiter }: Pick<HoldRequest, 'arbiter'> & Grant): Grant =>
+  arbiter === undefined
+    ? { ttlSeconds }
+    : { ttlSeconds: Math.min(ttlSeconds, Math.max(2, getLivenessTtlSeconds(config))), arbitration: 'pending' };
+
+/** Renews the claim of a process, and changes its rule as requested. Returns null if the claim must be read again. */
+const renewClaim = async (deps: StoreDeps, held: HeldClaim, requester: Requester): Promise<Grant | null> => {
+  const { claims, config, nodeLeases } = deps;
+  const { own, request } = held;
+  const { signal } = requester;
+  if (own.arbiter !== undefined && request.arbiter === undefined)
+    return claims.removeArbiter(own, config.node.lease / 1_000, signal).then(() => null);
+  const grant = own.isRival ? await renewRival(deps, held, signal) : await nodeLeases.renewOne(request, requester);
+  // A denial would kill the process, and the node's next heartbeat makes the renewal possible.
+  if (grant === null && own.arbiter !== undefined)
+    throw new AppError('TIMEOUT', { message: `node ${own.node} has missed its heartbeats` });
+  if (grant === null) throw new AppError('JOB_LEASE_LOST', { message: "the VM's HA lease has expired" });
+  // Only a request that follows a grant shows that the node has recorded the process, and will release its claim.
+  if (grant.arbitration !== 'pending' || own.isRival || !request.isHeld) return grant;
+  return (await claims.removeLease(own.kv, signal)) ? { ...grant, arbitration: 'active' } : null;
 };
 
 /**
- * Renews a rival claim. The rival also gets the VM's claim once that is free. Returns the TTL in seconds, or null if
- * the rival claim has ended.
+ * Renews a rival claim. The rival also gets the VM's claim once that is free. Returns null if the rival
+ * claim has ended.
  */
-const renewRival = async (deps: StoreDeps, { id, own, all }: HeldClaim, signal: AbortSignal) => {
+const renewRival = async (deps: StoreDeps, { request: { id }, own, all }: HeldClaim, signal: AbortSignal) => {
   const { config, etcd, logger } = deps;
+  const { node, run, arbiter } = own;
   const renewed = await etcd.leaseKeepAliveOnce(own.kv.lease, { signal });
   const ttlSeconds = Math.min(renewed.ttlSeconds, config.node.lease / 1_000);
   if (ttlSeconds === 0) return null;
   try {
     if (all.every(({ isRival }) => isRival))
-      await deps.claims.take({ id, node: own.node, run: own.run, ttlSeconds, isHeld: true }, signal);
+      await deps.claims.take({ id, node, run, arbiter, ttlSeconds, isHeld: true }, signal);
   } catch (error) {
     // The lease is renewed, so the VM keeps running while etcd is full. The next renewal tries again.
     logger.debug({ id, chain: errorChain(error) }, 'failed to replace a rival HA claim');
   }
-  return ttlSeconds;
+  return toLeasedGrant(deps, { ttlSeconds, arbiter });
 };
 
 const releaseClaim = async (
@@ -208,12 +238,18 @@ const mustStayStopped = ({ desired, task }: VmRecord): boolean =>
 const notAssignedError = (node: string): AppError =>
   new AppError('JOB_LEASE_LOST', { message: `this VM must remain stopped or is not assigned to node ${node}` });
 
+/** Restored data has no claims, so the process waits there. Ceph can still confirm it, and it then gets its claim back. */
+const lapsedError = (isReclaimPeriod: boolean): AppError =>
+  isReclaimPeriod
+    ? new AppError('STARTING', { message: 'the cluster does not know yet where this VM runs' })
+    : new AppError('JOB_LEASE_LOST', { message: 'the cluster has taken this VM over while it was paused' });
+
 const previousClaimsError = (name: string, ttlSeconds: number): AppError =>
   vmBusyError(
     `the cluster was restored or recovered, so VM ${name} may still be running on another node for up to ${ttlSeconds} s`,
   );
 
-const disarmedError = (name: string, node: string, reason: string): AppError =>
+const mayStillRunError = (name: string, node: string, reason: string): AppError =>
   new AppError('VM_BUSY', {
     message: `VM ${name} may still be running on node ${node}, which ${reason}`,
     hint: `Reconnect the node, or power it off and run "quorate ha confirm-off ${node}".`,

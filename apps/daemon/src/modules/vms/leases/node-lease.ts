@@ -1,23 +1,26 @@
 /**
  * Renews HA claims, and moves the claims of a node to one shared etcd lease, the node lease. A renewal needs one read
  * and one keep-alive. It writes nothing and does not use the resource cache. DESIGN.md explains why moves are safe.
+ * A claim with an arbiter is never moved. Its renewal keeps the node's liveness key instead, for which a takeover waits.
  */
+
 import { randomUUID } from 'node:crypto';
 import { AppError, errorChain } from '@quorate/core/errors/app-error';
-import type { ProcessRef } from '@quorate/core/vms/claims';
-import type { Compare, KeyValue, Op } from '@quorate/etcd/api';
+import type { Grant, ProcessRef } from '@quorate/core/vms/claims';
+import type { KeyValue, Op } from '@quorate/etcd/api';
 import { z } from 'zod';
 import type { ServiceContext } from '../../../platform/context';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keysForKind } from '../../../platform/store/keys';
 import { createCodec, tryDecode } from '../../../platform/store/records';
 import { commit, grantLease } from '../../../platform/store/txn';
-import { CLAIMS, claimCodec } from './claims-store';
+import { getLivenessKey } from '../../resources/definitions/node';
+import { CLAIMS, claimCodec, unchanged } from './claims-store';
 
 type Deps = Pick<ServiceContext, 'clusterSettings' | 'config' | 'etcd' | 'logger' | 'signal'>;
 /** The node that sent a request. */
 export type Requester = { readonly node: string; readonly signal: AbortSignal };
-type RenewedClaim = { readonly id: string; readonly kv: KeyValue; readonly ttlSeconds: number };
+type RenewedClaim = Grant & { readonly id: string; readonly kv: KeyValue };
 /** What one renewal has read and kept alive. `nodeLease` is null if the node has no node lease. */
 type Renewal = {
   readonly claims: readonly RenewedClaim[];
@@ -34,27 +37,30 @@ export const nodeLeaseCodec = createCodec(
   z.object({ v: z.literal(1), ids: z.array(z.string()), by: z.string(), ttlSeconds: z.number() }),
 );
 
+const toGrant = ({ ttlSeconds, arbitration }: Grant): Grant => ({ ttlSeconds, ...(arbitration && { arbitration }) });
+
 /** Creates the renewal operations of one replica. */
 export const createNodeLeases = (deps: Deps) => {
   const { logger, signal } = deps;
   const movingNodes = new Set<string>();
 
   return {
-    /** Renews one claim. Returns its TTL in seconds, or null if the process has no valid claim. */
-    renewOne: async (process: ProcessRef, requester: Requester): Promise<number | null> =>
-      (await renewClaims(deps, [process], requester)).claims[0]?.ttlSeconds ?? null,
+    /** Renews one claim. Returns null if the process has no valid claim, or if an arbitrated claim's node is not alive. */
+    renewOne: async (process: ProcessRef, requester: Requester): Promise<Grant | null> =>
+      (await renewClaims(deps, [process], requester)).claims.map(toGrant)[0] ?? null,
     /** Renews the claims of all processes of a node, and returns the valid ones. */
     renewAll: async ({ processes }: { readonly processes: readonly ProcessRef[] }, requester: Requester) => {
       const { node } = requester;
       const renewal = await renewClaims(deps, processes, requester);
-      if (renewal.claims.length > 0 && !movingNodes.has(node)) {
+      const leased = renewal.claims.filter(({ arbitration }) => arbitration === undefined);
+      if (leased.length > 0 && !movingNodes.has(node)) {
         movingNodes.add(node);
         // The response does not wait, so that VMs keep running while etcd is full or slow to write.
-        void moveToNodeLease(deps, renewal, { node, signal })
+        void moveToNodeLease(deps, { ...renewal, claims: leased }, { node, signal })
           .catch((error: unknown) => logger.debug({ node, chain: errorChain(error) }, 'failed to move HA claims'))
           .finally(() => movingNodes.delete(node));
       }
-      return { renewed: renewal.claims.map(({ id, ttlSeconds }) => ({ id, ttlSeconds })) };
+      return { renewed: renewal.claims.map((claim) => ({ id: claim.id, ...toGrant(claim) })) };
     },
   };
 };
@@ -68,19 +74,25 @@ const renewClaims = async (
   processes: readonly ProcessRef[],
   { node, signal }: Requester,
 ): Promise<Renewal> => {
-  const keys = [NODE_LEASES.getKey(node), ...processes.map(({ id }) => CLAIMS.getKey(id))];
+  const keys = [NODE_LEASES.getKey(node), getLivenessKey(node), ...processes.map(({ id }) => CLAIMS.getKey(id))];
   const then = keys.map((key): Op => ({ kind: 'get', key }));
   const { gets } = await confirmedRead(etcd, () => etcd.txn({ compares: [], then }, { signal }));
-  const [nodeKv = null, ...claimKvs] = gets;
-  const held = processes.flatMap(({ id, run }, index) => {
+  const [storedNodeKv = null, livenessKv, ...claimKvs] = gets;
+  const held = processes.flatMap(({ id, run }, index): (Omit<RenewedClaim, 'ttlSeconds'> & { leases: bigint[] })[] => {
     const kv = claimKvs[index];
     const claim = kv && tryDecode(claimCodec, kv);
-    return kv && claim?.node === node && claim.run === run ? [{ id, kv }] : [];
+    if (!kv || claim?.node !== node || claim.run !== run) return [];
+    if (claim.arbiter === undefined) return [{ id, kv, leases: [kv.lease] }];
+    if (!livenessKv) return [];
+    return kv.lease === 0n
+      ? [{ id, kv, leases: [livenessKv.lease], arbitration: 'active' }]
+      : [{ id, kv, leases: [livenessKv.lease, kv.lease], arbitration: 'pending' }];
   });
   if (held.length === 0) return { claims: [], nodeLease: null };
 
   // The node lease is renewed even if no claim is attached to it yet, because a delayed move may still attach one.
-  const leases = new Set([...held.map(({ kv }) => kv.lease), ...(nodeKv === null ? [] : [nodeKv.lease])]);
+  const nodeKv = held.some(({ arbitration }) => arbitration === undefined) ? storedNodeKv : null;
+  const leases = new Set([...held.flatMap((claim) => claim.leases), ...(nodeKv === null ? [] : [nodeKv.lease])]);
   const keepAlive = async (lease: bigint) =>
     [lease, (await etcd.leaseKeepAliveOnce(lease, { signal })).ttlSeconds] as const;
   const ttls = new Map(await Promise.all([...leases].map(keepAlive)));
@@ -90,7 +102,10 @@ const renewClaims = async (
     throw new AppError('TIMEOUT', { message: `the HA lease of node ${node} expired during its renewal` });
   // A node gets no more than this replica grants, and no more than the lease to which its claims may be moved.
   const limitSeconds = Math.min(config.node.lease / 1_000, nodeLease?.ttlSeconds ?? Number.POSITIVE_INFINITY);
-  const claims = held.map((claim) => ({ ...claim, ttlSeconds: Math.min(ttls.get(claim.kv.lease) ?? 0, limitSeconds) }));
+  const claims = held.map((claim) => ({
+    ...claim,
+    ttlSeconds: Math.min(limitSeconds, ...claim.leases.map((lease) => ttls.get(lease) ?? 0)),
+  }));
   return { claims: claims.filter(({ ttlSeconds }) => ttlSeconds > 0), nodeLease };
 };
 
@@ -139,9 +154,3 @@ const moveToNodeLease = async (
     { signal },
   );
 };
-
-const unchanged = ({ key, modRevision }: Pick<KeyValue, 'key' | 'modRevision'>): Compare => ({
-  kind: 'mod-revision',
-  key,
-  equals: modRevision,
-});

@@ -17,12 +17,13 @@ import { admitVm } from '../state/admission';
 import type { VmsDeps } from '../state/deps';
 import { type IsoNames, toAuditedVm } from '../state/describe';
 import { createOperationFactory, defineOnNode } from '../state/operation';
-import { requireStopped } from '../state/queries';
 import {
   type CommittingTask,
+  changeNode,
   commitIfReachable,
   defineTaskHandler,
   failIfRejected,
+  hasChangedNode,
   markTaskCommitted,
   type TaskHandler,
 } from '../state/task-handler';
@@ -63,7 +64,7 @@ export const createEditOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
 
 /**
  * Plans an edit. Attaching an ISO image needs a job, because the image may have to be copied into the VM's pool. A new
- * firmware volume needs a job too.
+ * firmware volume needs a job too, and so does HA, which the node must apply before the record says so.
  */
 const planEdit = async (
   deps: VmsDeps,
@@ -77,7 +78,6 @@ const planEdit = async (
     deps,
     signal,
   );
-  if (ha !== current.ha) await requireStopped(deps, { record, to: 'change its high availability setting' }, signal);
   const unsharedDisk = getAllDisks(current).find(({ volume }) => !pool(volume.pool.name).isShared);
   if (ha && unsharedDisk !== undefined)
     throw new AppError('INVALID_INPUT', {
@@ -105,12 +105,13 @@ const planEdit = async (
   if (record.desired === 'running' && isGrowing)
     await place({ ...getRequirements(spec), node, ignoresRules: true, acceptsOfflineNode: true });
   else if (isGrowing) requireSizeFits(spec);
+  const insertsIso = typeof iso === 'string' || typeof secondIso === 'string';
   const updated = withMetadata({ ...record, spec }, input.metadata);
   return {
     record: updated,
     audited: { before: toAuditedVm(record), after: toAuditedVm(updated, isos) },
     isos,
-    needsJob: typeof iso === 'string' || typeof secondIso === 'string' || listMissingFirmwareKinds(spec).length > 0,
+    needsJob: insertsIso || listMissingFirmwareKinds(spec).length > 0 || (ha && !current.ha),
     warnings: [
       ...(nics === current.nics ? [] : getCustomNetworkWarnings(spec)),
       ...getDefaultRouteWarnings(record, nics),
@@ -130,6 +131,9 @@ const commitEdit = async (deps: VmsDeps, task: CommittingTask, input: UpdateVmIn
   const { record, isos } = await planEdit(deps, { record: task.record, input }, run.signal);
   const { iso, secondIso } = await withInsertedIsos(deps, { record, run }, isos);
   const firmware = await provideFirmwareForEdit(task, record.spec);
+  // Failover takes an HA VM without a claim for stopped, so a running guest must have its claim and its watchdog first.
+  if (record.spec.ha && !task.record.spec.ha)
+    await changeNode(task, () => task.call(vmCalls.apply, { ...task.fenced, spec: { ...task.record.spec, ha: true } }));
   return retryOnConflict({ signal: run.signal }, async () => {
     const { value: before, modRevision } = await findVm(deps, name, run.signal);
     if (before.task?.jobId !== run.id) throw supersededError(name);
@@ -152,7 +156,10 @@ export const createEditHandlers = (deps: VmsDeps): readonly TaskHandler[] => [
       await failIfRejected(task, { then: 'keep', outcome }, task.call(vmCalls.apply, { ...task.fenced, spec }));
       return undefined;
     },
-    undo: (_, task) => removeFirmwareOfEdit(task),
+    undo: async (_, task) => {
+      if (await hasChangedNode(task)) await task.call(vmCalls.apply, { ...task.fenced, spec: task.record.spec });
+      return removeFirmwareOfEdit(task);
+    },
   }),
   defineTaskHandler(deps, {
     kind: 'vm.resize',

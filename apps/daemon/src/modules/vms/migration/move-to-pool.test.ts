@@ -8,13 +8,16 @@ it('moves one VM at a time with its accepted downtime, continues after a failure
   const requests: unknown[] = [];
   const pools: Record<string, string> = { web: 'local', db: 'local', old: 'local', done: 'ceph' };
   const vms = {
-    get: async (name: string) => ({ status: { task: null, disks: [{ pool: pools[name] }] } }),
+    get: async (name: string) => ({
+      spec: { ha: requests.includes(`HA for ${name}`) },
+      status: { task: null, disks: [{ pool: pools[name] }] },
+    }),
     migrate: async ({ name, acceptedDowntime }: { name: string; acceptedDowntime?: string }) => {
       requests.push([name, acceptedDowntime]);
       if (name === 'web') throw new AppError('DOWNTIME_NOT_ALLOWED', { message: 'it requires a restart' });
       return { jobId: name };
     },
-    update: async ({ name }: { name: string }) => requests.push(`HA for ${name}`),
+    update: async ({ name }: { name: string }) => ({ jobId: String(requests.push(`HA for ${name}`)) }),
   };
   const show = async (id: string) =>
     id === 'db' ? { phase: 'failed', error: { message: 'no space' } } : { phase: 'succeeded' };
@@ -31,7 +34,7 @@ it('moves one VM at a time with its accepted downtime, continues after a failure
   ];
   const data = { pool: 'ceph', vms: moves, index: 0, jobId: null, problems: [] };
   const operation = createOperationInMemory(definitions[0] as OperationDefinition, { step: 'move', data }, () => 0);
-  for (let count = 0; count < 10; count += 1) await operation.advance();
+  for (let count = 0; count < 12; count += 1) await operation.advance();
   expect(requests).toEqual([['web', undefined], ['db', 'restart'], ['old', undefined], 'HA for old']);
   expect(operation.record).toMatchObject({
     state: 'failed',

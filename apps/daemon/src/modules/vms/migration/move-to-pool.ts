@@ -96,9 +96,11 @@ const moveVm = async (
   } else {
     const { phase, error } = await queue.jobs.show(jobId, context.signal);
     if (!isJobSettled(phase)) return { kind: 'wait', detail: name };
-    if (phase !== 'succeeded')
-      throw new AppError('JOB_FAILED', { message: error?.message ?? 'its migration was canceled' });
+    if (phase !== 'succeeded') throw new AppError('JOB_FAILED', { message: error?.message ?? 'its job was canceled' });
   }
-  if (enablesHa) await vms.update(UpdateVmInputSchema.parse({ name, spec: { ha: true } }), context);
-  return null;
+  if (!enablesHa) return null;
+  const { spec, status } = await vms.get(name, context.signal);
+  if (spec.ha) return null;
+  const edit = status.task ? null : await vms.update(UpdateVmInputSchema.parse({ name, spec: { ha: true } }), context);
+  return { kind: 'wait', detail: name, changes: { jobId: edit?.jobId ?? jobId } };
 };

@@ -1,4 +1,5 @@
 /** The API methods that ask the scheduler without changing anything: explain, plan a rebalance, simulate a failure. */
+
 import type {
   ExplainVmOutput,
   NodeVerdict,
@@ -21,6 +22,7 @@ import { planRebalance } from '@quorate/core/placement/rebalance';
 import { predictPartition } from '@quorate/core/storage/stop';
 import type { VmsDeps } from '../state/deps';
 import { withCurrentNetworks } from '../state/network-settings';
+import { isArbitrated } from '../state/status';
 import { findVm } from '../state/tasks';
 import { addFailoverChecks } from './failover-checks';
 import { getRequirements, type PlacementState, readPlacementState } from './placement-state';
@@ -63,12 +65,21 @@ export const createPlacementQueries = (deps: VmsDeps) => ({
     const { hanging, displaced, cutOffNodes } = await predictStorageLoss(deps, failure, signal);
     const running = state.inventory.vms.flatMap(({ value: { spec, node, desired } }) =>
       desired === 'running' && !hanging.has(spec.name)
-        ? [{ name: spec.name, node, ha: spec.ha, project: spec.project, startOrder: spec.startOrder }]
+        ? [
+            {
+              name: spec.name,
+              node,
+              ha: spec.ha,
+              project: spec.project,
+              startOrder: spec.startOrder,
+              needsQuorum: spec.ha && !isArbitrated(deps, spec),
+            },
+          ]
         : [],
     );
     const others = input.isQuorumLost
       ? running
-          .filter(({ ha, node }) => ha || failedNodes.includes(node))
+          .filter(({ needsQuorum, node }) => needsQuorum || failedNodes.includes(node))
           .map(({ name, node, ha }) => ({ name, node, ha, restartsOn: null, problem: ha ? NO_QUORUM_PROBLEM : null }))
       : simulateNodeFailure(await addFailoverChecks(deps, state, signal), {
           failedNodes: [...failedNodes, ...cutOffNodes],

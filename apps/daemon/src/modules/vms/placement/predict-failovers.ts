@@ -12,6 +12,7 @@ import { createHaSuspensionStore, isFailoverSuspended } from '../../resources/de
 import type { VmRecord } from '../../resources/definitions/vm';
 import type { VmsDeps } from '../state/deps';
 import { getVmState } from '../state/queries';
+import { isArbitrated } from '../state/status';
 import { addFailoverChecks } from './failover-checks';
 import { readPlacementState } from './placement-state';
 
@@ -96,6 +97,7 @@ export const predictFailovers = async (
       ha: spec.ha,
       hasSharedDisks: getAllDisks(spec).every(({ volume }) => sharedPools.has(volume.pool.name)),
       criticalHosts: spec.disks.some(({ volume }) => volume.pool.name === replicated?.name) ? criticalHosts : [],
+      isArbitrated: isArbitrated(deps, spec),
       outage: outages.get(spec.name) ?? null,
       failover: failovers.get(spec.name),
     })),

@@ -68,6 +68,8 @@ export type VmsServiceDeps = {
   /** Returns the pool of replicated storage with its recent state, or null if the cluster has none. */
   readonly readReplicatedPool: (signal: AbortSignal) => Promise<ReplicatedPool | null>;
   readonly reportUnmanaged: Parameters<typeof createUnmanagedVms>[1];
+  /** Starts watching for outages, and returns a function that says whether a node still has time to reconnect. */
+  readonly startReconnectWait: () => (node: string) => boolean;
   readonly queue: Pick<JobQueue, 'jobs' | 'jobFactory'>;
 };
 
@@ -80,5 +82,5 @@ export type VmsDeps = VmsContext &
     readonly usage: UsageCache;
     readonly locateVm: VmLocator;
     readonly unmanaged: UnmanagedVms;
-    readonly nodeRecords: Pick<NodesStore, 'cache' | 'read' | 'subscribe'>;
+    readonly nodeRecords: Pick<NodesStore, 'cache' | 'read' | 'silent' | 'subscribe' | 'unchanged'>;
   };

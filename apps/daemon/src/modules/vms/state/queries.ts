@@ -175,6 +175,7 @@ const toStatusFields = (deps: VmsDeps, vm: VmResource) => {
     pid: report?.pid ?? null,
     isRestartNeeded: report?.isRestartNeeded ?? false,
     running: report?.running,
+    isSelfFencing: report?.isSelfFencing,
     hasGuestAgent: report?.guestAgent !== undefined,
     isStale: silence !== null,
     reportedAt: atMs === null ? null : new Date(atMs).toISOString(),

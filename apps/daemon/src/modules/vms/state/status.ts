@@ -2,11 +2,13 @@
  * Stores the status of VMs as their nodes report it. An agent announces which VMs have changed, and the replica then
  * reads their status from that agent and writes it to etcd. See "Status" in DESIGN.md.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import type { NodeLinks } from '@quorate/agent/client/links';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { type Condition, withCondition } from '@quorate/core/resources/metadata';
-import type { ProcessState } from '@quorate/core/vms/vm';
+import { listArbiterPools } from '@quorate/core/vms/arbiter';
+import type { ProcessState, VmSpec } from '@quorate/core/vms/vm';
 import { type ListedVmStatus, vmCalls, vmRequests } from '@quorate/core/vms/vm-calls';
 import { withTimeout } from '@quorate/kit/abort';
 import { createRateLimit } from '@quorate/kit/rate-limit';
@@ -206,3 +208,7 @@ const toReport = (node: string, { id: _, detail, ...status }: ListedVmStatus): V
   detail: detail?.slice(0, MAX_DETAIL_LENGTH) ?? null,
   node,
 });
+
+/** Returns true if Ceph can keep this VM running without a quorum, provided that it has HA. */
+export const isArbitrated = ({ store }: { readonly store: VmsStore }, spec: VmSpec): boolean =>
+  listArbiterPools(spec).length > 0 && store.cache.status(spec.name).report?.isSelfFencing !== true;

@@ -197,6 +197,7 @@ export const startReplica = (etcd: EtcdClient, options: ReplicaOptions) => {
     ...createFakeServices(options),
     links: replica.links,
     backups,
+    startReconnectWait: () => () => false,
     readReplicatedPool: async () => options.replicatedPool ?? null,
     queue: { jobFactory: { ...jobFactory, prepare, prepareAll }, jobs },
   };
