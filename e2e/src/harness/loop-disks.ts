@@ -1,5 +1,5 @@
 /** Provides the empty disks of systemd hosts, as loop devices on sparse files. Requires root. */
-import { mkdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { expectSuccess, runCommand } from './run-command';
 
@@ -21,12 +21,13 @@ const losetup = async (...args: readonly string[]): Promise<string> =>
 export const createLoopDisks = (dir: string) => {
   const devices: string[] = [];
   return {
+    /** Creates a disk, or finds the one that an earlier run has kept. */
     add: async (id: string, sizeBytes: number): Promise<LoopDisk> => {
       const file = path.join(dir, id);
       mkdirSync(dir, { recursive: true });
-      writeFileSync(file, '');
+      if (!existsSync(file)) writeFileSync(file, '');
       truncateSync(file, sizeBytes);
-      const device = (await losetup('--find', '--show', file)).trim();
+      const device = (await losetup('--find', '--nooverlap', '--show', file)).trim();
       devices.push(device);
       // The device inherits this flag from the real disk, and Ceph throttles a hard disk.
       writeFileSync(`/sys/block/${path.basename(device)}/queue/rotational`, '0');

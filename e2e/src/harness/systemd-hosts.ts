@@ -4,7 +4,7 @@
  * on each host.
  */
 import { randomBytes } from 'node:crypto';
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { createLoopDisks, type LoopDisk, renderLsblk } from './loop-disks';
 import { buildPackages } from './packages';
@@ -12,6 +12,9 @@ import { testDir } from './paths';
 import { type CommandOptions, type CommandResult, expectSuccess } from './run-command';
 import { command, type ImageOptions, LIMITS, podman, provideHostImage, runOrThrow } from './systemd-images';
 import { waitFor } from './wait-for';
+
+/** The management network is 10.0.0.0/24 on eth0, and the optional storage network is `STORAGE_NETWORK` on eth1. */
+type Network = 'management' | 'storage';
 
 export type SystemdHost = {
   readonly name: string;
@@ -38,6 +41,8 @@ export type SystemdHost = {
   readonly plugIn: () => Promise<void>;
   /** Drops or passes all of the host's packets. Its link stays up. */
   readonly setPartitioned: (isPartitioned: boolean) => Promise<void>;
+  /** Drops or passes the host's packets in one network. */
+  readonly setConnected: (network: Network, isConnected: boolean) => Promise<void>;
   /** Freezes or thaws all processes of the host. */
   readonly setFrozen: (isFrozen: boolean) => Promise<void>;
   /** Returns false once the host has powered off. */
@@ -48,9 +53,16 @@ export type SystemdHosts = {
   readonly hosts: readonly SystemdHost[];
   /** The path of the network namespace with the bridge `br0`, which connects the hosts and has no address. */
   readonly bridgeNamespace: string;
+  /** True if an earlier run has created the hosts. They are in the state in which it left them. */
+  readonly isReused: boolean;
   readonly close: () => Promise<void>;
 };
 
+export const STORAGE_NETWORK = '10.1.0.0/24';
+const NETWORKS = {
+  management: { bridge: 'br0', portPrefix: 'p', device: 'eth0' },
+  storage: { bridge: 'br1', portPrefix: 's', device: 'eth1' },
+} as const;
 const TOOLS = ['podman', 'runc', 'debootstrap', 'ip'];
 /**
  * Only the network settings become writable, because the other kernel settings are shared with the real host. systemd 258
@@ -96,6 +108,9 @@ export type HostsOptions = ImageOptions & {
   readonly volumes?: readonly string[];
   /** The size in bytes of each empty disk that every host gets. A host cannot open any other block device. */
   readonly diskSizes?: readonly number[];
+  readonly hasStorageNetwork?: boolean;
+  /** Names the containers NAME-0, NAME-1 and so on, and reuses them if an earlier run has not closed them. */
+  readonly name?: string | undefined;
 };
 
 /** Creates and boots `count` hosts. Builds the image and the packages first if necessary. */
@@ -107,12 +122,12 @@ export const createSystemdHosts = async (
   const { areNodes = false, installed } = options;
   const image = installed?.image ?? (await provideHostImage(log, options));
   const packages = options.packages ?? (await buildPackages(log));
-  const prefix = `qs${randomBytes(2).toString('hex')}`;
+  const prefix = options.name ?? `qs${randomBytes(2).toString('hex')}`;
   const bridgeNamespace = `${prefix}w`;
   const names = Array.from({ length: count }, (_, index) => `${prefix}-${index}`);
-  await runOrThrow(['ip', 'netns', 'add', bridgeNamespace]);
-  await runOrThrow(['ip', '-n', bridgeNamespace, 'link', 'add', 'br0', 'type', 'bridge']);
-  await runOrThrow(['ip', '-n', bridgeNamespace, 'link', 'set', 'br0', 'up']);
+  const networks: readonly Network[] = options.hasStorageNetwork ? ['management', 'storage'] : ['management'];
+  const isReused = options.name !== undefined && existsSync(`/run/netns/${bridgeNamespace}`);
+  if (!isReused) await createBridges(bridgeNamespace, networks);
   const loopDisks = createLoopDisks(testDir(`${prefix}-disks`));
   const close = async () => {
     for (const name of names) {
@@ -131,11 +146,12 @@ export const createSystemdHosts = async (
         disks.push(await loopDisks.add(`host-${number}-disk-${disks.length}`, sizeBytes));
       // Use the same addresses as the documentation.
       const address = `10.0.0.${number + 10}`;
-      specs.push({ name, bridgeNamespace, image, address, volumes, disks, number, areNodes, installed });
+      specs.push({ name, bridgeNamespace, image, address, volumes, disks, networks, number, areNodes, installed });
     }
-    return { hosts: await Promise.all(specs.map(createHost)), bridgeNamespace: `/run/netns/${bridgeNamespace}`, close };
+    const hosts = await Promise.all(specs.map(isReused ? openHost : createHost));
+    return { hosts, bridgeNamespace: `/run/netns/${bridgeNamespace}`, isReused, close };
   } catch (error) {
-    await close();
+    if (!isReused) await close();
     throw error;
   }
 };
@@ -147,19 +163,32 @@ type HostSpec = {
   readonly address: string;
   readonly volumes: readonly string[];
   readonly disks: readonly LoopDisk[];
+  readonly networks: readonly Network[];
   readonly number: number;
   readonly areNodes: boolean;
   readonly installed: InstalledSystem | undefined;
 };
 
-/** Creates the host's network namespace, and connects it to the bridge. */
-const connectHost = async ({ name, bridgeNamespace, number }: HostSpec): Promise<void> => {
+const createBridges = async (namespace: string, networks: readonly Network[]): Promise<void> => {
+  await runOrThrow(['ip', 'netns', 'add', namespace]);
+  for (const network of networks)
+    await runOrThrow(['ip', '-n', namespace, 'link', 'add', NETWORKS[network].bridge, 'up', 'type', 'bridge']);
+};
+
+/** Creates the host's network namespace, and connects it to the bridges. */
+const connectHost = async ({ name, bridgeNamespace, networks, number }: HostSpec): Promise<void> => {
   await runOrThrow(['ip', 'netns', 'add', name]);
   await runOrThrow(['ip', '-n', name, 'link', 'set', 'lo', 'up']);
-  const peer = ['peer', 'name', 'eth0', 'netns', name];
-  await runOrThrow(['ip', '-n', bridgeNamespace, 'link', 'add', `p${number}`, 'type', 'veth', ...peer]);
-  await runOrThrow(['ip', '-n', bridgeNamespace, 'link', 'set', `p${number}`, 'master', 'br0', 'up']);
-  await runOrThrow(['ip', '-n', name, 'link', 'set', 'eth0', 'up']);
+  for (const network of networks) {
+    const { bridge, portPrefix, device } = NETWORKS[network];
+    const port = `${portPrefix}${number}`;
+    const peer = ['peer', 'name', device, 'netns', name];
+    await runOrThrow(['ip', '-n', bridgeNamespace, 'link', 'add', port, 'type', 'veth', ...peer]);
+    await runOrThrow(['ip', '-n', bridgeNamespace, 'link', 'set', port, 'master', bridge, 'up']);
+    await runOrThrow(['ip', '-n', name, 'link', 'set', device, 'up']);
+    if (network === 'storage')
+      await runOrThrow(['ip', '-n', name, 'addr', 'add', `10.1.0.${number + 10}/24`, 'dev', device]);
+  }
 };
 
 /** Returns podman's own seccomp profile with `io_pgetevents` allowed. Without that call, Debian 13's OSD aborts. */
@@ -187,28 +216,8 @@ const addFiles = async ({ name, number, address, installed }: HostSpec): Promise
 };
 
 const createHost = async (spec: HostSpec): Promise<SystemdHost> => {
-  const { name, bridgeNamespace, image, address, volumes, disks, number, areNodes, installed } = spec;
-  let initPid = '';
-  const runOnHost = (text: string, options = {}) => command(podman('exec', '-i', name, 'sh', '-c', text), options);
-  const plugIn = async () => {
-    await runOrThrow(['ip', '-n', name, 'addr', 'replace', `${address}/24`, 'dev', 'eth0']);
-  };
-  const isOn = async () => (await runOrThrow(podman('inspect', '-f', '{{.State.Running}}', name))).trim() !== 'false';
-  const write = async (file: string, text: string) => {
-    await runOrThrow(podman('exec', '-i', name, 'sh', '-c', `mkdir -p "$(dirname ${file})" && cat > ${file}`), {
-      stdin: text,
-    });
-  };
-  const waitForBoot = async () => {
-    initPid = (await runOrThrow(podman('inspect', '-f', '{{.State.Pid}}', name))).trim();
-    await waitFor(async () => /running|degraded/.test((await runOnHost('systemctl is-system-running')).stdout), {
-      timeoutMs: BOOT_TIMEOUT_MS,
-      description: `${name} to boot`,
-      everyMs: 250,
-    });
-  };
+  const { name, image, volumes, disks, number, areNodes, installed } = spec;
   await connectHost(spec);
-  if (installed === undefined) await plugIn();
   const capabilities = areNodes ? ['--cap-add', 'SYS_ADMIN,SYS_PTRACE,NET_RAW', '--device', '/dev/net/tun'] : [];
   await runOrThrow(
     podman(
@@ -230,15 +239,47 @@ const createHost = async (spec: HostSpec): Promise<SystemdHost> => {
     ),
   );
   if (installed !== undefined) await addFiles(spec);
-  await runOrThrow(podman('start', name));
-  await waitForBoot();
+  const host = await openHost(spec);
+  if (installed === undefined) await host.plugIn();
+  await host.boot();
   // No host reaches a mirror, and apt would wait seven seconds between its attempts for each package.
-  await write('/etc/apt/apt.conf.d/90no-retries', 'Acquire::Retries "0";\n');
+  await host.write('/etc/apt/apt.conf.d/90no-retries', 'Acquire::Retries "0";\n');
   if (disks.length > 0) {
     // /usr/sbin precedes /usr/bin in the PATH.
-    await write('/usr/sbin/lsblk', renderLsblk(disks));
+    await host.write('/usr/sbin/lsblk', renderLsblk(disks));
     await runOrThrow(podman('exec', name, 'chmod', '755', '/usr/sbin/lsblk'));
   }
+  return host;
+};
+
+/** Returns the functions that control an existing container. */
+const openHost = async (spec: HostSpec): Promise<SystemdHost> => {
+  const { name, bridgeNamespace, address, disks, networks, number } = spec;
+  const readInitPid = async () => (await runOrThrow(podman('inspect', '-f', '{{.State.Pid}}', name))).trim();
+  let initPid = await readInitPid();
+  const runOnHost = (text: string, options = {}) => command(podman('exec', '-i', name, 'sh', '-c', text), options);
+  const plugIn = async () => {
+    await runOrThrow(['ip', '-n', name, 'addr', 'replace', `${address}/24`, 'dev', 'eth0']);
+  };
+  const isOn = async () => (await runOrThrow(podman('inspect', '-f', '{{.State.Running}}', name))).trim() !== 'false';
+  const write = async (file: string, text: string) => {
+    await runOrThrow(podman('exec', '-i', name, 'sh', '-c', `mkdir -p "$(dirname ${file})" && cat > ${file}`), {
+      stdin: text,
+    });
+  };
+  const setConnected = async (network: Network, isConnected: boolean) => {
+    const { bridge, portPrefix } = NETWORKS[network];
+    const master = isConnected ? ['master', bridge] : ['nomaster'];
+    await runOrThrow(['ip', '-n', bridgeNamespace, 'link', 'set', `${portPrefix}${number}`, ...master]);
+  };
+  const waitForBoot = async () => {
+    initPid = await readInitPid();
+    await waitFor(async () => /running|degraded/.test((await runOnHost('systemctl is-system-running')).stdout), {
+      timeoutMs: BOOT_TIMEOUT_MS,
+      description: `${name} to boot`,
+      everyMs: 250,
+    });
+  };
   return {
     name: `host-${number}`,
     address,
@@ -266,9 +307,9 @@ const createHost = async (spec: HostSpec): Promise<SystemdHost> => {
     },
     plugIn,
     setPartitioned: async (isPartitioned) => {
-      const port = isPartitioned ? ['nomaster'] : ['master', 'br0'];
-      await runOrThrow(['ip', '-n', bridgeNamespace, 'link', 'set', `p${number}`, ...port]);
+      await Promise.all(networks.map((network) => setConnected(network, !isPartitioned)));
     },
+    setConnected,
     setFrozen: async (isFrozen) => {
       await runOrThrow(podman(isFrozen ? 'pause' : 'unpause', name));
     },

@@ -21,6 +21,8 @@ export type ImageOptions = {
   readonly hasNetworkd?: boolean;
   /** Downloads Ceph's packages into apt's cache, and installs none of them. */
   readonly hasCephPackages?: boolean;
+  /** Installs UEFI firmware and the TPM emulator. */
+  readonly hasFirmware?: boolean;
 };
 
 /** `install` is a shell command that adds packages to a host image. The image is cached by `name`. */
@@ -58,6 +60,7 @@ const CEPH_LAYER: Layer = {
   name: 'ceph-cache',
   install: `${APT_INSTALL} --download-only ${CEPH_PACKAGES}`,
 };
+const FIRMWARE_LAYER: Layer = { name: 'firmware', install: `${APT_INSTALL} ovmf swtpm` };
 
 export const command = (
   args: readonly string[],
@@ -83,7 +86,8 @@ export const provideHostImage = async (log: (line: string) => void, options: Ima
   const nodeImage = options.hasNut ? await addLayer(log, qemuImage, NUT_LAYER) : qemuImage;
   const networkImage = options.hasNetworkd ? await addLayer(log, nodeImage, NETWORKD_LAYER) : nodeImage;
   const cephImage = options.hasCephPackages ? await addLayer(log, networkImage, CEPH_LAYER) : networkImage;
-  return options.hasLibguestfs ? await addLayer(log, cephImage, LIBGUESTFS_LAYER) : cephImage;
+  const firmwareImage = options.hasFirmware ? await addLayer(log, cephImage, FIRMWARE_LAYER) : cephImage;
+  return options.hasLibguestfs ? await addLayer(log, firmwareImage, LIBGUESTFS_LAYER) : firmwareImage;
 };
 
 /** Turns a root file system into an image, without the units that cannot work in a container. */

@@ -13,7 +13,7 @@ const BLOCK_BYTES = 4_096;
 export const FIRST_BYTE = 64 * 2 ** 20;
 const MAX_BLOCKS = 2 ** 15;
 export const WRITER_DISK_BYTES = FIRST_BYTE + MAX_BLOCKS * BLOCK_BYTES;
-export const WRITE_PAUSE_SECONDS = 0.5;
+export const WRITE_PAUSE_SECONDS = 1;
 const SCAN_INTERVAL_MS = 100;
 
 /**

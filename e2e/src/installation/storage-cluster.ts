@@ -1,4 +1,4 @@
-/** The hosts of the drill `replicated-storage`, which its tests share, and the checks that follow each fault. */
+/** The hosts of the drills with replicated storage, which a drill's tests share, and the checks that follow each fault. */
 import path from 'node:path';
 import { ClusterStatusSchema } from '@quorate/core/api/cluster';
 import { vmKind } from '@quorate/core/api/vms';
@@ -8,7 +8,7 @@ import { expect } from 'vitest';
 import { parseJsonBody, sendHttpRequest } from '../harness/http';
 import { repoRoot } from '../harness/paths';
 import { assertHealthy } from '../harness/replicated-storage';
-import { createSystemdHosts, INSTALL, type SystemdHost } from '../harness/systemd-hosts';
+import { createSystemdHosts, type HostsOptions, INSTALL, type SystemdHost } from '../harness/systemd-hosts';
 import { waitFor } from '../harness/wait-for';
 import { FIRST_BYTE, findLostWrites, watchWrites } from './block-writers';
 import { waitForVoters } from './install-steps';
@@ -66,9 +66,13 @@ export const installCluster = async (members: readonly [NamedHost, ...NamedHost[
 };
 
 /** Boots three members and by default a blank host, each with two empty disks. `install` then creates the cluster. */
-export const createStorageCluster = async (packages: string, { suite = 'trixie', hasBlankHost = true } = {}) => {
-  const { hosts, close } = await createSystemdHosts(hasBlankHost ? 4 : 3, log, {
-    suite,
+export const createStorageCluster = async (
+  packages: string,
+  { hasBlankHost = true, ...options }: HostsOptions & { readonly hasBlankHost?: boolean } = {},
+) => {
+  const { hosts, isReused, close } = await createSystemdHosts(hasBlankHost ? 4 : 3, log, {
+    suite: 'trixie',
+    ...options,
     packages,
     areNodes: true,
     hasCephPackages: true,
@@ -122,6 +126,7 @@ export const createStorageCluster = async (packages: string, { suite = 'trixie',
 
   return {
     members,
+    isReused,
     blank: hosts[3] as SystemdHost,
     /** The API of the first member, whose host is never replaced. */
     api,
@@ -144,7 +149,7 @@ export const createStorageCluster = async (packages: string, { suite = 'trixie',
       return `the storage is healthy, and has all ${count} flushed writes`;
     },
     printLogs: async (): Promise<void> => {
-      const command = `for unit in quorated quorate-host 'quorate-ceph-*'; do journalctl --unit "$unit" --lines 40 --output cat; done`;
+      const command = `for unit in quorated quorate-agent quorate-host 'quorate-ceph-*'; do journalctl --unit "$unit" --lines 40 --output cat; done`;
       for (const host of hosts) log(`===== ${host.name}\n${(await host.run(command)).stdout}`);
     },
     close: async (): Promise<void> => {

@@ -15,6 +15,7 @@ export const MIB = 2 ** 20;
 export const LINUX = '--image tiny-linux --memory 128M';
 /** This VM boots immediately, so it shows how long a failover takes without the boot of a guest. */
 const TINY = 'tiny';
+export const TINY_OPTIONS = '--image tiny --memory 16M';
 
 export const formatSeconds = (ms: number): string => `${(ms / 1_000).toFixed(1)} s`;
 
@@ -44,10 +45,12 @@ const writeInTinyGuest = async (host: SystemdHost, vmId: string): Promise<boolea
   const socket = connect(`/proc/self/fd/${fd}/serial.sock`);
   try {
     await once(socket, 'connect');
-    socket.setTimeout(1_000, () => socket.end()).write('CW');
+    // The guest loses the input that arrives before it has booted. Once it has responded, its write may be slow.
+    socket.setTimeout(300, () => socket.end()).write('CW');
     let output = '';
     for await (const chunk of socket) {
       output += chunk;
+      if (output.includes('count')) socket.setTimeout(WAIT.timeoutMs);
       if (/disk \d/.test(output)) return true;
     }
     return false;
@@ -55,6 +58,15 @@ const writeInTinyGuest = async (host: SystemdHost, vmId: string): Promise<boolea
     socket.destroy();
     closeSync(fd);
   }
+};
+
+/** Waits until a tiny guest has written to its disk on one of the members. */
+export const waitForTinyWrite = async (members: readonly Member[], vmId: string): Promise<void> => {
+  const hasWritten = async () => {
+    const results = await Promise.all(members.map(({ host }) => writeInTinyGuest(host, vmId).catch(() => false)));
+    return results.includes(true);
+  };
+  await waitFor(hasWritten, { ...WAIT, everyMs: 100, description: 'the tiny guest to write on another host' });
 };
 
 /** Keeps a host faulty until its VMs write elsewhere and the storage is degraded. Returns the measured times. */
@@ -75,11 +87,7 @@ export const failOver = async (
   await setFault(true);
   const sinceMs = performance.now();
   const poll = { ...WAIT, everyMs: 200 };
-  const hasWritten = async () => {
-    const results = await Promise.all(survivors.map(({ host }) => writeInTinyGuest(host, id).catch(() => false)));
-    return results.includes(true);
-  };
-  await waitFor(hasWritten, { ...poll, description: 'the tiny guest to write on another host' });
+  await waitForTinyWrite(survivors, id);
   const tinyMs = performance.now() - sinceMs;
   const { seenAtMs } = await waitFor(
     () => writes.list(victim.writer).find((write) => write.seenAtMs > sinceMs && write.boot !== boot),
@@ -111,7 +119,7 @@ export const setUpStorage = async (cluster: StorageCluster, options = ''): Promi
     await quorate(
       `vm create ${writer} ${LINUX} --disk ${WRITER_DISK_BYTES / MIB}M --node ${name} --user-data /root/writer`,
     );
-  await quorate(`vm create ${TINY} --image tiny --memory 16M`);
+  await quorate(`vm create ${TINY} ${TINY_OPTIONS}`);
   for (const vm of [TINY, ...cluster.members.map(({ writer }) => writer)])
     expect(await cluster.api.readVm(vm)).toMatchObject({
       spec: { ha: true },

@@ -73,6 +73,7 @@ const pages = {
 };
 const installation = { ...aloneDrill, needs: [...cluster, 'podman'] };
 const installedStorage = { ...installation, pattern: named('installation', ['replicated-storage']) };
+const installedHa = { ...installation, pattern: named('installation', ['high-availability']) };
 /** Load cannot fail a simulation, so it takes the CPU time that real clusters leave while they wait. */
 const besideSim = { runsWith: 'sim', needsPriority: true };
 const story = { ...drill, name: 'stories', pattern: named('drills', stories) };
@@ -136,6 +137,8 @@ export const testClasses = [
   }),
   { ...installedStorage, name: 'installation-storage-faults', env: { TEST_STORAGE_PART: 'faults' } },
   { ...installedStorage, name: 'installation-storage-changes', isVariant: true, env: { TEST_STORAGE_PART: 'changes' } },
+  { ...installedHa, name: 'installation-ha-outages', env: { TEST_HA_PART: 'outages' } },
+  { ...installedHa, name: 'installation-ha-failovers', isVariant: true, env: { TEST_HA_PART: 'failovers' } },
   { ...int, ...variant, name: 'int-extended', repeats: 'int', contains: hasExtendedTests },
   { ...pages, suite: 'release', isVariant: true, name: 'pages-extended' },
   { ...story, ...variant, name: 'stories-extended', contains: hasExtendedTests },
