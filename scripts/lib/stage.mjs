@@ -15,9 +15,14 @@ import { etcdPrograms } from './etcd-programs.mjs';
 import { root } from './paths.mjs';
 import { licensesName, renderLicenses } from './third-party/licenses.mjs';
 
-const units = ['quorated', 'quorate-agent', 'quorate-host', 'quorate-network', 'quorate-network-revert'].map(
-  (name) => `${name}.service`,
-);
+const units = [
+  'quorated',
+  'quorate-agent',
+  'quorate-evacuate',
+  'quorate-host',
+  'quorate-network',
+  'quorate-network-revert',
+].map((name) => `${name}.service`);
 
 /**
  * Copies the built programs, the dashboard and the systemd units into `dir`.

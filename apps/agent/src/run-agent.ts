@@ -20,6 +20,7 @@ import { createChannelService } from './channels/service';
 import type { AgentContext } from './context';
 import { createDialer, type Membership } from './dialer';
 import { createDispatcher } from './dispatcher';
+import { serveEvacuation } from './evacuation';
 import { getForwardingFacts } from './networks/forward-ports';
 import { startServices } from './services';
 import { watchStorageMemory } from './storage-memory';
@@ -45,6 +46,8 @@ export type AgentOptions = {
   readonly proxySettings?: ProxySettings;
   /** Reads the log of this process for `nodeLogCall`. Default: the log is empty. */
   readonly readLog?: (query: LogQuery) => ReadLogOutput;
+  /** The socket on which the agent learns that its host is shutting down. Default: none. */
+  readonly evacuationSocket?: string | undefined;
   /** Called after every heartbeat, whether it succeeded or not. */
   readonly onHeartbeat?: (status: AgentStatus) => Promise<void>;
 };
@@ -57,7 +60,15 @@ export type AgentOptions = {
  */
 export const startAgent = async (
   context: BaseContext,
-  { config, membership, hostServiceDir = null, proxySettings = DIRECT, readLog, onHeartbeat }: AgentOptions,
+  {
+    config,
+    membership,
+    hostServiceDir = null,
+    proxySettings = DIRECT,
+    readLog,
+    onHeartbeat,
+    evacuationSocket,
+  }: AgentOptions,
 ): Promise<(urls: readonly string[]) => void> => {
   const { clock, dir, logger, signal } = context;
   const { handle, serve, dispatch } = createDispatcher(context);
@@ -78,6 +89,7 @@ export const startAgent = async (
   );
   const getStorageFacts = await watchStorageMemory(context, hostServiceDir);
   let everyMs = config.heartbeat;
+  let isShuttingDown = false;
   const sendHeartbeat = async (loopSignal: AbortSignal): Promise<void> => {
     const addresses = (await localIpv4Networks()).slice(0, MAX_NODE_ADDRESSES);
     const facts = {
@@ -85,6 +97,7 @@ export const startAgent = async (
       ...services.getFacts(),
       ...getStorageFacts(),
       addresses,
+      isShuttingDown,
       ...(await getForwardingFacts(config)),
     };
     try {
@@ -106,5 +119,11 @@ export const startAgent = async (
     signal,
     run: sendHeartbeat,
   });
+  const announce = (announceSignal: AbortSignal): Promise<void> => {
+    isShuttingDown = true;
+    return sendHeartbeat(announceSignal);
+  };
+  if (evacuationSocket !== undefined)
+    await serveEvacuation({ ...context, ...services, announce, callReplica }, evacuationSocket);
   return dial;
 };

@@ -44,7 +44,7 @@ export const startServices = async (
   context: AgentContext,
   config: Config['node'],
   { proxySettings, hostServiceDir }: { readonly proxySettings: ProxySettings; readonly hostServiceDir: string | null },
-): Promise<{ readonly getFacts: () => Partial<NodeFacts> }> => {
+): Promise<{ readonly getFacts: () => Partial<NodeFacts>; readonly countRunningVms: () => number }> => {
   const installed = await probeQemu(context.searchPath, context.signal);
   const { qemu, getFailure: getKvmFailure } = await startAccelerator(context, { installed, setting: config.accel });
   if (qemu !== null) await requestServiceInstallation(context, config);
@@ -132,5 +132,5 @@ export const startServices = async (
     haUnsafePools: pools.watch.listUnsafeForHa(),
     watchdogFailure: hostWatchdog.getFailure(),
   });
-  return { getFacts };
+  return { getFacts, countRunningVms: () => vms.listRunning().length };
 };

@@ -61,13 +61,14 @@ const setUp = () => {
   };
 };
 
-it("orders a VM after Ceph's units, so that the VM stops first when the host shuts down", async () => {
+it("orders a VM so that it stops after the migrations of a host shutdown, and before Ceph's units", async () => {
   const host = setUp();
   const starting = host.startVm();
   await expect.poll(host.calls).toHaveLength(1);
   host.start.abort(new Error('stopping'));
   await expect(starting).rejects.toThrow('stopping');
   expect(host.readArguments()).toMatch(/--property=After=[^=]* quorate-ceph\.target /);
+  expect(host.readArguments()).toContain('--property=Before=quorate-evacuate.service');
 });
 
 it.each([

@@ -316,6 +316,8 @@ const buildVmUnit = (launch: LaunchOptions, { version, unit, users }: Host): Uni
       // Units stop in reverse order, so guests stop while the agent, the replica, the network and the storage pools are
       // still available. Ceph's units are ordered before their target, which does not exist on a host without Ceph.
       `After=${unit} quorated.service network.target remote-fs.target quorate-ceph.target`,
+      // That unit migrates the guest when it stops.
+      'Before=quorate-evacuate.service',
       ...ordered.map((other) => `${other.startOrder < spec.startOrder ? 'After' : 'Before'}=${other.name}.service`),
     ],
   };

@@ -5,6 +5,7 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { getAgentDir, lockAgentDir } from '@quorate/agent/agent-dir';
 import { type AgentStatus, clearAgentStatus, waitForAgentConnection } from '@quorate/agent/agent-status';
+import { EVACUATION_SOCKET } from '@quorate/agent/evacuation';
 import { joinAsNode, type NodeIdentity, readNodeIdentity } from '@quorate/agent/node-membership';
 import { MemberNameSchema } from '@quorate/core/cluster/member';
 import type { Config } from '@quorate/core/config/schema';
@@ -26,6 +27,7 @@ import { shortenHangTimeouts } from '@quorate/kit/isolated-directories';
 import { createLogTail } from '@quorate/kit/log-tail';
 import { createLogger, silentLogger } from '@quorate/kit/logger';
 import { parseProxySettings } from '@quorate/kit/proxy-settings';
+import { findOwnUnit } from '@quorate/qemu/unit-launcher';
 import { resolvePaths } from '../config/paths';
 import { createConsoleBanner } from '../main/console-banner';
 import { checkFilePermissions } from '../main/file-permissions';
@@ -90,6 +92,7 @@ const runInForeground = async (options: ConfigOptions, initialConfig: Config): P
     }
     return config;
   };
+  const evacuationSocket = (await findOwnUnit()) === AGENT_UNIT ? EVACUATION_SOCKET : undefined;
   const outcome = await withInterruptSignal((stop) => {
     stop.addEventListener('abort', shortenHangTimeouts, { once: true });
     return runHostAgent({
@@ -97,6 +100,7 @@ const runInForeground = async (options: ConfigOptions, initialConfig: Config): P
       searchPath: env.PATH ?? '',
       getLogger,
       stop,
+      evacuationSocket,
       proxySettings: parseProxySettings(env),
       readLog: (query) => readLog(tail, query),
       onNodeHeartbeat: createBannerReporter(initialConfig),

@@ -112,19 +112,33 @@ const agentCommand = (): Command =>
     .action((options: AgentOptions) => runCommand(async () => (await import('./agent')).runAgent(options)));
 
 const nodeCommand = (): Command =>
-  new Command('node').description('Configure this host as a node that runs VMs.').addCommand(
-    new Command('enable')
-      .description(
-        'Enable this host to run VMs. Installs QEMU and the network programs, enables the network service, sets node.enabled, restarts the replica when it is safe, and waits until the node is ready.',
-      )
-      .option('--config <file>', 'configuration file (default: $QUORATE_CONFIG or /etc/quorate/quorate.yaml)')
-      .option('--network-only', 'only install the network programs and enable the network service')
-      .addHelpText(
-        'after',
-        '\nThe command skips the steps that are already done, so it is safe to run again.\n\nExample:\n  sudo quorated node enable',
-      )
-      .action((options: ConfigOptions) => runCommand(async () => (await import('./node-enable')).enableNode(options))),
-  );
+  new Command('node')
+    .description('Configure this host as a node that runs VMs.')
+    .addCommand(
+      new Command('enable')
+        .description(
+          'Enable this host to run VMs. Installs QEMU and the network programs, enables the network service, sets node.enabled, restarts the replica when it is safe, and waits until the node is ready.',
+        )
+        .option('--config <file>', 'configuration file (default: $QUORATE_CONFIG or /etc/quorate/quorate.yaml)')
+        .option('--network-only', 'only install the network programs and enable the network service')
+        .addHelpText(
+          'after',
+          '\nThe command skips the steps that are already done, so it is safe to run again.\n\nExample:\n  sudo quorated node enable',
+        )
+        .action((options: ConfigOptions) =>
+          runCommand(async () => (await import('./node-enable')).enableNode(options)),
+        ),
+    )
+    .addCommand(
+      new Command('evacuate')
+        .description(
+          'Live-migrate the VMs of this host while it shuts down. Only quorate-evacuate.service runs this command.',
+        )
+        .action(() =>
+          runCommand(async () => withInterruptSignal((await import('@quorate/agent/evacuation')).requestEvacuation)),
+        ),
+      { hidden: true },
+    );
 
 const installRecommendedCommand = (): Command =>
   new Command('install-recommended')

@@ -12,7 +12,14 @@ import { resolvePaths } from '../config/paths';
 import { type ConfigOptions, loadConfigFromOptions, withConfigOptions } from './options';
 import { runCommand } from './print-error';
 
-const UNITS = ['quorated', 'quorate-agent', 'quorate-host', 'quorate-network', 'quorate-network-revert'];
+const UNITS = [
+  'quorated',
+  'quorate-agent',
+  'quorate-evacuate',
+  'quorate-host',
+  'quorate-network',
+  'quorate-network-revert',
+];
 /** The files that `install.sh` writes, in addition to the release and runtime directories. */
 const FILES = [...UNITS.map((unit) => `/etc/systemd/system/${unit}.service`), '/usr/bin/quorated', '/usr/bin/quorate'];
 const PROGRAM_DIR = '/usr/lib/quorate';

@@ -60,6 +60,8 @@ export const NodeFactsSchema = z.object({
   nfsServers: z.array(ShortTextSchema).max(MAX_NFS_SERVERS).optional(),
   /** The names of the storage pools that could accept this node's delayed writes after a failover. */
   haUnsafePools: z.array(ShortTextSchema).max(MAX_LOST_POOLS).optional(),
+  /** True from the start of the host's shutdown until its agent starts again. */
+  isShuttingDown: z.boolean().optional(),
 });
 export type NodeFacts = z.infer<typeof NodeFactsSchema>;
 
@@ -79,13 +81,14 @@ export const getUsableMemoryBytes = ({
 /**
  * - `not-ready`: the node has missed two heartbeats.
  * - `cordoned`: the node is reachable and keeps its VMs, but no other VM is placed on it.
- * - `maintenance`: the node was drained. No VM is placed or started on it, whether or not it is reachable.
+ * - `maintenance`: the node was drained. No VM is placed or started on it, whether or not it is reachable. A reachable
+ *   node whose host is shutting down has this state too.
  */
 export const NodeStateSchema = z.enum(['ready', 'not-ready', 'cordoned', 'maintenance']);
 export type NodeState = z.infer<typeof NodeStateSchema>;
 
 /** A node's facts together with its state in the cluster. */
-export const NodeInfoSchema = NodeFactsSchema.omit({ agentId: true }).extend({
+export const NodeInfoSchema = NodeFactsSchema.omit({ agentId: true, isShuttingDown: true }).extend({
   name: z.string(),
   ...LABEL_FIELDS,
   state: NodeStateSchema,

@@ -182,5 +182,9 @@ export type MigrationVerdict = z.infer<typeof VerdictSchema>;
 
 /** The request with which an agent asks for the outcome of a migration. */
 export const migrationRequests = {
+  /** Starts the live migration of all VMs of the node that allow it. Without `canProgress`, another round is useless. */
+  evacuate: agentRequest('migration.evacuate', z.object({}), z.object({ canProgress: z.boolean() })),
+  /** Asks whether a migration still needs the node as its source. */
+  checkEvacuation: agentRequest('migration.check-evacuation', z.object({}), z.object({ isMigrating: z.boolean() })),
   verdict: agentRequest('migration.verdict', z.object({ id: VmIdSchema, mark: MigrationMarkSchema }), VerdictSchema),
 };

@@ -1,4 +1,5 @@
 /** The part of systemd that the host service uses: one transient unit for apt, and reboots and power-offs. */
+import { requestEvacuation } from '@quorate/agent/evacuation';
 import type { Server } from '../../cluster/server';
 import type { Service } from '../../cluster/service';
 import { type Process, type Program, runForever } from '../../kernel/process';
@@ -50,16 +51,20 @@ export class Systemd {
         ? `Description=${this.#update.description}\nActiveState=active\n`
         : `Description=${UPDATE_UNIT}\nActiveState=inactive\n`;
     if (!/^--no-block (reboot|poweroff)$/.test(command)) throw unmodeled(`systemctl ${command}`);
-    if (this.action !== null) return '';
-    const action = args[1] as PowerAction;
-    note(`systemctl ${action}`);
-    for (const handler of this.powerHandlers) handler(action);
-    this.action = action;
-    this.#server.run(['/usr/lib/systemd/systemd-shutdown'], (self) => this.#shutDown(self, action));
+    this.shutDown(args[1] as PowerAction);
     return '';
   }
 
-  async #shutDown(self: Process, action: PowerAction): Promise<void> {
+  /** Starts a shutdown, like `systemctl reboot`, `systemctl poweroff` or the power button. */
+  shutDown(action: PowerAction): void {
+    if (this.action !== null) return;
+    note(`systemctl ${action}`, this.#server.name);
+    for (const handler of this.powerHandlers) handler(action);
+    this.action = action;
+    this.#server.run(['/usr/lib/systemd/systemd-shutdown'], (self) => this.#stopUnits(self, action));
+  }
+
+  async #stopUnits(self: Process, action: PowerAction): Promise<void> {
     const server = this.#server;
     const stop = (service: Service): Promise<void> => {
       // This process exits only when the host is off, so `start` just enables the service for the next boot.
@@ -68,6 +73,8 @@ export class Systemd {
     };
     await sleep(world.random.between(50, 500));
     this.#update?.process.kill('SIGTERM');
+    // This is the stop command of quorate-evacuate.service.
+    await requestEvacuation(new AbortController().signal).catch(() => undefined);
     await Promise.all([server.daemon, server.agent].map(stop));
     await Promise.all([...this.services.values()].map(stop));
     await server.disk.waitForFlush();

@@ -22,7 +22,7 @@ const isHostBlock = (text: string): boolean => CidrSchema.safeParse(text).succes
 export const toNodeInfo = ({
   name,
   metadata,
-  facts: { agentId: _, ...facts },
+  facts: { agentId: _, isShuttingDown = false, ...facts },
   isAlive,
   isDrained,
   isCordoned,
@@ -34,7 +34,7 @@ export const toNodeInfo = ({
   ...(facts.addresses && { addresses: facts.addresses.filter(isHostBlock) }),
   name,
   ...getLabelFields(metadata),
-  state: getNodeState({ isDrained, isAlive, isCordoned }),
+  state: getNodeState({ isDrained: isDrained || (isAlive && isShuttingDown), isAlive, isCordoned }),
   ...(isCordoned ? { isCordoned } : {}),
   isAlive,
   since: new Date(sinceMs).toISOString(),

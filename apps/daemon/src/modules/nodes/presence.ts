@@ -5,6 +5,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { NodeLinks } from '@quorate/agent/client/links';
 import { AppError } from '@quorate/core/errors/app-error';
+import type { NewEvent } from '@quorate/core/events/event';
 import type { NodeFacts } from '@quorate/core/nodes/node';
 import { nodeCalls } from '@quorate/core/nodes/node-wire';
 import { pluralize } from '@quorate/core/text/format';
@@ -16,6 +17,7 @@ import {
   buildNodeRecord,
   getLivenessTtlSeconds,
   type KnownNodes,
+  type NodeRecord,
   type NodesStore,
 } from '../resources/definitions/node';
 import { type NodeCaller, serialForKey } from './admission';
@@ -36,7 +38,7 @@ type PresenceDeps = {
 const RETRY_DELAY_MS = 1_000;
 /** The minimum interval between writes of a node's changed facts. */
 const FACTS_WRITE_INTERVAL_MS = 60_000;
-/** The interval if a storage pool was lost or has returned, which placement must learn soon. */
+/** The interval if a storage pool was lost or has returned, or the host shuts down, which placement must learn soon. */
 const LOST_POOLS_WRITE_INTERVAL_MS = 5_000;
 /** The interval when there is nothing to do. A change of the records wakes the loop. */
 const IDLE_DELAY_MS = 3_600_000;
@@ -167,10 +169,7 @@ const createHeartbeatHandler = (context: PresenceContext, { store, getKnown }: H
     if (before.publicKeyPem !== publicKeyPem)
       throw new AppError('CONFLICT', { message: `another host is already registered as node ${name}` });
     const alive = await store.alive(name, ttlSeconds, runSignal);
-    const detail = describeFacts(facts);
-    const event = before.isAlive
-      ? []
-      : [await events.toPut({ type: found === null ? 'node.joined' : 'node.ready', subject: name, detail }, runSignal)];
+    const event = await Promise.all(listEvents(before, facts, found === null).map((it) => events.toPut(it, runSignal)));
     const after = {
       ...before,
       facts: before.isVacant ? facts : { ...before.facts, ...facts },
@@ -194,6 +193,14 @@ const createHeartbeatHandler = (context: PresenceContext, { store, getKnown }: H
   return heartbeat;
 };
 
+/** Returns the events that a heartbeat causes. */
+const listEvents = (before: NodeRecord, facts: NodeFacts, isNew: boolean): NewEvent[] => {
+  const { name: subject } = before;
+  if (!before.isAlive) return [{ type: isNew ? 'node.joined' : 'node.ready', subject, detail: describeFacts(facts) }];
+  const startsShutdown = facts.isShuttingDown && !before.facts.isShuttingDown && !before.isDrained;
+  return startsShutdown ? [{ type: 'node.drained', subject, detail: 'The host is shutting down' }] : [];
+};
+
 const describeFacts = ({ cpus, qemuVersion, accel }: NodeFacts): string =>
   `${pluralize(cpus, 'CPU')}, ${qemuVersion === null ? 'QEMU not installed' : `QEMU ${qemuVersion} (${accel})`}`;
 
@@ -202,6 +209,7 @@ const areFactsUnchanged = (recorded: NodeFacts, reported: NodeFacts): boolean =>
 
 const getWriteIntervalMs = (recorded: NodeFacts, reported: NodeFacts): number =>
   recorded.storageMemoryBytes === (reported.storageMemoryBytes ?? recorded.storageMemoryBytes) &&
+  recorded.isShuttingDown === reported.isShuttingDown &&
   isDeepStrictEqual(recorded.lostPools, reported.lostPools) &&
   isDeepStrictEqual(recorded.nfsServers, reported.nfsServers) &&
   isDeepStrictEqual(recorded.haUnsafePools, reported.haUnsafePools)

@@ -43,6 +43,7 @@ import { createReplaceHandler, withReplacement } from './lifecycle/replace';
 import { createSnapshotHandlers, createSnapshotOperations } from './lifecycle/snapshots';
 import { createUnmanagedOperations } from './lifecycle/unmanaged';
 import { createDrainOperations } from './migration/drain';
+import { registerEvacuation } from './migration/evacuation';
 import { createMigrationHandler } from './migration/migrate';
 import { getMigrationVerdict } from './migration/migration-verdict';
 import { createMigrationOperations } from './migration/plan-migration';
@@ -124,6 +125,7 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
   links.onConnected(onLinked);
   for (const node of links.connectedNodes()) onLinked(node);
   registerNodeHandlers(deps, scheduleReconcile);
+  registerEvacuation(deps);
 
   const handlers = createTaskHandlers(deps, watch, power.start);
   return {

@@ -37,7 +37,10 @@ export const canAbandonJob = ({ kind, attempts, isCancelable, isUndoing }: JobSt
 
 /** Cancels the job of a waiting task, unless it has since passed the point at which it can be canceled. */
 export const cancelWaitingTask = async (deps: VmsDeps, { id, kind }: Job, signal: AbortSignal): Promise<void> => {
-  deps.logger.info({ job: id, kind }, 'canceling a waiting job that would delay a failover or a forced stop');
+  deps.logger.info(
+    { job: id, kind },
+    'canceling a waiting job that would delay a failover, a forced stop or a shutdown',
+  );
   await deps.queue.jobs.cancel(id, signal).catch((error: unknown) => {
     if (!isAppError(error) || getErrorDefinition(error.code).http >= 500) throw error;
   });

@@ -1,0 +1,87 @@
+/** Has the cluster migrate this node's VMs before the host shuts down. See "Host shutdown" in vms/DESIGN.md. */
+import { once } from 'node:events';
+import { rm } from 'node:fs/promises';
+import { connect, createServer } from 'node:net';
+import { AppError } from '@quorate/core/errors/app-error';
+import { migrationRequests } from '@quorate/core/vms/migration-calls';
+import { withTimeout } from '@quorate/kit/abort';
+import { warnAndContinue } from '@quorate/kit/failure-log';
+import { lazy } from '@quorate/kit/lazy';
+import { openWire } from '@quorate/kit/wire';
+import type { AgentContext } from './context';
+
+type EvacuationDeps = Pick<AgentContext, 'callReplica' | 'clock' | 'closer' | 'logger' | 'signal'> & {
+  /** Sends a heartbeat that says that the host is shutting down, so that the node gets no more VMs. */
+  readonly announce: (signal: AbortSignal) => Promise<void>;
+  readonly countRunningVms: () => number;
+};
+
+/** The socket in the runtime directory of quorate-agent.service, which only root can use. */
+export const EVACUATION_SOCKET = '/run/quorate-agent/evacuation.sock';
+/** `TimeoutStopSec` of quorate-evacuate.service is slightly longer. */
+const TIMEOUT_MS = 600_000;
+/** Without a response for this long, the cluster has no quorum. An election takes less time. */
+const RESPONSE_TIMEOUT_MS = 8_000;
+const PLANNING_TIMEOUT_MS = 30_000;
+/** A later round includes the VMs that were busy, and those whose migration has failed. */
+const MAX_ROUNDS = 3;
+const POLL_MS = 500;
+
+/** Serves `requestEvacuation` until the agent stops. */
+export const serveEvacuation = async (deps: EvacuationDeps, path: string): Promise<void> => {
+  const run = lazy(() => evacuate(deps).then(() => ({})));
+  const server = createServer((socket) => {
+    socket.on('error', () => undefined).unref();
+    openWire(socket, { isInitiator: true, serve: run, toConnectionError });
+  });
+  await rm(path, { force: true });
+  await once(server.listen(path), 'listening');
+  deps.closer.push('evacuation socket', async () => void server.close());
+};
+
+/**
+ * Notifies this host's agent that the host is shutting down, and waits until no more VMs can leave.
+ *
+ * @throws AppError `NODE_UNREACHABLE` if the agent is not running, or stops responding to pings.
+ */
+export const requestEvacuation = async (signal: AbortSignal): Promise<void> => {
+  const socket = connect(EVACUATION_SOCKET);
+  await once(socket, 'connect').catch((cause: unknown) => Promise.reject(toConnectionError(cause)));
+  socket.on('error', () => undefined);
+  const wire = openWire(socket, { isInitiator: false, serve: async () => null, toConnectionError });
+  try {
+    await wire.request({ name: 'evacuate', input: {} }, { signal });
+  } finally {
+    wire.close();
+  }
+};
+
+const toConnectionError = (cause: unknown): AppError =>
+  new AppError('NODE_UNREACHABLE', { message: 'the node agent does not respond, so no VM is migrated', cause });
+
+/** Resolves when no more VMs can leave, the cluster does not respond, or the time is up. Never throws. */
+const evacuate = async (deps: EvacuationDeps): Promise<void> => {
+  const { callReplica, clock, countRunningVms, logger, signal: stop } = deps;
+  const signal = withTimeout(stop, TIMEOUT_MS);
+  const isMigrating = async (): Promise<boolean> =>
+    (await callReplica(migrationRequests.checkEvacuation, {}, withTimeout(signal, RESPONSE_TIMEOUT_MS))).isMigrating;
+  const migrate = async (): Promise<void> => {
+    const announced = deps.announce(withTimeout(signal, RESPONSE_TIMEOUT_MS));
+    // An empty host does not wait, because the replicas are already off at the end of a cluster shutdown.
+    if (countRunningVms() === 0) return void announced.catch(() => undefined);
+    logger.info({ vms: countRunningVms() }, 'migrating the VMs, because the host is shutting down');
+    await announced;
+    for (let round = 0; round < MAX_ROUNDS && countRunningVms() > 0; round++) {
+      const { canProgress } = await callReplica(
+        migrationRequests.evacuate,
+        {},
+        withTimeout(signal, PLANNING_TIMEOUT_MS),
+      );
+      if (!canProgress) break;
+      do await clock.sleep(POLL_MS, signal);
+      while (await isMigrating());
+    }
+    logger.info({ remainingVms: countRunningVms() }, 'finished migrating the VMs');
+  };
+  await migrate().catch(warnAndContinue(logger, 'gave up migrating the VMs', { signal: stop }));
+};
