@@ -291,15 +291,15 @@ describe('high availability on replicated storage', { timeout: INSTALLATION.time
   itLosesNoWrite('starts the guests', () => prepare(cluster.members[0]).then(() => cluster.api.quorate('vm list')));
   const part = process.env['TEST_HA_PART'];
   if (part !== 'failovers') {
-  itLosesNoWrite('pauses no guest while the agents restart', restartAgents);
-  itLosesNoWrite('pauses no guest while the control plane is down on one host', () =>
-    interruptControlPlane([cluster.members[0]], SHORT_OUTAGE_MS),
-  );
-  itLosesNoWrite('pauses no guest while the control plane is down on all hosts', () =>
-    interruptControlPlane(cluster.members, LONG_OUTAGE_MS),
-  );
-  itLosesNoWrite('continues the same processes after an outage of all switches', interruptSwitches);
-  if (LOAD_MINUTES > 0) itLosesNoWrite('keeps all VMs in place under CPU and disk load', runUnderLoad);
+    itLosesNoWrite('pauses no guest while the agents restart', restartAgents);
+    itLosesNoWrite('pauses no guest while the control plane is down on one host', () =>
+      interruptControlPlane([cluster.members[0]], SHORT_OUTAGE_MS),
+    );
+    itLosesNoWrite('pauses no guest while the control plane is down on all hosts', () =>
+      interruptControlPlane(cluster.members, LONG_OUTAGE_MS),
+    );
+    itLosesNoWrite('continues the same processes after an outage of all switches', interruptSwitches);
+    if (LOAD_MINUTES > 0) itLosesNoWrite('keeps all VMs in place under CPU and disk load', runUnderLoad);
   }
   if (part === 'outages') return;
   itLosesNoWrite('fails over after a power cut of the host with both leaders', () => failOver(POWER_CUT));
