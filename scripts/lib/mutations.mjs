@@ -7,6 +7,7 @@ const VMS = 'apps/daemon/src/modules/vms';
 const OPERATIONS = 'apps/daemon/src/platform/operations';
 const DISKS = 'packages/host/src/service/disks';
 const FAILOVER_TEST = `${VMS}/ha/failover.int.test.ts`;
+const ONLY_CEPH_HEARS = 'a host that only Ceph hears keeps its guests for 30 seconds, and those that cannot move for good';
 const ceph = {
   file: 'packages/host/src/service/ceph/changes.ts',
   test: 'packages/host/src/service/ceph/changes.test.ts',
@@ -22,6 +23,24 @@ export const mutations = {
     original: 'ttlMs - Math.max(2_000, ttlMs / 6)',
     replacement: 'ttlMs + 2_000',
     test: 'packages/core/src/vms/claims.test.ts',
+  },
+  'takeover-while-confirmed': {
+    file: `${VMS}/ha/arbitration.ts`,
+    original: 'remainingMs <= 0 && silentForMs >= 0',
+    replacement: 'true',
+    scenario: ONLY_CEPH_HEARS,
+  },
+  'takeover-without-wait': {
+    file: `${VMS}/ha/arbitration.ts`,
+    original: 'clock.monotonic() < waitsUntilMs',
+    replacement: 'false',
+    scenario: ONLY_CEPH_HEARS,
+  },
+  'no-time-to-reconnect': {
+    file: `${VMS}/ha/reconnect-wait.ts`,
+    original: 'isWaiting() && !outage.responded.has(node)',
+    replacement: 'false',
+    scenario: 'the same guests in Ceph continue after all switches were down, although the hosts return 20 seconds apart',
   },
   'operations-ignore-the-table': {
     file: `${OPERATIONS}/start.ts`,

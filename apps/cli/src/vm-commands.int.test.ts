@@ -135,7 +135,7 @@ describe.skipIf(installedQemu === null)('quorate vm', () => {
     ['vm create other --cpus 4', 'QUOTA_EXCEEDED'],
     ['vm create other --ha', 'INVALID_INPUT'],
     ['vm resize web 1M', 'INVALID_INPUT'],
-    ['vm set web --ha', 'VM_STATE'],
+    ['vm set web --ha', 'INVALID_INPUT'],
     ['vm snapshot revert web none --yes', 'NOT_FOUND'],
     ['vm delete web', 'CONFIRMATION_REQUIRED'],
     ['job enqueue vm.delete --payload {"name":"web"}', 'INVALID_INPUT'],

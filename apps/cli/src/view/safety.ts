@@ -73,7 +73,7 @@ const getFix = ({ name, reason }: StrandedVm, hasSharedPool: boolean): string =>
   if (reason === 'no-storage') return 'check quorate storage status';
   if (reason === 'ha-suspended') return 'check quorate ha status';
   if (reason === 'no-target') return `add a node, or check quorate vm explain ${name}`;
-  const enableHa = `stop the VM and run quorate vm set ${name} --ha`;
+  const enableHa = `quorate vm set ${name} --ha`;
   if (reason === 'ha-disabled') return enableHa;
   const migrate = `quorate vm migrate ${name} --pool POOL, then ${enableHa}`;
   return hasSharedPool ? migrate : `quorate pool create --shared, then ${migrate}`;

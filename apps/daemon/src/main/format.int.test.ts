@@ -2,6 +2,7 @@
 // the fixtures, which `npm run generate:format` keeps. See "Frozen formats" in STORED.md.
 
 // @module-tag extended
+import { z } from 'zod';
 import { execFileSync } from 'node:child_process';
 import { cp, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -146,6 +147,9 @@ describe.skipIf(!hasTools).each(listFormats())('a cluster of $name', LONG, ({ di
     await replica.serve({ node: NODE, workers: { backup: { s3: S3 } } });
     await site.waitForReadyNodes(1);
     await expectFrozenCluster(site, dir);
+    // The restored record says that the node is ready before its agent has connected.
+    const readUnreachable = () => site.query(z.object({ unreachableNodes: z.array(z.string()) }), 'site.status');
+    await expect.poll(readUnreachable, POLL_OPTIONS).toEqual({ unreachableNodes: [] });
     await site.expectJobSucceeds('site.restore', { lostNodes: [], confirm: 'restore-site' });
     // The disk is still being copied when the job ends.
     await vi.waitFor(() => expectFrozenContent(site, dir), { ...POLL_OPTIONS, interval: 500 });
