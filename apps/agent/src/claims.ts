@@ -5,7 +5,8 @@
  * While HA is suspended, a process can be disarmed (`ha-suspension.ts`). It then has no deadline, and its claim is still
  * renewed whenever that is possible. A new process is disarmed before its watchdog starts.
  */
-import { type Arbiter, listArbiterPools } from '@quorate/core/vms/arbiter';
+import { listArbiterPools } from '@quorate/core/placement/devices';
+import type { Arbiter } from '@quorate/core/vms/arbiter';
 import { claimRequests, listClaimedRunsCall, type ProcessRef } from '@quorate/core/vms/claims';
 import type { VmSpec } from '@quorate/core/vms/vm';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';

@@ -7,7 +7,7 @@ import { getPoolCapabilities } from '../storage/pool-types';
 import { FIRMWARE_VARS_SLOT, FIRMWARE_VOLUME_SUFFIXES } from '../vms/firmware';
 import { findBackendMismatch, type NetworkBackend } from '../vms/network-backend';
 import { nameDevices } from '../vms/passthrough';
-import { getSlot, type NetworkConfig, type VmDisk, type VmSpec, type Volume } from '../vms/vm';
+import { getSlot, type NetworkConfig, type PoolLocation, type VmDisk, type VmSpec, type Volume } from '../vms/vm';
 import { getDiskLayout, getInsertedIsos } from '../vms/vm-disks';
 import { type GuestArchitecture, getVmSettings, type SomeVmSettings, type VmSettings } from '../vms/vm-settings';
 
@@ -151,3 +151,19 @@ export const listOpenedVolumes = (spec: VmSpec): Volume[] =>
 /** Returns true if a QEMU process with this spec must be recorded as a client of its storage before the guest runs. */
 export const needsClientRecords = (spec: VmSpec): boolean =>
   listOpenedVolumes(spec).some(({ pool }) => getPoolCapabilities(pool).fencing === 'blocklist');
+
+/**
+ * Returns the pools that can be the arbiter of a VM, starting with that of its first disk. There is none unless all
+ * storage that the guest writes to rejects an old process. A device would also keep working while QEMU is stopped.
+ */
+export const listArbiterPools = ({
+  disks = [],
+  firmwareVars,
+  tpmState,
+  devices = [],
+}: Partial<VmSpec>): PoolLocation[] => {
+  const pools = disks.map(({ volume }) => volume.pool);
+  const written = [...pools, ...[firmwareVars, tpmState].flatMap((volume) => volume?.pool ?? [])];
+  const isFenced = written.every((pool) => getPoolCapabilities(pool).fencing === 'blocklist');
+  return isFenced && devices.length === 0 ? pools : [];
+};

@@ -3,8 +3,7 @@
  */
 import { z } from 'zod';
 import { nodeCall } from '../nodes/link';
-import { getPoolCapabilities } from '../storage/pool-types';
-import { type PoolLocation, PoolLocationSchema, type VmSpec } from './vm';
+import { PoolLocationSchema } from './vm';
 
 /** How long a confirmation lets a guest run, counted from its request. */
 export const CONFIRMATION_MS = 8_000;
@@ -14,22 +13,6 @@ export const CONFIRM_EVERY_MS = 1_000;
 /** Names a host's heartbeat object. `owner` is the ID of the host's agent. */
 export const ArbiterSchema = z.object({ pool: PoolLocationSchema, owner: z.string().regex(/^[\w-]{1,64}$/) });
 export type Arbiter = z.infer<typeof ArbiterSchema>;
-
-/**
- * Returns the pools that can be the arbiter of a VM, starting with that of its first disk. There is none unless all
- * storage that the guest writes to rejects an old process. A device would also keep working while QEMU is stopped.
- */
-export const listArbiterPools = ({
-  disks = [],
-  firmwareVars,
-  tpmState,
-  devices = [],
-}: Partial<VmSpec>): PoolLocation[] => {
-  const pools = disks.map(({ volume }) => volume.pool);
-  const written = [...pools, ...[firmwareVars, tpmState].flatMap((volume) => volume?.pool ?? [])];
-  const isFenced = written.every((pool) => getPoolCapabilities(pool).fencing === 'blocklist');
-  return isFenced && devices.length === 0 ? pools : [];
-};
 
 const RunsSchema = z.array(z.string().regex(/^[\w-]{1,80}$/)).max(10_000);
 

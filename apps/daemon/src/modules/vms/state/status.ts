@@ -6,8 +6,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { NodeLinks } from '@quorate/agent/client/links';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { listArbiterPools } from '@quorate/core/placement/devices';
 import { type Condition, withCondition } from '@quorate/core/resources/metadata';
-import { listArbiterPools } from '@quorate/core/vms/arbiter';
 import type { ProcessState, VmSpec } from '@quorate/core/vms/vm';
 import { type ListedVmStatus, vmCalls, vmRequests } from '@quorate/core/vms/vm-calls';
 import { withTimeout } from '@quorate/kit/abort';
