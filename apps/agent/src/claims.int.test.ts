@@ -95,26 +95,3 @@ it.runIf(process.platform === 'linux')(
     expect(renewalSizes).toContain(3);
   },
 );
-
-it.runIf(process.platform === 'linux')('reports a resumed claim until this agent has renewed it', async () => {
-  const { context, links, close } = linkInMemory();
-  const child = spawn('sleep', ['600']);
-  onTestFinished(async () => {
-    child.kill();
-    await close();
-  });
-  const spec = { id: '00000000-0000-0000-0000-000000000001', name: 'db' } as VmSpec;
-  const pid = child.pid ?? Number.NaN;
-  const run = { pid, startTime: (await processStartTime(pid)) ?? '', name: 'run', dir: context.dir };
-  links.handle(claimRequests.hold, async () => ({ ttlSeconds: 60 }));
-  links.handle(claimRequests.renew, async () => ({ renewed: [{ id: spec.id, ttlSeconds: 60 }] }));
-  const launcher = detachedLauncher(context.searchPath);
-  const stop = new AbortController();
-  await createClaimService({ ...context, signal: stop.signal }, launcher).hold(spec, run, context.signal);
-  stop.abort();
-
-  const claims = createClaimService(context, launcher);
-  claims.resume(spec, run);
-  expect(claims.awaitsRenewal()).toBe(true);
-  await expect.poll(claims.awaitsRenewal, { timeout: 20_000 }).toBe(false);
-});

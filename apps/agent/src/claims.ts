@@ -23,7 +23,7 @@ import {
 } from './claim-renewal';
 import type { AgentContext } from './context';
 import { getHeartbeatName } from './heartbeat-files';
-import { awaitsRenewal, createArming, type HeldClaim, hasEnded, isDisarmed, leaseExpiredError } from './held-claim';
+import { createArming, type HeldClaim, hasEnded, isDisarmed, leaseExpiredError } from './held-claim';
 import type { ClaimedProcess, Claims } from './vms/deps';
 import { sinceBootMs } from './watchdog';
 
@@ -142,7 +142,6 @@ export const createClaimService = (context: ClaimsContext, launcher: Launcher, o
     ...arming,
     holdWith,
     isHeld: (id: string, run: string): boolean => findHeld(id, run) !== undefined,
-    awaitsRenewal: () => [...claims.values()].some(awaitsRenewal),
   };
 };
 export type ClaimService = ReturnType<typeof createClaimService>;

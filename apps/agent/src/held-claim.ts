@@ -106,10 +106,6 @@ export const hasEnded = ({
 }: Pick<HeldClaim, 'deadlineMs' | 'isDenied' | 'rule'>): boolean =>
   isDenied || (rule === 'kill' && deadlineMs > 0 && deadlineMs <= sinceBootMs());
 
-/** Returns true if an earlier agent set a deadline that kills the process, and this agent has not renewed it yet. */
-export const awaitsRenewal = (claim: HeldClaim): boolean =>
-  claim.requestedAtMs === 0 && claim.rule === 'kill' && !isDisarmed(claim) && !hasEnded(claim);
-
 /** Returns how long an operation for the claim may take, in milliseconds. */
 export const getTimeLeftMs = (claim: HeldClaim, nowMs: number): number => {
   if (isDisarmed(claim)) return DISARMED_TIMEOUT_MS;

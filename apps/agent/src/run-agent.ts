@@ -21,6 +21,7 @@ import type { AgentContext } from './context';
 import { createDialer, type Membership } from './dialer';
 import { createDispatcher } from './dispatcher';
 import { serveEvacuation } from './evacuation';
+import { serveLocalSocket } from './local-socket';
 import { getForwardingFacts } from './networks/forward-ports';
 import { startServices } from './services';
 import { watchStorageMemory } from './storage-memory';
@@ -87,6 +88,7 @@ export const startAgent = async (
     config,
     { proxySettings, hostServiceDir },
   );
+  await serveLocalSocket(context, dispatch);
   const getStorageFacts = await watchStorageMemory(context, hostServiceDir);
   let everyMs = config.heartbeat;
   let isShuttingDown = false;

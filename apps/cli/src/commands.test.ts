@@ -78,13 +78,13 @@ describe('quorate status', () => {
     expect(out).toMatch(/quorate vm set web1 --ha[\s\S]*db1: no backup[\s\S]*quorum: 3 of 3 voters reachable/);
   });
 
-  it('reports the protection as unknown without a quorum, and still succeeds', async () => {
+  it('reports the protection as unknown without a quorum, and fails', async () => {
     await serve(withCluster({ status: () => clusterStatus({ quorum: { ...quorum, hasQuorum: false } }) }));
     const { status, out } = await quorate(['status', '--json']);
-    expect(status).toBe(0);
+    expect(status).toBe(75);
     expect(JSON.parse(out)).toMatchObject({
       verdict: { level: 'critical' },
-      safety: { unavailable: 'the cluster has no quorum' },
+      safety: { unavailable: 'this replica has no quorum' },
     });
   });
 });

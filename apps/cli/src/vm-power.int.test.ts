@@ -14,7 +14,7 @@ import {
 } from '@quorate/daemon/cli/testing/quorated';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { TINY_GREETING } from '@quorate/qemu/tiny-guest';
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { runCommand } from './testing/run-command';
 
 const LONG_WAIT = { timeout: 45_000 };
@@ -125,6 +125,32 @@ describe.skipIf(installedQemu === null)('VM power commands', () => {
     expect(await outputOf('node uncordon n1')).toContain('(state: ready)');
     expect(await eventTypes('n1')).toEqual(expect.arrayContaining(['node.cordoned', 'node.uncordoned']));
     expect(await auditResults('nodes.cordon')).toEqual(['n1 done']);
+  });
+
+  it('lists, opens and stops a VM through the agent while the daemon is frozen', { timeout: 120_000 }, async () => {
+    await outputOf(`vm create local ${SMALL_VM}`);
+    onTestFinished(() => daemon.signal('SIGCONT'));
+    daemon.signal('SIGSTOP');
+    const [listed, json] = await Promise.all([quorate('vm list'), quorate('vm list -o json')]);
+    expect(listed.out).toMatch(/local +running[\s\S]*Only the VMs of this host are shown/);
+    expect(listed.err).toContain('no replica responds on this host');
+    expect(JSON.parse(json.err).hint).toContain('quorate vm list --local');
+
+    let shown = '';
+    const raw = (onKeys: (bytes: Buffer) => void) => ({
+      write: async (bytes: Uint8Array) => {
+        shown += bytes;
+        if (shown.includes(TINY_GREETING)) onKeys(Buffer.from([0x1d]));
+      },
+      release: () => undefined,
+    });
+    const args = ['--socket', join(host.dataDir, 's'), 'vm', 'console', 'local', '--local'];
+    expect((await runCommand(args, { raw })).status).toBe(0);
+    expect(await outputOf('vm stop local')).toContain('VM local is stopped on this host');
+
+    daemon.signal('SIGCONT');
+    await expect.poll(() => eventTypes('local'), LONG_WAIT).toContain('vm.stopped');
+    expect((await getStatus('local')).state).toBe('powered-off');
   });
 
   it.each(['reboot.stopped', 'reboot.started'])(

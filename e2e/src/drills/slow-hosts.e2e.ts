@@ -150,10 +150,14 @@ describe('three replicas with a tenth of a CPU each', () => {
       ...WAIT,
       description: 'the dead replica to be unreachable',
     });
-    await waitFor(async () => (await status(survivor)).quorum.summary === 'cannot write: 2 of 3 voters are down', {
-      ...WAIT,
-      description: 'the loss of quorum to be reported',
-    });
+    await waitFor(
+      async () =>
+        (await status(survivor)).quorum.summary === 'cannot write: this replica cannot reach the other voters',
+      {
+        ...WAIT,
+        description: 'the loss of quorum to be reported',
+      },
+    );
     expect((await call(survivor, { path: '/v1/health/quorum' })).status).toBe(503);
     frozen.resume();
     await waitFor(async () => (await status(survivor)).quorum.hasQuorum, {

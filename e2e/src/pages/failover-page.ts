@@ -52,7 +52,7 @@ export const createFailoverPage = (page: Page, cluster: Cluster): FailoverPage =
   };
   return {
     banner,
-    noQuorum: page.getByRole('alert').filter({ hasText: 'Quorum lost: the cluster is read-only' }),
+    noQuorum: page.getByRole('alert').filter({ hasText: 'No quorum: this host cannot reach the other replicas' }),
     getServingReplica: async () => {
       const text = (await servedBy.textContent()) ?? '';
       const replica = cluster.replicas.find((replica) => text.includes(replica.name));

@@ -123,7 +123,7 @@ test.describe('the dashboard', () => {
   }) => {
     const killedReplicas = [cluster.replica(0), cluster.replica(1)];
     await Promise.all(killedReplicas.map((replica) => replica.killAll()));
-    const noQuorum = page.getByRole('alert').filter({ hasText: 'Quorum lost' });
+    const noQuorum = page.getByRole('alert').filter({ hasText: 'No quorum: this host' });
     await expect(noQuorum).toBeVisible({ timeout: FAILOVER_TIMEOUT_MS });
     await expect(dashboard.streamStatus).toContainText('Live', { timeout: FAILOVER_TIMEOUT_MS });
     for (const replica of killedReplicas) replica.start();

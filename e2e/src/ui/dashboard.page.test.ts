@@ -87,8 +87,8 @@ test.describe('the dashboard of three replicas', () => {
     await page.getByRole('button', { name: 'Show again' }).click();
     await expect(healthChecks).toHaveCount(initialCounts[1]);
     replica.setUnreachable('quorate-1', 'quorate-2');
-    await expect(page.getByRole('alert').filter({ hasText: 'Quorum lost' })).toBeVisible();
-    await expect(page).toHaveTitle(/ · Quorum lost · Quorate$/);
+    await expect(page.getByRole('alert').filter({ hasText: 'No quorum: this host' })).toBeVisible();
+    await expect(page).toHaveTitle(/ · No quorum · Quorate$/);
     await saveScreenshot(page, 'no-quorum-light');
     await expectAccessible(page);
     replica.setUnreachable();

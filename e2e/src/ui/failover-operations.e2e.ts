@@ -114,7 +114,9 @@ test.describe('dashboard operations during replica failures', () => {
     const killed = Promise.all(lostReplicas.map((replica) => replica.killAll()));
     // Match by text, because the open dialog hides the banner from the accessibility tree.
     // biome-ignore lint/correctness/noPlaywrightMissingAwait: the assertion runs during the click and is awaited below
-    const bannerVisible = expect(page.getByText('Quorum lost: the cluster is read-only', { exact: true })).toBeVisible({
+    const bannerVisible = expect(
+      page.getByText('No quorum: this host cannot reach the other replicas', { exact: true }),
+    ).toBeVisible({
       timeout: UPDATE_TIMEOUT_MS,
     });
     await create.click();

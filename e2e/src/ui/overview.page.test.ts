@@ -33,7 +33,7 @@ test.describe('the overview of a cluster with unprotected VMs', () => {
       /Quorum would be lost.*HA requires quorum/,
     );
     replica.setUnreachable('quorate-1', 'quorate-2');
-    await expect(createDashboardPage(page).verdict).toHaveText('The cluster has no quorum');
+    await expect(createDashboardPage(page).verdict).toHaveText('This host cannot reach the other replicas');
     await expect(hosts).toContainText('The effect is unknown');
     replica.setUnreachable();
   });

@@ -136,7 +136,7 @@ test.describe('restoring the cluster in the dashboard', () => {
     const name = new URL(page.url()).searchParams.get('restore') ?? '';
     await waitForPreview(page);
     await confirmation(page).getByRole('textbox').fill(name);
-    await watchForTexts(page, ['Failed to start the restore', 'recover the cluster', 'Quorum lost', 'No quorum']);
+    await watchForTexts(page, ['Failed to start the restore', 'recover the cluster', 'No quorum']);
     await confirmation(page).getByRole('button', { name: 'Restore', exact: true }).click();
     await expect(panel(page).or(signedOutNotice(page)).first()).toBeVisible(restoreWait);
     await saveScreenshot(page, 'restore-running');

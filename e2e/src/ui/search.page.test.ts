@@ -172,7 +172,7 @@ test.describe('search and overview', { tag: '@extended' }, () => {
     await expect(takeOverButton).toBeVisible();
     replica.setUnreachable('quorate-1', 'quorate-2');
     await expect(createDashboardPage(page).streamStatus).toHaveText('Live, no quorum');
-    await expect(page.getByRole('alert').filter({ hasText: 'Quorum lost' })).toBeVisible();
+    await expect(page.getByRole('alert').filter({ hasText: 'No quorum: this host' })).toBeVisible();
     await expect(takeOverButton).toBeHidden();
     replica.setUnreachable();
     await expect(createDashboardPage(page).streamStatus).toHaveText('Live');

@@ -51,7 +51,7 @@ const NO_NETWORK = ['PrivateNetwork=yes', 'RestrictAddressFamilies=AF_UNIX'];
 /** Returns the paths that are hidden even from a unit's root processes. File modes protect them from other users. */
 const listSecretPaths = (agentDir: string): string[] => [
   ...['ca', 'pki', 'etcd', 'admin.sock'].map((name) => join(dirname(agentDir), name)),
-  join(agentDir, 'node.json'),
+  ...['node.json', 'socket'].map((name) => join(agentDir, name)),
   ...['/etc/quorate', '/run/quorate', '/run/systemd/private', '/run/dbus'],
 ];
 

@@ -1,7 +1,13 @@
 /** Checks that the agent of a replica does not depend on its daemon. See the daemon's `modules/nodes/DESIGN.md`. */
 import assert from 'node:assert/strict';
+import { AppError } from '@quorate/core/errors/app-error';
+import { AGENT_SOCKET_PATH, localVmCalls } from '@quorate/core/vms/local-calls';
+import { vmCalls } from '@quorate/core/vms/vm-calls';
+import { openWire } from '@quorate/kit/wire';
+import { connectSocket } from '@quorate/qemu/sockets';
+import { runOn } from '../cluster/api';
 import { createVm, startVmCluster, untilRunning } from '../cluster/vms';
-import { freezeProcess } from '../faults';
+import { cutPower, freezeProcess } from '../faults';
 import type { Process } from '../kernel/process';
 import { sleep } from '../kernel/world';
 import { MINUTE, SECOND, scenario, until } from '../scenario';
@@ -47,4 +53,42 @@ scenario('a restart of the replica applies changed node settings to its agent, a
   await restartWith({ enabled: false });
   await until('the agent has exited', () => host.agent.process === null);
   assert.equal(host.agent.isEnabled, false);
+});
+
+scenario('a VM that root stops without quorum stays off when quorum returns, and the stop is recorded', async () => {
+  const cluster = await startVmCluster({ replicas: 2 });
+  const host = cluster.host(0);
+  const create = (name: string, ha: boolean) => createVm(cluster, name, { ha, node: host.name });
+  const guests = [await create('graceful', true), await create('fenced', true), await create('plain', false)];
+  const untouched = await create('untouched', true);
+  const call = (name: string, input: object) =>
+    runOn(host, async () => {
+      const wire = openWire(await connectSocket(`/var/lib/quorate/${AGENT_SOCKET_PATH}`), {
+        isInitiator: true,
+        serve: async () => undefined,
+        toConnectionError: () => new AppError('NODE_UNREACHABLE', { message: 'the agent has disconnected' }),
+      });
+      return wire.request({ name, input }, { signal: new AbortController().signal }).finally(wire.close);
+    });
+  const stop = async (name: string, options: object) => {
+    const { vms } = localVmCalls.list.output.parse(await call(localVmCalls.list.name, {}));
+    await call(localVmCalls.stop.name, { id: vms.find((vm) => vm.name === name)?.id, ...options });
+  };
+  const repair = cutPower(cluster.host(1));
+  await sleep(5 * SECOND);
+  await assert.rejects(call(vmCalls.specs.name, {}), { code: 'FORBIDDEN' });
+  await stop('graceful', { waitMs: MINUTE, isForced: false });
+  await stop('plain', { waitMs: 0, isForced: true });
+  await until('the watchdog kills the other HA VMs', () => untouched.process === null);
+  await stop('fenced', { waitMs: MINUTE, isForced: false });
+  host.agent.process?.kill();
+  await sleep(MINUTE);
+  repair();
+  await untilRunning(cluster, 'untouched');
+  await sleep(MINUTE);
+  for (const { name, process, bootCount } of guests) {
+    const { events } = await cluster.api.events.list.query({ subject: name });
+    assert.deepEqual([name, process, bootCount], [name, null, 1]);
+    assert.match(events[0]?.detail ?? '', /was powered off: root stopped the VM on its host/);
+  }
 });

@@ -24,7 +24,7 @@ import type { Qemu } from '@quorate/qemu/probe';
 import { launchQemu, waitForProcessExit } from '@quorate/qemu/process';
 import type { Qmp } from '@quorate/qemu/qmp';
 import type { CallContext } from '../context';
-import { describeDiskError, toClaimedProcess } from './active-run';
+import { describeDiskError, type ObservedState, toClaimedProcess } from './active-run';
 import type { VmContext } from './deps';
 import { DEVICES, getRequiredNetworkAccess, prepareDevices } from './devices/table';
 import { waitForDiskLocks } from './disk-locks';
@@ -255,8 +255,14 @@ export const start = async (
   await launch(vm, spec, { signal, bootIso, progress });
 };
 
-/** `state` overrides the VM's status, which shows only `migrating` during a migration. */
-type StopOptions = { readonly waitMs: number; readonly isForced: boolean; readonly state?: ProcessState };
+type StopOptions = {
+  readonly waitMs: number;
+  readonly isForced: boolean;
+  /** Overrides the VM's status, which shows only `migrating` during a migration. */
+  readonly state?: ProcessState;
+  /** The state to record afterward. Default: `stopped`. */
+  readonly exitState?: ObservedState;
+};
 
 /**
  * Sends an ACPI shutdown request and waits up to `waitMs` for the guest. With `isForced`, the process is then
@@ -267,22 +273,22 @@ type StopOptions = { readonly waitMs: number; readonly isForced: boolean; readon
  */
 export const stop = async (
   vm: ManagedVm,
-  { waitMs, isForced, state = vm.status().state }: StopOptions,
+  { waitMs, isForced, state = vm.status().state, exitState = { state: 'stopped' } }: StopOptions,
   signal: AbortSignal,
 ): Promise<void> => {
   // A guest that responds to this request only after `waitMs` must not start again because of a canceled shutdown.
   if (vm.record.shutdown?.isComplete === false) await vm.trySave({ shutdown: undefined });
   const canShutDown = state === 'running' || state === 'paused';
-  if (canShutDown && waitMs > 0) await requestShutdown(vm, waitMs, signal);
+  if (canShutDown && waitMs > 0) await requestShutdown(vm, { waitMs, exitState }, signal);
   if (vm.activeRun !== null && !isForced && state !== 'panicked') {
     if (!canShutDown) vm.throwInvalidState('a graceful shutdown is not possible, so the VM can only be powered off');
     throw new AppError('VM_SHUTDOWN_TIMEOUT', {
       message: `VM ${vm.record.spec.name} is still running ${Math.round(waitMs / 1_000)} s after the ACPI shutdown request`,
     });
   }
-  await vm.terminate({ state: 'stopped' });
+  await vm.terminate(exitState);
   vm.setTransientState(null);
-  if (vm.record.state !== 'stopped' || vm.record.run !== null) await vm.setState({ state: 'stopped' }, { run: null });
+  if (vm.record.state !== exitState.state || vm.record.run !== null) await vm.setState(exitState, { run: null });
 };
 
 /**
@@ -293,22 +299,30 @@ export const stop = async (
  */
 export const interruptForForcedStop = async (
   vm: ManagedVm,
-  { fence, waitMs }: { readonly fence: string; readonly waitMs: number },
+  {
+    fence,
+    waitMs,
+    exitState = { state: 'stopped' },
+  }: Pick<StopOptions, 'exitState' | 'waitMs'> & { readonly fence: string },
 ): Promise<void> => {
   vm.checkFence(fence);
   vm.interrupt('was powered off');
   const { migration } = vm.record;
   if (migration !== null) vm.record = { ...vm.record, migration: { ...migration, isRunning: false } };
-  if (waitMs === 0) await vm.terminate({ state: 'stopped' });
+  if (waitMs === 0) await vm.terminate(exitState);
 };
 
-const requestShutdown = async (vm: ManagedVm, waitMs: number, callerSignal: AbortSignal): Promise<void> => {
+const requestShutdown = async (
+  vm: ManagedVm,
+  { waitMs, exitState }: { readonly waitMs: number; readonly exitState: ObservedState },
+  callerSignal: AbortSignal,
+): Promise<void> => {
   const { activeRun } = vm;
   const qmp = activeRun?.qmp;
   if (activeRun === null || !qmp) return;
   const signal = withTimeout(callerSignal, Math.min(waitMs, 2 ** 31 - 1));
   const press = (): void => void qmp.run('system_powerdown').catch(() => undefined);
-  const requestedExit = { state: 'stopped' } as const;
+  const requestedExit = { ...exitState };
   activeRun.requestedExit ??= requestedExit;
   if (vm.record.state === 'paused') void resumeGuest(qmp).catch(() => undefined);
   press();

@@ -24,6 +24,7 @@ import { applyDesiredState, createConverger } from './converge';
 import type { VmContext, VmDeps } from './deps';
 import { createSnapshot, deleteSnapshot, resizeDisk } from './disk-operations';
 import type { GuestAgent } from './guest-agent';
+import { registerLocalCalls } from './local-calls';
 import { findPoolOutage, guardVmCalls, requireResponsivePools, startLostPoolFailover } from './lost-pools';
 import { ManagedVm } from './managed-vm';
 import { pollMigrationVerdict, registerMigrationCalls, settleMigration } from './migration';
@@ -140,6 +141,7 @@ export const startVmService = async (agent: ServiceContext, deps: VmDeps): Promi
   const guarded = { ...agent, handle: guardVmCalls(agent, table) };
   registerChangeCalls(guarded, table);
   registerReadCalls(agent, table);
+  registerLocalCalls(agent, table);
   agent.handle(vmCalls.storeSigned, (input) => storeSignedRecords(table, input.vms));
   registerFirmwareCalls(guarded, context, table);
   agent.handle(vmCalls.converge, createConverger(context, table));

@@ -6,7 +6,7 @@ export const LOCAL_OPTION = [
   '--local',
   "read the connected replica's local copy, which works without a quorum but may be out of date",
 ] as const;
-export type LocalOption = { readonly local?: boolean };
+export type LocalOption = { readonly local?: boolean | undefined };
 
 /** Converts `--local` to the `consistency` field of an API request. */
 export const toConsistencyInput = ({ local }: LocalOption): { readonly consistency?: 'local' } =>

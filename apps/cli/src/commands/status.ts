@@ -5,13 +5,14 @@ import { nodeKind } from '@quorate/core/api/nodes';
 import { SafetyReportSchema } from '@quorate/core/api/safety';
 import { ListVmsOutputSchema } from '@quorate/core/api/vms';
 import { toAppError } from '@quorate/core/errors/app-error';
+import { getErrorDefinition } from '@quorate/core/errors/codes';
 import { toSafetyVerdict } from '@quorate/core/safety/describe-safety';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
 import { formatSafety, formatVerdict } from '../view/safety';
 import { formatClusterStatus, formatHealthChecks } from '../view/status';
 import { formatKeyValues } from '../view/table';
-import { type CommandFactory, defineCommand, printResult } from './command';
+import { type CommandFactory, defineCommand, ExitStatus, printResult } from './command';
 import { MAX_PAGE_SIZE } from './paging';
 import { watchByPolling } from './watch';
 
@@ -50,7 +51,7 @@ const readStatus = async ({ signal }: Session, client: QuorateClient) => {
     return { unavailable: toAppError(error).message };
   };
   const readWithQuorum = async <Result>(read: () => Promise<Result>): Promise<Result | Unavailable> =>
-    cluster.quorum.hasQuorum ? read().catch(toUnavailable) : { unavailable: 'the cluster has no quorum' };
+    cluster.quorum.hasQuorum ? read().catch(toUnavailable) : { unavailable: 'this replica has no quorum' };
   const [nodes, vms, safety, load] = await Promise.all([
     readWithQuorum(() => listNodes(client).then(summarize)),
     readWithQuorum(() => listVms(client).then(summarize)),
@@ -79,7 +80,7 @@ const formatSummary = (summary: Summary): string => {
 export const statusCommand: CommandFactory = (run) =>
   defineCommand(
     'status',
-    'Show problems, the effect of a host failure, the load of the hosts and the VMs that lack a backup. This command also works without a quorum.',
+    'Show problems, the effect of a host failure, the load of the hosts and the VMs that lack a backup. Without a quorum, the command shows what it can, and exits with status 75.',
     ['quorate status', 'quorate status --watch', 'quorate status -o json | jq .safety.vms'],
   )
     .option('--watch', 'keep the output up to date until you press Ctrl-C')
@@ -107,5 +108,6 @@ export const statusCommand: CommandFactory = (run) =>
         if (watch) return watchByPolling(session, read, view);
         const status = await read();
         printResult(session, status, () => view(status));
+        if (!status.cluster.quorum.hasQuorum) throw new ExitStatus(getErrorDefinition('NO_QUORUM').exit);
       }),
     );

@@ -11,6 +11,8 @@ import type { QuorateClient } from '../client';
 import type { Session } from '../session';
 import type { RawTerminal } from '../terminal';
 import { type CommandFactory, defineCommand, isRetryableQueryError, printResult, validateInput } from './command';
+import type { LocalOption } from './local-read';
+import { attachLocalConsole, LOCAL_AGENT_OPTION, usesLocalAgent } from './vm-local';
 import { VM_ARGUMENT } from './vm-task';
 
 /** The byte that Ctrl-] sends, which disconnects from the console. */
@@ -30,8 +32,9 @@ export const consoleCommand: CommandFactory = (run) =>
     ['quorate vm console web1'],
   )
     .argument(...VM_ARGUMENT)
+    .option(...LOCAL_AGENT_OPTION)
     .action(
-      run(async (session, _options, [name = '']) => {
+      run(async (session, { local }: LocalOption, [name = '']) => {
         validateInput(NamedVmSchema, { name }, 'vm console');
         if (session.isJson) {
           throw new AppError('INVALID_INPUT', {
@@ -39,7 +42,10 @@ export const consoleCommand: CommandFactory = (run) =>
             hint: `To read the console log in these formats, use "quorate vm logs ${name}".`,
           });
         }
-        await attachConsole(session, await session.connect(), name);
+        if (await usesLocalAgent(session, `vm console ${name}`, { local }))
+          return attachConsole(session, name, (handlers) => attachLocalConsole(session, name, handlers));
+        const client = await session.connect();
+        await attachConsole(session, name, (handlers) => stayConnected(client, name, handlers));
       }),
     );
 
@@ -133,8 +139,8 @@ const followLog = (session: Session, client: QuorateClient, name: string): Promi
  */
 const attachConsole = async (
   { terminal, signal: interrupted }: Session,
-  client: QuorateClient,
   name: string,
+  connect: (handlers: ConsoleHandlers) => Promise<never>,
 ): Promise<void> => {
   const detach = new AbortController();
   const signal = AbortSignal.any([interrupted, detach.signal]);
@@ -164,7 +170,7 @@ const attachConsole = async (
     printNotice(`Reconnecting to the console. Cause: ${reason}`);
   };
   try {
-    await stayConnected(client, name, { signal, onOpen, onBytes, onLost });
+    await connect({ signal, onOpen, onBytes, onLost });
   } catch (error) {
     if (!detach.signal.aborted) throw error;
   } finally {

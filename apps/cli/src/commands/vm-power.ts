@@ -2,12 +2,15 @@
 import { NamedVmSchema, RebootVmInputSchema, StartVmInputSchema, StopVmInputSchema } from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
 import { parseDurationMs } from '@quorate/core/text/duration';
+import { SHUTDOWN_TIMEOUT_MS } from '@quorate/core/vms/local-calls';
 import type { Session } from '../session';
 import { type CommandFactory, validateInput } from './command';
+import type { LocalOption } from './local-read';
 import { defineVmChangeCommand, runChange } from './vm-change';
+import { LOCAL_AGENT_OPTION, stopLocalVm, usesLocalAgent } from './vm-local';
 import { defineVmTaskCommand, runTask, type TaskOptions } from './vm-task';
 
-type ShutdownOptions = TaskOptions & { readonly timeout?: string; readonly force?: boolean };
+type ShutdownOptions = TaskOptions & LocalOption & { readonly timeout?: string; readonly force?: boolean };
 
 const TIMEOUT_OPTION = [
   '--timeout <duration>',
@@ -57,8 +60,16 @@ const startCommand: CommandFactory = (run) =>
       }),
     );
 
-const stopVm = (session: Session, { wait, timeout, force }: ShutdownOptions, name: string): Promise<void> => {
+const stopVm = async (
+  session: Session,
+  { wait, timeout, force, local }: ShutdownOptions,
+  name: string,
+): Promise<void> => {
   const input = validateInput(StopVmInputSchema, { name, wait: parseTimeout(timeout), force }, 'vm stop');
+  if (await usesLocalAgent(session, `vm stop ${name}${force ? ' --force' : ''}`, { local, needsCluster: !wait })) {
+    const waitMs = StopVmInputSchema.parse(input).wait ?? (force ? 0 : SHUTDOWN_TIMEOUT_MS);
+    return stopLocalVm(session, name, { waitMs, isForced: force === true });
+  }
   return runChange(session, {
     wait,
     request: (api, callOptions) => api.vms.stop.mutate(input, callOptions),
@@ -89,6 +100,7 @@ const stopCommand: CommandFactory = (run) =>
   ])
     .option(...TIMEOUT_OPTION)
     .option('--force', 'power off the VM immediately, or after --timeout if you specify a timeout')
+    .option(...LOCAL_AGENT_OPTION)
     .action(run((session, options: ShutdownOptions, [name = '']) => stopVm(session, options, name)));
 
 const rebootCommand: CommandFactory = (run) =>

@@ -20,6 +20,7 @@ import { formatVm, formatVms } from '../view/vms';
 import { type CommandFactory, confirm, defineCommand, parseWholeNumber, validateInput } from './command';
 import { vmHistoryCommand } from './history';
 import { SELECTOR_OPTION, type SelectorOptions } from './labels';
+import type { LocalOption } from './local-read';
 import { type ListOptions, printPages, withPagingAndSearch } from './paging';
 import { vmExplainCommand } from './placement';
 import { defineResourceCommand } from './resource-commands';
@@ -32,6 +33,7 @@ import { vmCreateCommand, vmSetCommand } from './vm-config';
 import { consoleCommand, logsCommand } from './vm-console';
 import { vmDiskCommand } from './vm-disk';
 import { vmConfirmImportCommand, vmImportCommand } from './vm-import';
+import { LOCAL_AGENT_OPTION, listLocalVms, usesLocalAgent } from './vm-local';
 import { vmMigrateCommand } from './vm-migrate';
 import { vmMoveCommand, vmRenameCommand } from './vm-move';
 import { vmNicCommand } from './vm-nic';
@@ -61,19 +63,38 @@ const listCommand: CommandFactory = (run) =>
     .addOption(new Option('--sort <field>', 'sort by this field instead of the name').choices(VmSortSchema.options))
     .option('--descending', 'reverse the order')
     .option(...SELECTOR_OPTION)
+    .option(...LOCAL_AGENT_OPTION)
     .action(
-      run(async (session, { node, state, selector, sort, descending, ...options }: ListVmsOptions) => {
-        const filter = { node, state, sort: sort ?? (descending ? ('name' as const) : undefined), descending };
-        const client = await session.connect();
-        await printPages(session, options, {
-          read: (page) =>
-            client.request(ListVmsOutputSchema, (api, callOptions) =>
-              api.vms.list.query({ ...page, ...filter, selector }, callOptions),
-            ),
-          merge: (previous, next) => ({ ...next, items: [...previous.items, ...next.items] }),
-          view: (page) => formatSelected(formatVms(page, session.terminal, filter), page.items.length, selector),
-        });
-      }),
+      run(
+        async (
+          session,
+          { node, state, selector, sort, descending, local, ...options }: ListVmsOptions & LocalOption,
+        ) => {
+          // A watch waits for the cluster.
+          const needsCluster = [
+            node,
+            state,
+            selector,
+            sort,
+            descending,
+            options.search,
+            options.cursor,
+            options.watch,
+          ].some(Boolean);
+          if ((local || !options.watch) && (await usesLocalAgent(session, 'vm list', { local, needsCluster })))
+            return listLocalVms(session);
+          const filter = { node, state, sort: sort ?? (descending ? ('name' as const) : undefined), descending };
+          const client = await session.connect();
+          await printPages(session, options, {
+            read: (page) =>
+              client.request(ListVmsOutputSchema, (api, callOptions) =>
+                api.vms.list.query({ ...page, ...filter, selector }, callOptions),
+              ),
+            merge: (previous, next) => ({ ...next, items: [...previous.items, ...next.items] }),
+            view: (page) => formatSelected(formatVms(page, session.terminal, filter), page.items.length, selector),
+          });
+        },
+      ),
     );
 
 const resizeCommand: CommandFactory = (run) =>

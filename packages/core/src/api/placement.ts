@@ -57,6 +57,6 @@ export const SimulateNodeFailureInputSchema = z.object({
   isQuorumLost: z
     .boolean()
     .default(false)
-    .describe('Assume that the cluster also loses quorum, which stops all HA VMs.'),
+    .describe('Assume that the cluster also loses quorum, which stops the HA VMs whose disks are not in Ceph.'),
 });
 export type SimulateNodeFailureInput = z.output<typeof SimulateNodeFailureInputSchema>;

@@ -210,7 +210,7 @@ describe('evaluateHealthChecks', () => {
         hasLeader: false,
       },
       [
-        'NO_QUORUM critical: 1 of 3 voters is up, but quorum requires 2; down: n1, n2',
+        'NO_QUORUM critical: no response from n1, n2',
         'MEMBER_UNREACHABLE warning: no contact since this replica started',
         'MEMBER_UNREACHABLE warning: no contact since this replica started',
       ],

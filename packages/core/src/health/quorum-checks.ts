@@ -1,5 +1,7 @@
 // The health checks for the cluster's quorum and for the availability of its members. `evaluate.ts` runs them.
+
 import { isUp } from '../cluster/member';
+import { isIsolated } from '../cluster/quorum';
 import type { HealthCheck } from './health-check';
 import { type HealthView, memberLabel } from './health-view';
 import { buildHealthCheck, RESTORE_OVERDUE_MS } from './message-catalog';
@@ -22,10 +24,11 @@ export const evaluateQuorum = (view: HealthView): HealthCheck[] => {
   // Without quorum, there is also no leader and no failure tolerance, so only NO_QUORUM is reported.
   const isOwnEtcd =
     voters === 1 && members.some(({ isSelf, role, phase }) => isSelf && role === 'voter' && !isUp({ phase }));
+  const isolatedName = isIsolated(quorum, members) ? members.find(({ isSelf }) => isSelf)?.name : undefined;
   if (!quorum.hasQuorum)
     return isSwitchingToRestoredData(view)
       ? []
-      : [buildHealthCheck('NO_QUORUM', { voters, needed, reachable, down, isOwnEtcd })];
+      : [buildHealthCheck('NO_QUORUM', { voters, needed, reachable, down, isOwnEtcd, isolatedName })];
   const checks: HealthCheck[] = [];
   if (!hasLeader) checks.push(buildHealthCheck('NO_LEADER', { reachable, voters }));
   if (quorum.toleranceNow === 0) checks.push(buildHealthCheck('TOLERANCE_ZERO', { voters, reachable, down }));

@@ -12,16 +12,25 @@ export type NoQuorumFacts = {
   readonly down: readonly string[];
   /** True if this replica is the only voter and its etcd does not respond. */
   readonly isOwnEtcd?: boolean;
+  /** This replica's name, if it reaches no other voter and those voters may have a quorum without it. */
+  readonly isolatedName?: string | undefined;
 };
 
 const LOCAL_ETCD_REMEDY =
   'quorated restarts etcd automatically if it exits. If the problem persists, run "journalctl -u quorated" on that host, and check its disk and CPU load.';
 
 /**
- * Returns the NO_QUORUM messages for one of three causes: the only etcd is down, there is no leader, or too few voters
- * are up.
+ * Returns the NO_QUORUM messages for one of four causes: the only etcd is down, this replica is isolated, there is no
+ * leader, or too few voters are up.
  */
-export const describeNoQuorum = ({ voters, needed, reachable, down, isOwnEtcd }: NoQuorumFacts): Messages => {
+export const describeNoQuorum = ({
+  voters,
+  needed,
+  reachable,
+  down,
+  isOwnEtcd,
+  isolatedName,
+}: NoQuorumFacts): Messages => {
   const common = { severity: 'critical', subject: null } as const;
   if (isOwnEtcd)
     return {
@@ -30,6 +39,14 @@ export const describeNoQuorum = ({ voters, needed, reachable, down, isOwnEtcd }:
       impact: 'This replica is the only voter, so every write needs its etcd process.',
       evidence: `quorated is running on ${formatList(down)}, but its etcd is not responding`,
       remedy: LOCAL_ETCD_REMEDY,
+    };
+  if (isolatedName !== undefined)
+    return {
+      ...common,
+      title: `${isolatedName} is isolated: it cannot reach the other replicas.`,
+      impact: 'This host has no quorum and cannot accept writes. The other replicas may still have a quorum.',
+      evidence: `no response from ${formatList(down.filter((name) => name !== isolatedName))}`,
+      remedy: `Check the status on another replica. If that replica works, repair the network of ${isolatedName}. Otherwise, start the replicas that are down. Do not remove members or delete data directories.`,
     };
   if (reachable >= needed)
     return {

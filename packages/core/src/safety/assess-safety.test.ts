@@ -42,6 +42,7 @@ const assess = (vms: readonly TestVm[], scope: Partial<SafetyScope> = {}, member
   );
 
 const toStatus = (members = THREE_VOTERS, ...severities: HealthCheck['severity'][]) => ({
+  members,
   quorum: reportQuorum(members.map(toQuorumMember)),
   healthChecks: severities.map((severity) => ({ severity })) as ClusterStatus['healthChecks'],
 });
@@ -90,6 +91,13 @@ describe('assessSafety', () => {
     expect(vms).toMatchObject({ withoutFailover: 2, unprotected: 2 });
   });
 
+  it('keeps the HA VMs of other hosts running without quorum if their disks are in Ceph', () => {
+    const members = [voter('a'), voter('b'), voter('c', { phase: 'unreachable' })];
+    const inCeph = [vm('one', { isArbitrated: true }), vm('two', { node: 'worker', isArbitrated: true })];
+    const { hosts } = assess(inCeph, {}, members);
+    expect(hosts.map(({ fencedCount }) => fencedCount)).toEqual([0, 0, 0, 0]);
+  });
+
   it('reports only the VMs of the selected project, and no hosts to a member', () => {
     const vms = [vm('other', { ha: false, gap: 'missing', outage: 'paused' }), vm('web.shop', { project: 'shop' })];
     const includesProject = (project: string) => project === 'shop';
@@ -129,6 +137,12 @@ describe('toSafetyVerdict', () => {
     ['unknown', 'VM protection is unknown', toStatus(), null],
     ['empty', 'No VMs yet', toStatus(), assess([])],
     ['critical', 'The cluster has no quorum', toStatus(lost), safe],
+    [
+      'critical',
+      'This host cannot reach the other replicas',
+      toStatus([voter('a', { isSelf: true }), ...['b', 'c'].map((name) => voter(name, { phase: 'unreachable' }))]),
+      safe,
+    ],
   ])('returns %s: %s', (level, headline, status, report) => {
     expect(toSafetyVerdict(status, report)).toMatchObject({ level, headline });
   });

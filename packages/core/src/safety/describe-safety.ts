@@ -2,6 +2,7 @@
 import type { ClusterStatus } from '../api/cluster';
 import type { DownReason, HostFailure, OutageReason, SafetyReport } from '../api/safety';
 import type { VmCoverage } from '../api/vm-backup-policies';
+import { isIsolated } from '../cluster/quorum';
 import { RECENT_BACKUP_DAYS } from './backup-gap';
 
 export type SafetyVerdict = {
@@ -41,19 +42,28 @@ const OUTAGE_REASONS: Partial<Record<OutageReason, string>> = {
   unknown: 'state unknown',
 };
 const MAX_NAMES = 5;
+const NO_QUORUM_DETAILS = [
+  'Without quorum, HA VMs are powered off unless their disks are in Ceph. Other VMs keep running.',
+  'To see the VMs of one host, run "quorate vm list" as root on that host.',
+];
 
 const count = (number: number, singular: string, plural: string): string =>
   `${number.toLocaleString('en-US')} ${number === 1 ? singular : plural}`;
 
 /** Returns the overall result. `report` is null while the report is unavailable. */
 export const toSafetyVerdict = (
-  { quorum, healthChecks }: Pick<ClusterStatus, 'quorum' | 'healthChecks'>,
+  { quorum, healthChecks, members }: Pick<ClusterStatus, 'quorum' | 'healthChecks' | 'members'>,
   report: SafetyReport | null,
 ): SafetyVerdict => {
-  if (!quorum.hasQuorum) {
-    const details = ['HA VMs are powered off until quorum returns. The state of the other VMs is unknown.'];
-    return { level: 'critical', headline: 'The cluster has no quorum', details };
+  if (isIsolated(quorum, members)) {
+    const details = [
+      'The other replicas may still have a quorum, and then restart the HA VMs of this host.',
+      ...NO_QUORUM_DETAILS,
+    ];
+    return { level: 'critical', headline: 'This host cannot reach the other replicas', details };
   }
+  if (!quorum.hasQuorum)
+    return { level: 'critical', headline: 'The cluster has no quorum', details: NO_QUORUM_DETAILS };
   const problems = healthChecks.filter(({ severity }) => severity !== 'info');
   const isCritical = problems.some(({ severity }) => severity === 'critical');
   const unprotected = report?.vms.unprotected ?? 0;

@@ -175,7 +175,7 @@ const checkLatency = ({ name, preflight: { syncLatencyMs } }: RespondingHost): C
   const summary = `A synchronous write to the system disk of ${name} takes up to ${formatElapsed(Math.ceil(syncLatencyMs))}.`;
   if (syncLatencyMs <= MAX_SYNC_LATENCY_MS) return passed(summary);
   return warning(
-    `${summary} Ceph's monitor shares this disk with etcd, which needs ${MAX_SYNC_LATENCY_MS} ms or less. If etcd loses its quorum, HA VMs stop. Use an SSD with power-loss protection.`,
+    `${summary} Ceph's monitor shares this disk with etcd, which needs ${MAX_SYNC_LATENCY_MS} ms or less. If etcd loses its quorum, VMs cannot be managed and do not fail over. Use an SSD with power-loss protection.`,
   );
 };
 

@@ -1,8 +1,9 @@
 /** The descriptions of the states of `HaStatus`, for the CLI, the dashboard and the health checks. */
 
 export const HA_STATE_TEXTS = {
-  armed: 'HA VMs fail over if another node can run them, and a node that loses quorum powers off its HA VMs.',
-  suspending: 'Failover is stopped, but a node that has not confirmed still powers off its HA VMs if it loses quorum.',
+  armed:
+    'HA VMs fail over if another node can run them. Without quorum, they are powered off unless their disks are in Ceph.',
+  suspending: 'Failover is stopped, but a node that has not confirmed may still power off or pause its HA VMs.',
   suspended: 'Losing quorum stops no VM, and the VMs of a failed node do not fail over.',
   resuming: 'The VMs of a node do not fail over until the node has re-armed or is confirmed to be off.',
 };

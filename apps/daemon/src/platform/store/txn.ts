@@ -302,7 +302,7 @@ const diagnoseTimeout = async (
     if (status === null)
       return new AppError('ETCD_UNAVAILABLE', { message: "this replica's etcd did not respond in time", cause, data });
     if (status.leaderId === 0n) {
-      const message = 'the cluster cannot accept writes: too few voters are reachable';
+      const message = 'this replica cannot accept writes: too few voters are reachable';
       return new AppError('NO_QUORUM', { message, hint: mayBeApplied ? HINT_UNKNOWN : HINT_NOT_APPLIED, cause, data });
     }
     if (await confirmsReads(deps, write.signal)) break;

@@ -42,7 +42,7 @@ const getTitle = (failure: ApiFailure): string => {
     case 'STOPPING':
       return 'This replica is stopping';
     case 'NO_QUORUM':
-      return 'The cluster has lost quorum';
+      return 'This replica has no quorum';
     case 'NO_LEADER':
       return 'A leader election is in progress';
     case 'DAEMON_UNREACHABLE':

@@ -4,6 +4,7 @@
 
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { isUp } from '@quorate/core/cluster/member';
+import { isIsolated } from '@quorate/core/cluster/quorum';
 import { FailureDetails } from '../../components/failure-notice';
 import { memberLabel } from '../../components/member-label';
 import { PageLink } from '../../components/page-link';
@@ -48,13 +49,18 @@ export const QuorumBanner = ({ status }: { readonly status: ClusterStatus }) => 
         </p>
       </StatusMessage>
     );
+  const isAlone = isIsolated(status.quorum, status.members);
+  const title = isAlone
+    ? 'No quorum: this host cannot reach the other replicas'
+    : 'No quorum: the cluster is read-only';
   return (
-    <StatusMessage topic="outage" tone="critical" role="alert" title="Quorum lost: the cluster is read-only">
+    <StatusMessage topic="outage" tone="critical" role="alert" title={title}>
       <p>
+        {isAlone && 'The other replicas may still have a quorum, so try the dashboard of one of them first. '}
         {reachable} of {formatPlural(voters, 'voter')} {reachable === 1 ? 'is' : 'are'} reachable, and quorum requires{' '}
         {needed}. Data shown by {status.servedBy.name} may be out of date.{' '}
         {down.length > 0 &&
-          `Start ${formatList(down, down.length > needed - reachable ? 'or' : 'and')} to restore quorum.`}{' '}
+          `Start or reconnect ${formatList(down, down.length > needed - reachable ? 'or' : 'and')} to restore quorum.`}{' '}
         If the failed replicas cannot be restarted,{' '}
         <PageLink href="/recovery" className="font-medium text-accent underline underline-offset-4">
           recover the cluster

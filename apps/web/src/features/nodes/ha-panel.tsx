@@ -173,8 +173,8 @@ const ResumeDialog = ({ name: holder, onClose }: DialogProps) => (
     onClose={onClose}
   >
     <p>
-      When no other hold remains, the nodes re-arm. From then on, a node that loses quorum powers off its HA VMs. Make
-      sure that the work is finished and that the network is stable.
+      When no other hold remains, the nodes re-arm. From then on, a node that loses quorum powers off its HA VMs, unless
+      their disks are in Ceph. Make sure that the work is finished and that the network is stable.
     </p>
   </ConfirmDialog>
 );

@@ -52,7 +52,7 @@ export const HostRisksPanel = () => {
   ].join('. ');
   return (
     <Panel title="If a host fails" note={note} actions={allHosts} flush>
-      {!hasQuorum && <p className="p-4 text-soft">The effect is unknown, because the cluster has no quorum.</p>}
+      {!hasQuorum && <p className="p-4 text-soft">The effect is unknown, because this replica has no quorum.</p>}
       {hasQuorum && query.isPending && <Skeleton className="m-4 h-32" />}
       {hasQuorum && query.error !== null && (
         <div className="p-4">

@@ -25,7 +25,7 @@ const EFFECTS: Readonly<Record<string, string>> = {
   virtual_ip:
     'The current virtual IP is released immediately. Clients and published load balancers that use it are disconnected.',
   'node.lease':
-    'The new lease also applies to running HA VMs. With a shorter lease, a shorter outage of the cluster powers them off.',
+    'The new lease also applies to running HA VMs. With a shorter lease, a shorter outage of the cluster powers off those whose disks are not in Ceph.',
   'access.oidc': 'The change applies to new sign-ins. Existing sessions stay valid until you revoke them.',
   'access.passkey_domain': 'Passkeys that were created for another domain stop working.',
   'membership.admission_role': 'A user who can add a replica can gain administrator access.',

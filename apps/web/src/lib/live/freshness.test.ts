@@ -24,7 +24,7 @@ describe('getWriteBlockedReason', () => {
       createTestMember('r2', { phase: 'unreachable' }),
       createTestMember('r3', { phase: 'unreachable' }),
     ]);
-    expect(getWriteBlockedReason(down)).toMatch(/lost quorum/);
+    expect(getWriteBlockedReason(down)).toMatch(/no quorum/);
     expect([getReadBlockedReason(down), getReadBlockedReason(status)]).toEqual([expect.stringMatching(/quorum/), null]);
   });
   it('reports that the serving replica is a learner', () => {

@@ -125,7 +125,7 @@ describe('a voter that stops responding', () => {
     });
     expect(status).toMatchObject({
       leaderId: null,
-      quorum: { hasQuorum: false, summary: 'cannot write: 2 of 3 voters are down' },
+      quorum: { hasQuorum: false, summary: 'cannot write: this replica cannot reach the other voters' },
     });
     expect(healthCheckCodes(status)[0]).toBe('NO_QUORUM');
   });

@@ -2,9 +2,11 @@
  * Starts, stops, reboots, resets, pauses and resumes a VM. A start and a stop change the VM's spec. Their job handlers
  * serve failover, drains and starts from an ISO image. The job handler for reboots is in `reboot.ts`.
  */
+
 import type { RebootVmInput, StartVmInput, StopVmInput } from '@quorate/core/api/vms';
 import { toVmSubject } from '@quorate/core/events/event';
 import { requireSourceIsOff } from '@quorate/core/vms/import-confirmation';
+import { SHUTDOWN_TIMEOUT_MS } from '@quorate/core/vms/local-calls';
 import type { TaskKindName } from '@quorate/core/vms/task-kinds';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { z } from 'zod';
@@ -28,8 +30,6 @@ import { storeStatus, type TaskContext } from '../state/tasks';
 import { type ChangeHooks, type ChangePlan, createChangeFactory } from './changes';
 import { provideIso, resolveIsos } from './isos';
 import { requireRebootable, requireUsableBridges } from './reboot';
-
-const SHUTDOWN_TIMEOUT_MS = 120_000;
 
 const planStop = (record: VmRecord, { wait, force }: StopVmInput): ChangePlan => {
   const options = { waitMs: wait ?? (force ? 0 : SHUTDOWN_TIMEOUT_MS), isForced: force };

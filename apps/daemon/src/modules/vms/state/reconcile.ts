@@ -235,7 +235,9 @@ export const handleStatusReport = async (
     const hasOpenPowerChange = (getOpenChange(record)?.power ?? null) !== null;
     const isBusy = hasOpenPowerChange || isJobActive(await getPendingJob(deps, record, signal));
     const desiredState = isBusy || (ha && status.state === 'crashed') ? record.desired : toDesiredState(status);
-    const detail = `VM ${name} on node ${node} ${message}${status.detail === null ? '' : `: ${status.detail.slice(0, 300)}`}`;
+    // A power-off has a detail only if the guest did not cause it.
+    const action = status.state === 'powered-off' && status.detail !== null ? 'was powered off' : message;
+    const detail = `VM ${name} on node ${node} ${action}${status.detail === null ? '' : `: ${status.detail.slice(0, 300)}`}`;
     const then = [
       store.put({ ...record, desired: desiredState, reportedSince: status.since }),
       await events.toPut({ type, ...toVmSubject(record.spec), detail }, signal),

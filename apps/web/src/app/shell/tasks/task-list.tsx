@@ -87,7 +87,7 @@ type TaskSectionsProps = {
 };
 
 const getNote = ({ active, hasQuorum, isLoading, isComplete, isPartial }: Tasks): string | null => {
-  if (!hasQuorum) return 'The list is incomplete, because the cluster has no quorum.';
+  if (!hasQuorum) return 'The list is incomplete, because this replica has no quorum.';
   if (!isComplete) return isLoading ? 'Loading…' : 'Some tasks cannot be loaded now.';
   if (isPartial) return 'There may be more tasks than this list shows.';
   return active.length === 0 ? 'No tasks are running.' : null;
