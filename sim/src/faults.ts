@@ -63,13 +63,13 @@ export const cutLink = (a: Host, b: Host, { isOneWay = false } = {}): Repair => 
 export const cutAllLinks = (): Repair =>
   inject(null, 'all switches are down', addNetworkFault({ isCut: true, matches: () => true }));
 
-/** Delays the packets that a host sends to other hosts. With `isLocal`, delays those between its processes instead. */
+/** Delays the packets that a host sends to other hosts. With `isLocal`, delays those between Quorate and etcd instead. */
 export const delayPackets = (host: Host, delayMs: number, { isLocal = false } = {}): Repair => {
   const matches = (from: Host, to: Host) => from === host && (to === host) === isLocal;
   return inject(
     host,
     `${isLocal ? 'local' : 'outgoing'} packets are up to ${delayMs} ms late`,
-    addNetworkFault({ delayMs, matches }),
+    addNetworkFault({ delayMs, matches, network: isLocal ? 'management' : undefined }),
   );
 };
 

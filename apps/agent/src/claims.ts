@@ -13,7 +13,7 @@ import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { createAlarm } from '@quorate/kit/alarm';
 import { randomHex } from '@quorate/kit/ids';
 import type { Launcher } from '@quorate/qemu/launcher';
-import { type ClaimFile, NO_DEADLINE_MS, openClaimFiles } from './claim-files';
+import { type ClaimFile, type ClaimFiles, NO_DEADLINE_MS, openClaimFiles } from './claim-files';
 import {
   ACQUIRE_TIMEOUT_MS,
   createRenewer,
@@ -24,7 +24,7 @@ import {
 import type { AgentContext } from './context';
 import { getHeartbeatName } from './heartbeat-files';
 import { createArming, type HeldClaim, hasEnded, isDisarmed, leaseExpiredError } from './held-claim';
-import type { ClaimedProcess, Claims } from './vms/deps';
+import type { ClaimedProcess, ClaimStatus, Claims } from './vms/deps';
 import { sinceBootMs } from './watchdog';
 
 type ClaimsContext = Pick<AgentContext, 'callReplica' | 'clock' | 'dir' | 'handle' | 'logger' | 'signal'>;
@@ -39,6 +39,11 @@ type ClaimState = Pick<ClaimFile, 'deadlineMs' | 'heartbeat' | 'rule' | 'watchdo
 /** A renewal that takes longer than this is overdue. An election takes less time. */
 const OVERDUE_AFTER_MS = 2_000;
 const RELEASE_RETRY_MS = 5_000;
+/** The state `paused` would mean that a user can resume the guest. */
+const PAUSED_STATUS = {
+  state: 'unresponsive',
+  detail: 'the guest is paused until its host reaches the cluster or Ceph',
+} as const;
 
 /** Creates the service that holds the claims of this node's HA VMs. `Claims` describes the methods and their errors. */
 export const createClaimService = (context: ClaimsContext, launcher: Launcher, options: ClaimsOptions = {}) => {
@@ -116,7 +121,7 @@ export const createClaimService = (context: ClaimsContext, launcher: Launcher, o
       if (!listArbiterPools(spec).some(({ name }) => name === claim.arbiter?.pool.name))
         await switchToSelfFencing(claim, signal);
     },
-    isSelfFencing: (id) => claims.get(id)?.rule === 'kill',
+    describe: (id) => describeClaim(claims.get(id), files),
     wasTakenOver,
     hasExpired: (id, run) => {
       const stored = files.read(id);
@@ -150,6 +155,13 @@ const getInitialState = (spec: VmSpec, owner: string | undefined): ClaimState =>
   const [pool] = listArbiterPools(spec);
   const heartbeat = pool === undefined || owner === undefined ? null : getHeartbeatName({ pool, owner });
   return { deadlineMs: 0, watchdog: null, rule: heartbeat === null ? 'kill' : 'pause', heartbeat };
+};
+
+const describeClaim = (claim: HeldClaim | undefined, files: ClaimFiles): ClaimStatus => {
+  if (claim?.rule === 'kill') return { isSelfFencing: true };
+  // The heartbeat's file is read only if etcd's confirmation has expired.
+  const hasExpired = (untilMs: number): boolean => untilMs > 0 && untilMs <= sinceBootMs();
+  return claim && hasExpired(claim.deadlineMs) && hasExpired(files.readConfirmedUntilMs(claim)) ? PAUSED_STATUS : {};
 };
 
 const getMsUntilFencing = (claim: HeldClaim | undefined): number | null => {

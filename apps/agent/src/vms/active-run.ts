@@ -100,10 +100,18 @@ export const compareWithRun = (activeRun: ActiveRun | null, spec: VmSpec, { qemu
 
 /** Describes a VM's process for its claim. `name` is the name of the run. */
 export const toClaimedProcess = (
-  vm: { readonly activeRun: ActiveRun | null; readonly dir: string },
+  vm: { readonly activeRun: ActiveRun | null; readonly context: VmContext; readonly dir: string },
   process: QemuProcess,
   name: string,
-): ClaimedProcess => ({ ...process, name, dir: vm.dir, onResumed: () => vm.activeRun?.guestAgent?.checkClock() });
+): ClaimedProcess => ({
+  ...process,
+  name,
+  dir: vm.dir,
+  onResumed: () => {
+    vm.activeRun?.guestAgent?.checkClock();
+    vm.context.onStatusChange();
+  },
+});
 
 /** Returns the VM state for one of QEMU's run states, or undefined if there is none. */
 export const observeState = async (

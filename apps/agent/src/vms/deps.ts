@@ -1,7 +1,7 @@
 /** Declares what the VM service needs from the agent's other services. */
 
 import type { SeedChange } from '@quorate/core/vms/seed-calls';
-import type { PoolLocation, VmSpec, Volume } from '@quorate/core/vms/vm';
+import type { PoolLocation, VmSpec, VmStatus, Volume } from '@quorate/core/vms/vm';
 import type { MetricsRecorder } from '@quorate/host/metrics-recorder';
 import type { DiskIoSupport } from '@quorate/qemu/disk-io';
 import type { Launcher } from '@quorate/qemu/launcher';
@@ -23,6 +23,9 @@ export type ClaimedProcess = QemuProcess & {
   readonly onResumed?: () => void;
 };
 
+/** The fields of a VM's status that follow from its claim. */
+export type ClaimStatus = Partial<Pick<VmStatus, 'detail' | 'isSelfFencing' | 'state'>>;
+
 /** Manages claims. A claim is the HA lease that allows this node to run an HA VM. */
 export type Claims = {
   /**
@@ -36,8 +39,7 @@ export type Claims = {
   readonly resume: (spec: VmSpec, process: ClaimedProcess, options?: { readonly isIncoming?: boolean }) => void;
   /** Makes the VM's process self-fencing, unless Ceph can still confirm it with the disks of `spec`. Throws like `hold`. */
   readonly adaptRule?: (spec: VmSpec, signal: AbortSignal) => Promise<void>;
-  /** Returns true if the VM has a claim, and its process is killed without a quorum. */
-  readonly isSelfFencing?: (id: string) => boolean;
+  readonly describe?: (id: string) => ClaimStatus;
   /** Returns true if etcd or Ceph has denied this run, so that another node may run the VM. Call this before `release`. */
   readonly wasTakenOver?: (id: string, run: string) => boolean;
   /** Ends the watchdog and releases the claim of a process that keeps running. Throws the error of writing a file. */

@@ -91,7 +91,7 @@ export class ManagedVm {
       pid: this.activeRun?.process.pid ?? null,
       detail: reportedState === state || (migration !== null && state === 'crashed') ? detail : null,
       ...(this.record.isHostFault && { isHostFault: true }),
-      ...(this.activeRun && this.context.claims?.isSelfFencing?.(spec.id) && { isSelfFencing: true }),
+      ...(this.activeRun && migration === null && this.context.claims?.describe?.(spec.id)),
       ...compareWithRun(this.activeRun, spec, this.context),
       change: this.record.change,
       guestAgent: this.activeRun?.guestAgent?.getReport(),
