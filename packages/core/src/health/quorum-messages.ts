@@ -43,7 +43,7 @@ export const describeNoQuorum = ({
   if (isolatedName !== undefined)
     return {
       ...common,
-      title: `${isolatedName} is isolated: it cannot reach the other replicas.`,
+      title: `${isolatedName} is isolated and has no quorum: it cannot reach the other replicas.`,
       impact: 'This host has no quorum and cannot accept writes. The other replicas may still have a quorum.',
       evidence: `no response from ${formatList(down.filter((name) => name !== isolatedName))}`,
       remedy: `Check the status on another replica. If that replica works, repair the network of ${isolatedName}. Otherwise, start the replicas that are down. Do not remove members or delete data directories.`,
