@@ -19,11 +19,9 @@ export const cephVms: Workload = {
     const guests = [switched];
     for (const { name } of cluster.hosts) guests.push(await create(`ceph-${name}`, name));
     const setHa = (ha: boolean) => cluster.api.vms.update.mutate({ name: switched.name, spec: { ha } });
-    const migrate = async (): Promise<unknown> => {
-      const { name, process } = random.pick(guests);
-      const node = random.pick(cluster.hosts.filter((host) => host !== process?.host)).name;
-      return runVmJob(cluster, `migrates ${name} to ${node}`, () => cluster.api.vms.migrate.mutate({ name, node }));
-    };
+    // The request names no node, because a failover can move the VM there first.
+    const migrate = ({ name } = random.pick(guests)) =>
+      runVmJob(cluster, `migrates ${name}`, () => cluster.api.vms.migrate.mutate({ name }));
     const toggle = (ha = random.next() < 0.6) => attempt(`sets HA of ${switched.name} to ${ha}`, () => setHa(ha));
     /** Without HA, the VM stays off after some faults. */
     const ensureRunning = async (): Promise<boolean> => {
