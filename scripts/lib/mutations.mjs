@@ -7,7 +7,8 @@ const VMS = 'apps/daemon/src/modules/vms';
 const OPERATIONS = 'apps/daemon/src/platform/operations';
 const DISKS = 'packages/host/src/service/disks';
 const FAILOVER_TEST = `${VMS}/ha/failover.int.test.ts`;
-const ONLY_CEPH_HEARS = 'a host that only Ceph hears keeps its guests for 30 seconds, and those that cannot move for good';
+const ONLY_CEPH_HEARS =
+  'a host that only Ceph hears keeps its guests for 30 seconds, and those that cannot move for good';
 const ceph = {
   file: 'packages/host/src/service/ceph/changes.ts',
   test: 'packages/host/src/service/ceph/changes.test.ts',
@@ -40,7 +41,8 @@ export const mutations = {
     file: `${VMS}/ha/reconnect-wait.ts`,
     original: 'isWaiting() && !outage.responded.has(node)',
     replacement: 'false',
-    scenario: 'the same guests in Ceph continue after all switches were down, although the hosts return 20 seconds apart',
+    scenario:
+      'the same guests in Ceph continue after all switches were down, although the hosts return 20 seconds apart',
   },
   'operations-ignore-the-table': {
     file: `${OPERATIONS}/start.ts`,

@@ -142,13 +142,13 @@ scenario(
     await repairAndSettle(cluster, repair);
     assert.deepEqual(describe([pinned]), [UNDISTURBED]);
 
-  // This host loses Ceph just before the revocation, so its guest runs until the last confirmation has expired.
-  const next = await untilRunning(cluster, guest.name);
-  const repairs = [isolate(next, 'both', { network: 'management' })];
-  await sleep(28 * SECOND);
-  repairs.push(isolate(next, 'both', { network: 'storage' }));
-  await expectFailover(guest, [8, 25]);
-  all(repairs)();
+    // This host loses Ceph just before the revocation, so its guest runs until the last confirmation has expired.
+    const next = await untilRunning(cluster, guest.name);
+    const repairs = [isolate(next, 'both', { network: 'management' })];
+    await sleep(28 * SECOND);
+    repairs.push(isolate(next, 'both', { network: 'storage' }));
+    await expectFailover(guest, [8, 25]);
+    all(repairs)();
     await untilNoLeftovers(cluster);
   },
 );

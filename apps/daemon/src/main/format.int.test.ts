@@ -2,7 +2,6 @@
 // the fixtures, which `npm run generate:format` keeps. See "Frozen formats" in STORED.md.
 
 // @module-tag extended
-import { z } from 'zod';
 import { execFileSync } from 'node:child_process';
 import { cp, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -14,6 +13,7 @@ import { installedQemu } from '@quorate/qemu/testing/installed';
 import { installedRestic } from '@quorate/restic/testing/installed';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { parseAllDocuments } from 'yaml';
+import { z } from 'zod';
 import { runInProcess } from '../cli/testing/run-in-process';
 import { POLL_OPTIONS, toCreateInput } from './testing/api-helpers';
 import { type JsonSchema, toJsonSchema } from './testing/format-breaks';

@@ -143,7 +143,7 @@ const takeOver = async (
   }
   const guard = await guardSilence(deps, silence, signal);
   if (guard !== null && (await createClaimsStore(deps.etcd).removeAll(claims, guard, signal)))
-    logger.info({ node: silence.node, witness, runs, isHeardByCeph: !hasExpired }, 'took over HA VMs');
+    logger.info({ node: silence.node, witness, runs, hadHeartbeat: !hasExpired }, 'took over HA VMs');
   return RETRY_MS;
 };
 

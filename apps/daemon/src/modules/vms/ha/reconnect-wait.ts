@@ -26,7 +26,7 @@ export const startReconnectWait = (deps: Deps): ((node: string) => boolean) => {
   const { clock, links, logger, nodeRecords, observer, signal } = deps;
   let leaderSeenAtMs = Number.NEGATIVE_INFINITY;
   let outage = { endedAtMs: 0, responded: new Set<string>() };
-  /** Returns true during the wait. A replica that was frozen notices that in its first call, whoever makes it. */
+  /** Returns true during the wait. A replica that was frozen notices that in the first call after it resumes. */
   const isWaiting = (): boolean => {
     const nowMs = clock.monotonic();
     if (nowMs - leaderSeenAtMs > MAX_ELECTION_MS) outage = { endedAtMs: nowMs, responded: new Set() };
