@@ -178,6 +178,9 @@ export const cephClientContract: Record<string, (node: CephNode) => Promise<void
     );
 
     await revoke(second);
+    await node.until('the revocation is removed', async () => (await read()).revokedRuns.length === 0);
+    // Another replica repeats the revocation when no process is left.
+    await revoke(second);
     await node.until('the program exits', async () => !(await isAlive(program)));
     assert.deepEqual([await isAlive(second), (await read()).revokedRuns], [false, []]);
   },

@@ -83,6 +83,7 @@ const beat = async (client: Client): Promise<void> => {
   const [objectName = '', name = '', claimsDir = ''] = self.argv.slice(7);
   const request = <T>(apply: () => T): Promise<T> => withDeadline(pool.request(client, objectName, apply));
   let version: number | null = null;
+  let staysUntilMs = 0;
   for (;;) {
     const object = version === null ? await request(() => pool.objects.get(objectName)) : undefined;
     const expected: number = version ?? object?.version ?? 0;
@@ -90,7 +91,8 @@ const beat = async (client: Client): Promise<void> => {
     const nowMs = sinceBootMs();
     const claims = listClaims(self.host, claimsDir);
     const own = claims.filter(({ heartbeat }) => heartbeat === name);
-    if (revoked.length === 0 && own.length === 0) return;
+    if (revoked.length > 0) staysUntilMs = nowMs + CONFIRMATION_MS;
+    if (nowMs >= staysUntilMs && own.length === 0) return;
     for (const { run, process } of claims.filter((claim) => revoked.includes(claim.run))) {
       await writeFile(`${self.cwd}/revoked-${run}`, '');
       note(`the heartbeat program kills the revoked process ${run}`);

@@ -72,6 +72,7 @@ def begin_step():
     if os.fstat(2).st_size > ${MAX_LOG_BYTES}: os.ftruncate(2, 0)
 def beat(pool):
     version = None
+    stays_until = 0
     while True:
         begin_step()
         if version is None:
@@ -80,7 +81,8 @@ def beat(pool):
             begin_step()
         now = uptime_ms()
         claims = list_claims()
-        if not revoked and not list_own(claims): return
+        if revoked: stays_until = now + ${CONFIRMATION_MS}
+        if now >= stays_until and not list_own(claims): return
         revoked = kill([claim for claim in claims if claim['run'] in revoked])
         deadlines = [int(claim['deadline']) * 10 for claim in list_own(claims) if claim['rule'] == 'arbitrated']
         latest = max((each for each in deadlines if each != ${NO_DEADLINE_MS}), default=None)
