@@ -1,23 +1,21 @@
 /** Has the cluster migrate this node's VMs before the host shuts down. See "Host shutdown" in vms/DESIGN.md. */
-import { once } from 'node:events';
-import { rm } from 'node:fs/promises';
-import { connect, createServer } from 'node:net';
+import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
+import { AGENT_SOCKET_PATH, localVmCalls } from '@quorate/core/vms/local-calls';
 import { migrationRequests } from '@quorate/core/vms/migration-calls';
 import { withTimeout } from '@quorate/kit/abort';
 import { warnAndContinue } from '@quorate/kit/failure-log';
 import { lazy } from '@quorate/kit/lazy';
 import { openWire } from '@quorate/kit/wire';
+import { connectSocket } from '@quorate/qemu/sockets';
 import type { AgentContext } from './context';
 
-type EvacuationDeps = Pick<AgentContext, 'callReplica' | 'clock' | 'closer' | 'logger' | 'signal'> & {
+type EvacuationDeps = Pick<AgentContext, 'callReplica' | 'clock' | 'handle' | 'logger' | 'signal'> & {
   /** Sends a heartbeat that says that the host is shutting down, so that the node gets no more VMs. */
   readonly announce: (signal: AbortSignal) => Promise<void>;
   readonly countRunningVms: () => number;
 };
 
-/** The socket in the runtime directory of quorate-agent.service, which only root can use. */
-export const EVACUATION_SOCKET = '/run/quorate-agent/evacuation.sock';
 /** `TimeoutStopSec` of quorate-evacuate.service is slightly longer. */
 const TIMEOUT_MS = 600_000;
 /** Without a response for this long, the cluster has no quorum. An election takes less time. */
@@ -27,30 +25,25 @@ const PLANNING_TIMEOUT_MS = 30_000;
 const MAX_ROUNDS = 3;
 const POLL_MS = 500;
 
-/** Serves `requestEvacuation` until the agent stops. */
-export const serveEvacuation = async (deps: EvacuationDeps, path: string): Promise<void> => {
-  const run = lazy(() => evacuate(deps).then(() => ({})));
-  const server = createServer((socket) => {
-    socket.on('error', () => undefined).unref();
-    openWire(socket, { isInitiator: true, serve: run, toConnectionError });
-  });
-  await rm(path, { force: true });
-  await once(server.listen(path), 'listening');
-  deps.closer.push('evacuation socket', async () => void server.close());
-};
+/** Serves `requestEvacuation`. A repeated request waits for the same evacuation. */
+export const registerEvacuation = (deps: EvacuationDeps): void =>
+  deps.handle(
+    localVmCalls.evacuate,
+    lazy(() => evacuate(deps).then(() => ({}))),
+  );
 
 /**
  * Notifies this host's agent that the host is shutting down, and waits until no more VMs can leave.
  *
  * @throws AppError `NODE_UNREACHABLE` if the agent is not running, or stops responding to pings.
  */
-export const requestEvacuation = async (signal: AbortSignal): Promise<void> => {
-  const socket = connect(EVACUATION_SOCKET);
-  await once(socket, 'connect').catch((cause: unknown) => Promise.reject(toConnectionError(cause)));
-  socket.on('error', () => undefined);
-  const wire = openWire(socket, { isInitiator: false, serve: async () => null, toConnectionError });
+export const requestEvacuation = async (dataDir: string, signal: AbortSignal): Promise<void> => {
+  const socket = await connectSocket(join(dataDir, AGENT_SOCKET_PATH)).catch((cause: unknown) =>
+    Promise.reject(toConnectionError(cause)),
+  );
+  const wire = openWire(socket, { isInitiator: true, serve: async () => null, toConnectionError });
   try {
-    await wire.request({ name: 'evacuate', input: {} }, { signal });
+    await wire.request({ name: localVmCalls.evacuate.name, input: {} }, { signal });
   } finally {
     wire.close();
   }

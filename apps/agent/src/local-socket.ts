@@ -14,7 +14,7 @@ import type { createDispatcher } from './dispatcher';
 type Dispatch = ReturnType<typeof createDispatcher>['dispatch'];
 
 /** Every other call needs a decision of the cluster. */
-const ALLOWED_NAMES: readonly string[] = [localVmCalls.list.name, localVmCalls.stop.name, vmStreams.serial.name];
+const ALLOWED_NAMES: readonly string[] = [...Object.values(localVmCalls), vmStreams.serial].map(({ name }) => name);
 
 /** Listens with mode 0600 until the agent stops. A failure, such as a full disk, is only logged. */
 export const serveLocalSocket = async (

@@ -20,7 +20,7 @@ import { createChannelService } from './channels/service';
 import type { AgentContext } from './context';
 import { createDialer, type Membership } from './dialer';
 import { createDispatcher } from './dispatcher';
-import { serveEvacuation } from './evacuation';
+import { registerEvacuation } from './evacuation';
 import { serveLocalSocket } from './local-socket';
 import { getForwardingFacts } from './networks/forward-ports';
 import { startServices } from './services';
@@ -47,8 +47,6 @@ export type AgentOptions = {
   readonly proxySettings?: ProxySettings;
   /** Reads the log of this process for `nodeLogCall`. Default: the log is empty. */
   readonly readLog?: (query: LogQuery) => ReadLogOutput;
-  /** The socket on which the agent learns that its host is shutting down. Default: none. */
-  readonly evacuationSocket?: string | undefined;
   /** Called after every heartbeat, whether it succeeded or not. */
   readonly onHeartbeat?: (status: AgentStatus) => Promise<void>;
 };
@@ -61,15 +59,7 @@ export type AgentOptions = {
  */
 export const startAgent = async (
   context: BaseContext,
-  {
-    config,
-    membership,
-    hostServiceDir = null,
-    proxySettings = DIRECT,
-    readLog,
-    onHeartbeat,
-    evacuationSocket,
-  }: AgentOptions,
+  { config, membership, hostServiceDir = null, proxySettings = DIRECT, readLog, onHeartbeat }: AgentOptions,
 ): Promise<(urls: readonly string[]) => void> => {
   const { clock, dir, logger, signal } = context;
   const { handle, serve, dispatch } = createDispatcher(context);
@@ -125,7 +115,6 @@ export const startAgent = async (
     isShuttingDown = true;
     return sendHeartbeat(announceSignal);
   };
-  if (evacuationSocket !== undefined)
-    await serveEvacuation({ ...context, ...services, announce, callReplica }, evacuationSocket);
+  registerEvacuation({ ...context, ...services, announce, callReplica, handle });
   return dial;
 };

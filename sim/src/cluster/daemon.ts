@@ -4,9 +4,7 @@
  */
 import { existsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
-import { dirname } from 'node:path';
 import { getAgentDir } from '@quorate/agent/agent-dir';
-import { EVACUATION_SOCKET } from '@quorate/agent/evacuation';
 import { joinAsNode, readNodeIdentity } from '@quorate/agent/node-membership';
 import { AppError, errorChain, toAppError } from '@quorate/core/errors/app-error';
 import { getErrorDefinition } from '@quorate/core/errors/codes';
@@ -84,15 +82,7 @@ export const serveAgent = async (self: Process, invitation: string | null): Prom
       await mkdir(dir, { recursive: true, mode: 0o700 });
       await joinAsNode({ dir, name: self.host.name, invitation: parseInvitation(invitation), onWarning: note }, stop);
     }
-    // systemd creates the unit's runtime directory.
-    await mkdir(dirname(EVACUATION_SOCKET), { recursive: true });
-    await runHostAgent({
-      evacuationSocket: EVACUATION_SOCKET,
-      loadConfig,
-      searchPath: self.env.PATH ?? '',
-      getLogger: () => createTimelineLogger(),
-      stop,
-    });
+    await runHostAgent({ loadConfig, searchPath: self.env.PATH ?? '', getLogger: () => createTimelineLogger(), stop });
     return 0;
   } catch (error) {
     if (self.exit === null) note(`the agent has failed: ${errorChain(error)}`);

@@ -5,7 +5,7 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { getAgentDir, lockAgentDir } from '@quorate/agent/agent-dir';
 import { type AgentStatus, clearAgentStatus, waitForAgentConnection } from '@quorate/agent/agent-status';
-import { EVACUATION_SOCKET } from '@quorate/agent/evacuation';
+import { requestEvacuation } from '@quorate/agent/evacuation';
 import { joinAsNode, type NodeIdentity, readNodeIdentity } from '@quorate/agent/node-membership';
 import { MemberNameSchema } from '@quorate/core/cluster/member';
 import type { Config } from '@quorate/core/config/schema';
@@ -27,7 +27,6 @@ import { shortenHangTimeouts } from '@quorate/kit/isolated-directories';
 import { createLogTail } from '@quorate/kit/log-tail';
 import { createLogger, silentLogger } from '@quorate/kit/logger';
 import { parseProxySettings } from '@quorate/kit/proxy-settings';
-import { findOwnUnit } from '@quorate/qemu/unit-launcher';
 import { resolvePaths } from '../config/paths';
 import { createConsoleBanner } from '../main/console-banner';
 import { checkFilePermissions } from '../main/file-permissions';
@@ -66,6 +65,12 @@ export const runAgent = async (options: AgentOptions): Promise<void> => {
   await runInForeground(options, config);
 };
 
+/** Implements `quorated node evacuate`. */
+export const evacuateHost = async (options: ConfigOptions): Promise<void> => {
+  const { dataDir } = resolvePaths((await loadConfigFromOptions(options)).config);
+  await withInterruptSignal((signal) => requestEvacuation(dataDir, signal));
+};
+
 const runInForeground = async (options: ConfigOptions, initialConfig: Config): Promise<void> => {
   const env = readEnvironment();
   const tail = createLogTail();
@@ -92,7 +97,6 @@ const runInForeground = async (options: ConfigOptions, initialConfig: Config): P
     }
     return config;
   };
-  const evacuationSocket = (await findOwnUnit()) === AGENT_UNIT ? EVACUATION_SOCKET : undefined;
   const outcome = await withInterruptSignal((stop) => {
     stop.addEventListener('abort', shortenHangTimeouts, { once: true });
     return runHostAgent({
@@ -100,7 +104,6 @@ const runInForeground = async (options: ConfigOptions, initialConfig: Config): P
       searchPath: env.PATH ?? '',
       getLogger,
       stop,
-      evacuationSocket,
       proxySettings: parseProxySettings(env),
       readLog: (query) => readLog(tail, query),
       onNodeHeartbeat: createBannerReporter(initialConfig),

@@ -134,9 +134,8 @@ const nodeCommand = (): Command =>
         .description(
           'Live-migrate the VMs of this host while it shuts down. Only quorate-evacuate.service runs this command.',
         )
-        .action(() =>
-          runCommand(async () => withInterruptSignal((await import('@quorate/agent/evacuation')).requestEvacuation)),
-        ),
+        .option('--config <file>', 'configuration file')
+        .action((options: ConfigOptions) => runCommand(async () => (await import('./agent')).evacuateHost(options))),
       { hidden: true },
     );
 

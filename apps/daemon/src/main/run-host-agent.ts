@@ -25,7 +25,7 @@ import { readIdentity } from '../modules/cluster/supervisor/identity';
 import { getPkiDir } from '../modules/cluster/supervisor/prepare-member';
 import { type ReplicaFile, readReplicaFile } from './replica-agent';
 
-type HostAgentOptions = Pick<AgentOptions, 'evacuationSocket' | 'proxySettings' | 'readLog'> & {
+type HostAgentOptions = Pick<AgentOptions, 'proxySettings' | 'readLog'> & {
   /** Called for each run. */
   readonly loadConfig: () => Promise<Config>;
   readonly searchPath: string;

@@ -29,4 +29,6 @@ export const localVmCalls = {
     z.object({ id: VmIdSchema, waitMs: z.number().int().min(0), isForced: z.boolean() }),
     z.object({}),
   ),
+  /** Says that the host is shutting down. It responds when no more VMs can migrate to other nodes. */
+  evacuate: nodeCall('vm.local-evacuate', z.object({}), z.object({})),
 };

@@ -74,7 +74,7 @@ export class Systemd {
     await sleep(world.random.between(50, 500));
     this.#update?.process.kill('SIGTERM');
     // This is the stop command of quorate-evacuate.service.
-    await requestEvacuation(new AbortController().signal).catch(() => undefined);
+    await requestEvacuation('/var/lib/quorate', new AbortController().signal).catch(() => undefined);
     await Promise.all([server.daemon, server.agent].map(stop));
     await Promise.all([...this.services.values()].map(stop));
     await server.disk.waitForFlush();
