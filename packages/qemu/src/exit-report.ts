@@ -37,7 +37,7 @@ export const toExit = (status: number | null, signal: string | null): Exit =>
     ? { result: 'exit-code', code: 'exited', status: String(status) }
     : { result: 'signal', code: 'killed', status: signal.replace(/^SIG/, '') };
 
-/** systemd substitutes these variables in a unit's `ExecStopPost=`. */
+/** systemd sets these variables for a unit's `ExecStopPost=`. */
 export const SYSTEMD_EXIT: Exit = { result: '$SERVICE_RESULT', code: '$EXIT_CODE', status: '$EXIT_STATUS' };
 
 /**

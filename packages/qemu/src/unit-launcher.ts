@@ -312,7 +312,8 @@ const buildVmUnit = (launch: LaunchOptions, { version, unit, users }: Host): Uni
         ...(launch.isDisposable ? [] : ['ExecStop=/bin/sh host-stops.sh']),
         `TimeoutStopSec=${GUEST_SHUTDOWN_SECONDS}`,
       ],
-      `ExecStopPost=-/bin/echo ${formatExitRecord(name, SYSTEMD_EXIT)}`,
+      // A shell expands the variables. After a daemon-reload, systemd 257 no longer does that for a transient unit.
+      `ExecStopPost=-/bin/sh -c "echo ${formatExitRecord(name, SYSTEMD_EXIT)}"`,
       // Units stop in reverse order, so guests stop while the agent, the replica, the network and the storage pools are
       // still available. Ceph's units are ordered before their target, which does not exist on a host without Ceph.
       `After=${unit} quorated.service network.target remote-fs.target quorate-ceph.target`,
