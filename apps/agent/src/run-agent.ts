@@ -100,7 +100,7 @@ export const startAgent = async (
     }
     await onHeartbeat?.({ qemuVersion: facts.qemuVersion, heartbeatError: null });
   };
-  runLoop({
+  const heartbeats = runLoop({
     name: 'heartbeat',
     everyMs: () => everyMs,
     jitter: 0,
@@ -111,6 +111,7 @@ export const startAgent = async (
     signal,
     run: sendHeartbeat,
   });
+  context.closer.push('heartbeats', () => heartbeats.done);
   const announce = (announceSignal: AbortSignal): Promise<void> => {
     isShuttingDown = true;
     return sendHeartbeat(announceSignal);
