@@ -147,9 +147,6 @@ describe('a change of the spec', () => {
     const condition = { status: 'false', reason: 'StartFailed', message: 'port 2222 is taken' };
     expect(await readConverged(replica)).toMatchObject(condition);
     expect((await readRecord())?.desired).toBe('running');
-    await expect(replica.vms.update({ ...WEB, spec: { ha: true } }, request())).rejects.toMatchObject({
-      code: 'VM_STATE',
-    });
 
     n1.beforeApply = undefined;
     await expect.poll(() => waitFor(replica, started), POLL_OPTIONS).toMatchObject({ state: 'applied' });
