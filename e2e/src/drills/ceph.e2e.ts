@@ -59,10 +59,10 @@ describe.runIf(hasCeph && hasQemu())('Ceph RBD pools', { timeout: 240_000 }, () 
     );
     return statuses.join().match(/(?<=watcher=)\S+/g) ?? [];
   };
-  /** Freezes node a with its VMs and watchdogs. Returns a function that thaws the node and waits until it is clean. */
+  /** Freezes node a with its VMs and helpers. Returns a function that thaws the node and waits until it is clean. */
   const freezeNode = (qemus: readonly number[]) => {
     const host = getHost('a');
-    const pids = [...host.watchdogPids(), ...qemus];
+    const pids = [...host.watchdogPids(), ...host.heartbeatPids(), ...qemus];
     host.agent().signal('SIGSTOP');
     for (const pid of pids) sendSignal(pid, 'SIGSTOP');
     const thaw = (): void => {

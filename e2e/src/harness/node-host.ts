@@ -132,6 +132,7 @@ export const createNodeHosts = (getAgentCommand = getLocalAgentCommand) => {
         agent = run('--invite', await invite());
       },
       watchdogPids: () => findProcesses('quorate-guard', `${dir}/node/`),
+      heartbeatPids: () => findProcesses('quorate-heartbeat', `${dir}/node/`),
       /** Simulates a power failure by killing the agent and all of its VMs and helpers. */
       kill: async (): Promise<void> => {
         agent.signal('SIGKILL');
