@@ -124,7 +124,7 @@ test.describe('dashboard operations during replica failures', () => {
     await saveScreenshot(page, 'click-without-quorum-light');
     await Promise.all([killed, bannerVisible]);
     await expect(create).toBeDisabled();
-    await expect(create).toHaveAccessibleDescription(/lost quorum/);
+    await expect(create).toHaveAccessibleDescription(/has no quorum/);
     await dashboard.dialog.getByRole('button', { name: 'Cancel' }).click();
     for (const [entry, tab] of PAGES) {
       await goTo(page, entry, tab);
