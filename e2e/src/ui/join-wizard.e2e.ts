@@ -164,7 +164,7 @@ test.describe('the Add replica page', () => {
     await Promise.all([cluster.replica(1), cluster.replica(2)].map((replica) => replica.killAll()));
     await page.goto(`${cluster.replica(0).publicUrl}/join#token=${cluster.adminToken()}`);
     const createButton = page.getByRole('button', { name: 'Create invitation' });
-    await expect(createButton).toHaveAccessibleDescription(/lost quorum/, { timeout: 30_000 });
+    await expect(createButton).toHaveAccessibleDescription(/has no quorum/, { timeout: 30_000 });
     await expect(createButton).toBeDisabled();
     await saveScreenshot(page, 'join-no-quorum-light');
   });
