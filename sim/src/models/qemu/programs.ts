@@ -32,8 +32,8 @@ const runWatchdog: Program = async (self) => {
   };
   for (const signal of ['SIGHUP', 'SIGINT', 'SIGTERM'] as const) self.signalHandlers.set(signal, killAndExit);
   const readWords = (path: string): string[] | undefined => {
-    const line = existsSync(path) ? readFileSync(path, 'utf8') : '';
-    return line.includes('\n') ? line.trim().split(' ') : undefined;
+    const [line = '', rest] = existsSync(path) ? readFileSync(path, 'utf8').split('\n') : [];
+    return rest === undefined ? undefined : line.trim().split(' ');
   };
   for (let claim = ['0'], isStopped = true; target.exit === null; ) {
     claim = readWords(file) ?? claim;
