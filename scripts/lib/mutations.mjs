@@ -8,7 +8,7 @@ const OPERATIONS = 'apps/daemon/src/platform/operations';
 const DISKS = 'packages/host/src/service/disks';
 const FAILOVER_TEST = `${VMS}/ha/failover.int.test.ts`;
 const ONLY_CEPH_HEARS =
-  'a host that only Ceph hears keeps its guests for 30 seconds, and those that cannot move for good';
+  'a host that reaches only Ceph loses its guests after 30 seconds, except those that cannot move';
 const ceph = {
   file: 'packages/host/src/service/ceph/changes.ts',
   test: 'packages/host/src/service/ceph/changes.test.ts',

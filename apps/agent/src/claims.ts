@@ -86,7 +86,7 @@ export const createClaimService = (context: ClaimsContext, launcher: Launcher, o
     const isPinned = stored?.process.name === process.name && isDisarmed(stored);
     const claim = track(spec, process, isPinned ? stored : getInitialState(spec, heartbeats?.owner));
     await acquire(claim, holdOptions).catch((error: unknown) => {
-      // The target of a migration tries again later, and could not respond if the watchdog had stopped it for good.
+      // The target of a migration tries again later, and could not respond if the watchdog had stopped it permanently.
       if (claim.rule !== 'kill' && claim.deadlineMs > 0) void supervise(claim);
       throw error;
     });

@@ -121,37 +121,34 @@ scenario(
   },
 );
 
-scenario(
-  'a host that only Ceph hears keeps its guests for 30 seconds, and those that cannot move for good',
-  async () => {
-    const cluster = await startCephVmCluster();
-    const host = cluster.host(1);
-    const guest = await createVm(cluster, 'web', { ...HA_IN_CEPH, node: host.name });
-    await cluster.api.nodes.setMetadata.mutate({ name: host.name, labels: { licensed: 'yes' } });
-    const pinned = await createVm(cluster, 'pinned', {
-      ...HA_IN_CEPH,
-      placement: { requiredNodeSelectors: ['licensed=yes'] },
-    });
-    await Promise.all([host.agent.stop(), sleep(20 * SECOND)]);
-    await repairAndSettle(cluster, () => host.agent.start());
-    assert.deepEqual(describe([guest, pinned]), [UNDISTURBED, UNDISTURBED]);
+scenario('a host that reaches only Ceph loses its guests after 30 seconds, except those that cannot move', async () => {
+  const cluster = await startCephVmCluster();
+  const host = cluster.host(1);
+  const guest = await createVm(cluster, 'web', { ...HA_IN_CEPH, node: host.name });
+  await cluster.api.nodes.setMetadata.mutate({ name: host.name, labels: { licensed: 'yes' } });
+  const pinned = await createVm(cluster, 'pinned', {
+    ...HA_IN_CEPH,
+    placement: { requiredNodeSelectors: ['licensed=yes'] },
+  });
+  await Promise.all([host.agent.stop(), sleep(20 * SECOND)]);
+  await repairAndSettle(cluster, () => host.agent.start());
+  assert.deepEqual(describe([guest, pinned]), [UNDISTURBED, UNDISTURBED]);
 
-    const repair = isolate(host, 'both', { network: 'management' });
-    await expectFailover(guest, [28, 35]);
-    await sleep(MINUTE);
-    await repairAndSettle(cluster, repair);
-    assert.deepEqual(describe([pinned]), [UNDISTURBED]);
+  const repair = isolate(host, 'both', { network: 'management' });
+  await expectFailover(guest, [28, 35]);
+  await sleep(MINUTE);
+  await repairAndSettle(cluster, repair);
+  assert.deepEqual(describe([pinned]), [UNDISTURBED]);
 
-    // This host loses Ceph just before the revocation, so its guest runs until the last confirmation has expired.
-    const next = await untilRunning(cluster, guest.name);
-    const repairs = [isolate(next, 'both', { network: 'management' })];
-    await sleep(28 * SECOND);
-    repairs.push(isolate(next, 'both', { network: 'storage' }));
-    await expectFailover(guest, [8, 25]);
-    all(repairs)();
-    await untilNoLeftovers(cluster);
-  },
-);
+  // This host loses Ceph just before the revocation, so its guest runs until the last confirmation has expired.
+  const next = await untilRunning(cluster, guest.name);
+  const repairs = [isolate(next, 'both', { network: 'management' })];
+  await sleep(28 * SECOND);
+  repairs.push(isolate(next, 'both', { network: 'storage' }));
+  await expectFailover(guest, [8, 25]);
+  all(repairs)();
+  await untilNoLeftovers(cluster);
+});
 
 scenario(
   'after a power cut of all hosts, the HA VMs start on their former hosts, which return 20 seconds apart',

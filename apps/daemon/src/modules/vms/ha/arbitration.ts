@@ -83,7 +83,7 @@ export const startArbitration = (deps: VmsDeps, isAwaited: (node: string) => boo
   });
 };
 
-/** The claims were read before the node is asked, so a process that the node does not list has ended for good. */
+/** The claims were read before the node is asked, so a process that the node does not list cannot run again. */
 const removeForgottenClaims = async (
   { etcd, links }: VmsDeps,
   { node, claims }: { readonly node: string; readonly claims: readonly ArbitratedClaim[] },
