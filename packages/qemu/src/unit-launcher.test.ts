@@ -1,5 +1,6 @@
 /** These tests use fake systemd commands. The installation tests run the launcher under a real systemd. */
 
+import { execFileSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -69,6 +70,18 @@ it("orders a VM so that it stops after the migrations of a host shutdown, and be
   await expect(starting).rejects.toThrow('stopping');
   expect(host.readArguments()).toMatch(/--property=After=[^=]* quorate-ceph\.target /);
   expect(host.readArguments()).toContain('--property=Before=quorate-evacuate.service');
+});
+
+it('lets a shell expand the exit status of a VM, which systemd 257 no longer does after a daemon-reload', async () => {
+  const host = setUp();
+  const starting = host.startVm();
+  await expect.poll(host.calls).toHaveLength(1);
+  host.start.abort(new Error('stopping'));
+  await expect(starting).rejects.toThrow('stopping');
+  const [, file = '', script = ''] = /ExecStopPost=-(\S+) -c "([^"]+)"/.exec(host.readArguments()) ?? [];
+  const env = { SERVICE_RESULT: 'signal', EXIT_CODE: 'killed', EXIT_STATUS: 'KILL' };
+  const output = execFileSync(file, ['-c', script], { env, encoding: 'utf8' });
+  expect(output).toBe('quorate-exit quorate-vm-web signal killed KILL\n');
 });
 
 it.each([
