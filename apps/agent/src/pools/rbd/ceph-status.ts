@@ -99,14 +99,18 @@ export const readSpace = async (ceph: CephTools) => {
 
 /** Returns the IPv4 addresses and the ports of the monitors, the OSDs and the active manager. */
 export const readDaemons = async ({ query }: CephTools): Promise<CephDaemons> => {
+  const readManager = () => query(['mgr', 'dump'], ManagerSchema);
   const [{ mons }, { osds }, manager] = await Promise.all([
     query(['mon', 'dump'], MonitorsSchema),
     query(['osd', 'dump'], z.object({ osds: z.array(OsdSchema) })),
-    query(['mgr', 'dump'], ManagerSchema).catch((error: unknown) => {
-      // `profile rbd` alone does not permit this command. Managers usually share their hosts with monitors.
-      if (!isAppError(error) || error.data['isFinal'] !== true) throw error;
-      return { active_addrs: { addrvec: [] } };
-    }),
+    // An open connection lacks the permissions that the user has got since. A failure replaces the connection.
+    readManager()
+      .catch(readManager)
+      .catch((error: unknown) => {
+        // `profile rbd` alone does not permit this command. Managers usually share their hosts with monitors.
+        if (!isAppError(error) || error.data['isFinal'] !== true) throw error;
+        return { active_addrs: { addrvec: [] } };
+      }),
   ]);
   const hosts = new Set<string>();
   const ports = new Set<number>();
