@@ -6,6 +6,8 @@ import { findProgram } from '../node/child-process';
 const runSetpriv: Program = (self) => {
   const { argv, parent, env } = self;
   const signal = argv.includes('--pdeathsig') ? (argv[argv.indexOf('--pdeathsig') + 1] as NodeJS.Signals) : null;
+  // The kernel sends no signal if the parent has exited already, but systemd then kills the rest of the parent's unit.
+  if (parent?.exit) return 1;
   const onParentExit = (): void => self.kill(signal ?? 'SIGCONT');
   parent?.exitHandlers.add(onParentExit);
   self.exitHandlers.add(() => parent?.exitHandlers.delete(onParentExit));
