@@ -35,15 +35,6 @@ export const withSlowAsDown = (members: readonly QuorumMember[]): QuorumMember[]
 export const reportDependableQuorum = (members: readonly Member[]): QuorumReport =>
   reportQuorum(withSlowAsDown(members.map(toQuorumMember)));
 
-/**
- * Returns true if this replica reaches no other voter, and the other voters are enough for a quorum. The replica cannot
- * tell whether they are down or its own network is.
- */
-export const isIsolated = (quorum: Pick<QuorumReport, 'hasQuorum' | 'needed'>, members: readonly Member[]): boolean => {
-  const others = members.filter(({ role, isSelf }) => role === 'voter' && !isSelf);
-  return !quorum.hasQuorum && others.length >= quorum.needed && !others.some(isUp);
-};
-
 /** Returns the size of a majority of the voters. */
 export const votesNeeded = (voters: number): number => Math.floor(voters / 2) + 1;
 
@@ -74,10 +65,12 @@ export const reportQuorum = (members: readonly QuorumMember[]): QuorumReport => 
  *
  * @param etcd - The state of the local member. `hasLeader` must be false for a learner. `isLeaderOverdue` means that
  *   the member has had no leader for longer than an election takes.
+ * @param peerErrors - Has the IDs of the members whose daemon responds although its etcd does not.
  */
 export const reportLiveQuorum = (
   members: readonly Member[],
   etcd: { readonly hasLeader: boolean; readonly isLeaderOverdue: boolean },
+  peerErrors: ReadonlyMap<string, unknown>,
 ): QuorumReport => {
   const counted = reportQuorum(members.map(toQuorumMember));
   const { voters, needed, reachable } = counted;
@@ -90,8 +83,9 @@ export const reportLiveQuorum = (
     return { ...counted, hasQuorum: false, toleranceNow: 0, summary: outageSummary('etcd has no leader') };
   if (voters === 1 && !counted.hasQuorum && members.some(({ isSelf, role }) => isSelf && role === 'voter'))
     return { ...counted, summary: outageSummary('the etcd process of this replica is not responding') };
-  if (isIsolated(counted, members))
-    return { ...counted, summary: outageSummary('this replica cannot reach the other voters') };
+  const others = members.filter(({ role, isSelf }) => role === 'voter' && !isSelf);
+  if (others.length >= needed && !others.some((member) => isUp(member) || peerErrors.has(member.id)))
+    return { ...counted, isIsolated: true, summary: outageSummary('this replica cannot reach the other voters') };
   return counted;
 };
 

@@ -13,6 +13,8 @@ export const QuorumReportSchema = z.object({
   needed: z.number().int().nonnegative(),
   reachable: z.number().int().nonnegative(),
   hasQuorum: z.boolean(),
+  /** Present if the responding replica reaches no other voter, and the others may have a quorum without it. */
+  isIsolated: z.boolean().optional(),
   /** The number of failures that the cluster tolerates when all voters are up. */
   toleranceNominal: z.number().int().nonnegative(),
   /** The number of additional failures that the cluster tolerates now. */

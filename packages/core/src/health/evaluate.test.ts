@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { JoinProgress } from '../cluster/join-saga';
 import type { Member } from '../cluster/member';
-import { reportQuorum } from '../cluster/quorum';
+import { reportLiveQuorum } from '../cluster/quorum';
 import { NO_BACKUPS } from './backup-health';
 import { HEALTH_CHECK_CODES } from './codes';
 import { evaluateHealthChecks } from './evaluate';
@@ -68,9 +68,7 @@ const view = (overrides: Partial<HealthView> = {}): HealthView => {
   const members = overrides.members ?? threeVoters;
   return {
     nowMs: NOW,
-    quorum: reportQuorum(
-      members.map(({ id, name, role, phase, isLeader }) => ({ id, name, role, isLeader, up: phase === 'ready' })),
-    ),
+    quorum: reportLiveQuorum(members, { hasLeader: false, isLeaderOverdue: false }, new Map()),
     hasLeader: true,
     members,
     clocks: [],

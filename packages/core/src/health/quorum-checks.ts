@@ -1,7 +1,6 @@
 // The health checks for the cluster's quorum and for the availability of its members. `evaluate.ts` runs them.
 
 import { isUp } from '../cluster/member';
-import { isIsolated } from '../cluster/quorum';
 import type { HealthCheck } from './health-check';
 import { type HealthView, memberLabel } from './health-view';
 import { buildHealthCheck, RESTORE_OVERDUE_MS } from './message-catalog';
@@ -24,7 +23,7 @@ export const evaluateQuorum = (view: HealthView): HealthCheck[] => {
   // Without quorum, there is also no leader and no failure tolerance, so only NO_QUORUM is reported.
   const isOwnEtcd =
     voters === 1 && members.some(({ isSelf, role, phase }) => isSelf && role === 'voter' && !isUp({ phase }));
-  const isolatedName = isIsolated(quorum, members) ? members.find(({ isSelf }) => isSelf)?.name : undefined;
+  const isolatedName = quorum.isIsolated ? members.find(({ isSelf }) => isSelf)?.name : undefined;
   if (!quorum.hasQuorum)
     return isSwitchingToRestoredData(view)
       ? []

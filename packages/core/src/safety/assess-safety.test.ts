@@ -42,7 +42,6 @@ const assess = (vms: readonly TestVm[], scope: Partial<SafetyScope> = {}, member
   );
 
 const toStatus = (members = THREE_VOTERS, ...severities: HealthCheck['severity'][]) => ({
-  members,
   quorum: reportQuorum(members.map(toQuorumMember)),
   healthChecks: severities.map((severity) => ({ severity })) as ClusterStatus['healthChecks'],
 });
@@ -140,7 +139,7 @@ describe('toSafetyVerdict', () => {
     [
       'critical',
       'This host cannot reach the other replicas',
-      toStatus([voter('a', { isSelf: true }), ...['b', 'c'].map((name) => voter(name, { phase: 'unreachable' }))]),
+      { ...toStatus(lost), quorum: { ...toStatus(lost).quorum, isIsolated: true } },
       safe,
     ],
   ])('returns %s: %s', (level, headline, status, report) => {

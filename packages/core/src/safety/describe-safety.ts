@@ -2,7 +2,6 @@
 import type { ClusterStatus } from '../api/cluster';
 import type { DownReason, HostFailure, OutageReason, SafetyReport } from '../api/safety';
 import type { VmCoverage } from '../api/vm-backup-policies';
-import { isIsolated } from '../cluster/quorum';
 import { RECENT_BACKUP_DAYS } from './backup-gap';
 
 export type SafetyVerdict = {
@@ -52,10 +51,10 @@ const count = (number: number, singular: string, plural: string): string =>
 
 /** Returns the overall result. `report` is null while the report is unavailable. */
 export const toSafetyVerdict = (
-  { quorum, healthChecks, members }: Pick<ClusterStatus, 'quorum' | 'healthChecks' | 'members'>,
+  { quorum, healthChecks }: Pick<ClusterStatus, 'quorum' | 'healthChecks'>,
   report: SafetyReport | null,
 ): SafetyVerdict => {
-  if (isIsolated(quorum, members)) {
+  if (quorum.isIsolated) {
     const details = [
       'The other replicas may still have a quorum, and then restart the HA VMs of this host.',
       ...NO_QUORUM_DETAILS,

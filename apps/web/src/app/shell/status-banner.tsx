@@ -4,7 +4,6 @@
 
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { isUp } from '@quorate/core/cluster/member';
-import { isIsolated } from '@quorate/core/cluster/quorum';
 import { FailureDetails } from '../../components/failure-notice';
 import { memberLabel } from '../../components/member-label';
 import { PageLink } from '../../components/page-link';
@@ -49,7 +48,7 @@ export const QuorumBanner = ({ status }: { readonly status: ClusterStatus }) => 
         </p>
       </StatusMessage>
     );
-  const isAlone = isIsolated(status.quorum, status.members);
+  const isAlone = status.quorum.isIsolated === true;
   const title = isAlone
     ? 'No quorum: this host cannot reach the other replicas'
     : 'No quorum: the cluster is read-only';

@@ -135,6 +135,14 @@ describe('the quorum', () => {
   const noLeader = makeEtcdStatus({ leaderId: 0n });
   const bothSilent = new Map([staleReport('b', 9_000), staleReport('c', 9_000)]);
 
+  it('calls a replica isolated only if no other daemon responds', () => {
+    expect(buildStatus({ peerReports: bothSilent, etcd: noLeader }).quorum.isIsolated).toBe(true);
+    const peerErrors = new Map([['b', { reason: 'etcd does not respond', remedy: 'Check its disk.' }]]);
+    const { quorum, healthChecks } = buildStatus({ peerReports: bothSilent, etcd: noLeader, peerErrors });
+    expect(quorum.isIsolated).toBeUndefined();
+    expect(healthChecks[0]?.title).toBe('Quorum is lost, so the cluster cannot accept writes.');
+  });
+
   it('counts slow voters, and reports them as slow', () => {
     const status = buildStatus({
       peerReports: bothSilent,

@@ -39,10 +39,8 @@ export const buildClusterStatus = (facts: ClusterFacts): ClusterStatus => {
     );
   // A learner never starts an election, so its etcd keeps naming the last leader after that leader is gone.
   const isVoter = facts.etcd?.isLearner === false;
-  const quorum = reportLiveQuorum(members, {
-    hasLeader: isVoter && leaderId !== null,
-    isLeaderOverdue: facts.isLeaderOverdue,
-  });
+  const leadership = { hasLeader: isVoter && leaderId !== null, isLeaderOverdue: facts.isLeaderOverdue };
+  const quorum = reportLiveQuorum(members, leadership, facts.peerErrors);
   const self = members.find((member) => member.isSelf);
   return {
     clusterId: facts.clusterId,
