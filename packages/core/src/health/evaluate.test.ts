@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { JoinProgress } from '../cluster/join-saga';
 import type { Member } from '../cluster/member';
-import { reportLiveQuorum } from '../cluster/quorum';
+import { reportQuorum } from '../cluster/quorum';
 import { NO_BACKUPS } from './backup-health';
 import { HEALTH_CHECK_CODES } from './codes';
 import { evaluateHealthChecks } from './evaluate';
@@ -68,7 +68,9 @@ const view = (overrides: Partial<HealthView> = {}): HealthView => {
   const members = overrides.members ?? threeVoters;
   return {
     nowMs: NOW,
-    quorum: reportLiveQuorum(members, { hasLeader: false, isLeaderOverdue: false }, new Map()),
+    quorum: reportQuorum(
+      members.map(({ id, name, role, phase, isLeader }) => ({ id, name, role, isLeader, up: phase === 'ready' })),
+    ),
     hasLeader: true,
     members,
     clocks: [],
@@ -206,6 +208,10 @@ describe('evaluateHealthChecks', () => {
           ...threeVoters.slice(1).map((voter) => ({ ...voter, phase: 'unreachable' as const, lastContactAt: null })),
         ],
         hasLeader: false,
+        quorum: {
+          ...reportQuorum(threeVoters.map((voter) => ({ ...voter, up: voter.name === 'n0' }))),
+          isIsolated: true,
+        },
       },
       [
         'NO_QUORUM critical: no response from n1, n2',
