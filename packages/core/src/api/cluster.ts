@@ -8,6 +8,7 @@ import { LinkSchema } from '../cluster/links';
 import { MemberIdSchema, MemberRoleSchema, MemberSchema } from '../cluster/member';
 import { QuorumReportSchema } from '../cluster/reports';
 import { HealthCheckSchema } from '../health/health-check';
+import { IncidentSchema } from './incidents';
 import { SessionReplicaSchema } from './session';
 
 export const ClusterStatusSchema = z.object({
@@ -36,6 +37,8 @@ export const ClusterStatusSchema = z.object({
   links: z.array(LinkSchema).default([]),
   /** The joins in progress, including those that are still queued. */
   joins: z.array(JoinProgressSchema),
+  /** The open incidents, the most severe first. Every failing check that is not advice belongs to one after a short delay. */
+  incidents: z.array(IncidentSchema).default([]),
   healthChecks: z.array(HealthCheckSchema),
   /** The minimum role required to add hosts to the cluster (`membership.admission_role`). */
   admissionRole: RoleSchema.default('admin'),

@@ -2,7 +2,7 @@ import type { ClusterStatus } from './cluster';
 
 /**
  * Returns the cluster status for a caller with the member role. It contains only what clients need for failover and live
- * updates. Health checks are omitted, because they name the resources of all projects.
+ * updates. Incidents and health checks are omitted, because they name the resources of all projects.
  */
 export const redactClusterStatus = (status: ClusterStatus): ClusterStatus => ({
   clusterId: status.clusterId,
@@ -19,6 +19,7 @@ export const redactClusterStatus = (status: ClusterStatus): ClusterStatus => ({
   members: [],
   links: [],
   joins: [],
+  incidents: [],
   healthChecks: [],
   replicaUrls: [],
 });

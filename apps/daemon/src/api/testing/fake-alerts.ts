@@ -1,5 +1,6 @@
 import type { Channel } from '@quorate/core/api/alert-channels';
 import type { AlertsOutput, Mute } from '@quorate/core/api/alerts';
+import type { IncidentDetails } from '@quorate/core/api/incidents';
 import { AppError } from '@quorate/core/errors/app-error';
 import { exampleFacts } from '@quorate/core/health/example-facts';
 import { buildHealthCheck } from '@quorate/core/health/message-catalog';
@@ -14,6 +15,29 @@ const CHANNEL_DEFAULTS = {
   failure: null,
   updatedBy: 'ada',
 } satisfies Partial<Channel>;
+
+const sampleIncident = (): IncidentDetails => ({
+  id: '3f9a1c0b7e21',
+  severity: 'critical',
+  cause: { kind: 'host', name: 'quorate-2' },
+  code: 'HOST_DOWN',
+  subject: 'quorate-2',
+  title: 'Host quorate-2 is down.',
+  effect: '1 VM is down: db.',
+  response: 'web restarted on quorate-0 after 14 s.',
+  nextStep: { text: 'Check the power and the network of quorate-2.', action: 'replace-host', target: 'quorate-2' },
+  vms: [{ name: 'db', state: 'down' }],
+  since: minutesAgo(300),
+  until: minutesAgo(296),
+  timeline: [
+    { at: minutesAgo(300), text: 'Host quorate-2 is down. 2 VMs are down: db, web.' },
+    { at: minutesAgo(299), text: 'web restarted on quorate-0 after 14 s.' },
+    { at: minutesAgo(296), text: 'The incident ended.' },
+  ],
+  checks: [],
+  isMuted: false,
+  notifiedChannels: ['mail', 'pager'],
+});
 
 const sampleAlerts = (): AlertsOutput => ({
   alerts: [
@@ -82,6 +106,8 @@ export const fakeAlerts = (hasSampleData = false): ApiServices['alerts'] => {
   };
   return {
     list: async () => state,
+    listIncidents: async () => ({ incidents: hasSampleData ? [sampleIncident()] : [] }),
+    getIncident: async (id) => ({ ...sampleIncident(), id }),
     putChannel: async ({ name, kind, url = 'https://hooks.example.net', from = null, to, severity, quiet, secret }) => {
       const channel = {
         ...CHANNEL_DEFAULTS,

@@ -89,6 +89,7 @@ export const clusterStatus = (overrides: Partial<ClusterStatus> = {}): ClusterSt
   members: [member('n1', { isLeader: true, isSelf: true }), member('n2'), member('n3')],
   joins: [],
   healthChecks: [],
+  incidents: [],
   admissionRole: 'admin',
   replicaUrls: ['https://n1.example:8443'],
   observedAt: '2026-01-02T03:04:05.000Z',

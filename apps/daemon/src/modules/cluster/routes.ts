@@ -1,4 +1,4 @@
-import { alertsRouter } from './alerts/router';
+import { alertsRouter, incidentsRouter } from './alerts/router';
 import { acmeRouter, uploadedCertificateRouter } from './certificates/acme/router';
 import { caRouter, certificatesRouter } from './certificates/ca-router';
 import { recoveryKitRouter } from './certificates/recovery-kit-router';
@@ -33,5 +33,6 @@ export const clusterRoutes = {
   database: databaseRouter,
   recoveryKit: recoveryKitRouter,
   alerts: alertsRouter,
+  incidents: incidentsRouter,
   diagnostics: diagnosticsRouter,
 };

@@ -42,6 +42,7 @@ export const createTestCluster = (
   members: [...members],
   joins: [],
   healthChecks: [],
+  incidents: [],
   admissionRole: 'admin',
   links: [],
   lastEventId: null,

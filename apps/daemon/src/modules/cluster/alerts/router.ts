@@ -10,6 +10,7 @@ import {
   PutChannelOutputSchema,
   UnmuteInputSchema,
 } from '@quorate/core/api/alerts';
+import { IncidentDetailsSchema, IncidentInputSchema, ListIncidentsOutputSchema } from '@quorate/core/api/incidents';
 import { filterBySearch, SearchInputSchema } from '@quorate/core/api/search';
 import { t } from '../../../platform/rpc/init';
 import {
@@ -27,6 +28,21 @@ declare module '../../../platform/rpc/services' {
 }
 
 const rest = { status: 200, tag: 'alerts' } as const;
+
+export const incidentsRouter = t.router({
+  list: viewerProcedure
+    .meta({ rest: { ...rest, method: 'GET', path: '/v1/incidents', summary: 'List open and past incidents' } })
+    .output(ListIncidentsOutputSchema)
+    .query(({ ctx, signal }) => ctx.services.alerts.listIncidents(signal ?? ctx.closing)),
+
+  get: viewerProcedure
+    .meta({
+      rest: { ...rest, method: 'GET', path: '/v1/incidents/{id}', summary: 'Get an incident with its timeline' },
+    })
+    .input(IncidentInputSchema.strict())
+    .output(IncidentDetailsSchema)
+    .query(({ ctx, input, signal }) => ctx.services.alerts.getIncident(input.id, signal ?? ctx.closing)),
+});
 
 export const alertsRouter = t.router({
   list: viewerProcedure

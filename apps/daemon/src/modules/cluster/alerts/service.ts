@@ -19,6 +19,7 @@ import {
   type PutChannelOutput,
   type UnmuteInput,
 } from '@quorate/core/api/alerts';
+import type { IncidentDetails, ListIncidentsOutput } from '@quorate/core/api/incidents';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { warnAndContinue } from '@quorate/kit/failure-log';
 import { randomHex } from '@quorate/kit/ids';
@@ -72,6 +73,13 @@ export const createAlertsService = (context: AlertsContext) => {
         channels: channels.map(toApiChannel),
         mutes: toActiveMutes(mutes, clock.now()),
       };
+    },
+
+    listIncidents: async (_signal: AbortSignal): Promise<ListIncidentsOutput> => ({
+      incidents: context.observer.feed.get().incidents,
+    }),
+    getIncident: async (id: string, _signal: AbortSignal): Promise<IncidentDetails> => {
+      throw new AppError('NOT_FOUND', { message: `incident ${id} does not exist` });
     },
 
     ...createChannelOperations(context, store),

@@ -47,6 +47,7 @@ const clusterStatus = (overrides: Partial<ClusterStatus> = {}): ClusterStatus =>
   lastEventId: null,
   joins: [],
   healthChecks: [],
+  incidents: [],
   admissionRole: 'admin',
   replicaUrls: [],
   observedAt: '2026-01-02T03:04:05.000Z',

@@ -1,0 +1,75 @@
+/** API schemas for incidents (`/v1/incidents`). An incident is one cause with all its effects. */
+import { z } from 'zod';
+import { HealthCheckSchema } from '../health/health-check';
+
+export const CauseSchema = z.object({
+  kind: z.enum(['host', 'link', 'disk', 'pool', 'destination', 'vm', 'cluster']),
+  /** The name of the host, pool, destination or VM, "HOST and HOST" for a link, or "DISK on HOST" for a disk. */
+  name: z.string(),
+});
+export type Cause = z.infer<typeof CauseSchema>;
+
+export const NextStepSchema = z.object({
+  /** What to do, in a sentence or two. */
+  text: z.string(),
+  /** The dashboard shows the action as a button, and the CLI as a command. */
+  action: z.enum([
+    'replace-host',
+    'show-host',
+    'show-host-network',
+    'show-host-disks',
+    'replace-disk',
+    'show-storage',
+    'show-pool',
+    'show-vm',
+    'show-cluster-backups',
+    'show-vm-backups',
+    'show-help',
+  ]),
+  /** The host, OSD number, pool, VM or health check code that the action applies to, or null if it needs none. */
+  target: z.string().nullable(),
+});
+export type NextStep = z.infer<typeof NextStepSchema>;
+
+/** Times are in ISO 8601 format (UTC). */
+export const IncidentSchema = z.object({
+  /** All replicas and all alerts use the same ID for an incident. */
+  id: z.string(),
+  /** An incident is critical while a VM is down or stalled, or data is unavailable. An ended one has its worst severity. */
+  severity: z.enum(['warning', 'critical']),
+  cause: CauseSchema,
+  /** The health check that shows the cause, and its subject. A mute of this check mutes the incident. */
+  code: z.string(),
+  subject: z.string().nullable(),
+  /** The cause in one sentence, such as "Host host-2 is down." */
+  title: z.string(),
+  /** The effect on VMs and data, such as "2 VMs without HA are down: db, mail." */
+  effect: z.string(),
+  /** What Quorate has done, such as "web restarted on host-0 after 14 s.", or an empty string. */
+  response: z.string(),
+  nextStep: NextStepSchema,
+  /** The first 100 VMs that are down or stalled because of the incident. */
+  vms: z.array(z.object({ name: z.string(), state: z.enum(['down', 'stalled']) })),
+  since: z.string(),
+  /** Null while the incident is open. */
+  until: z.string().nullable(),
+});
+export type Incident = z.infer<typeof IncidentSchema>;
+
+export const IncidentDetailsSchema = IncidentSchema.extend({
+  /** Oldest first. A long timeline keeps its first and its latest entries. */
+  timeline: z.array(z.object({ at: z.string(), text: z.string() })),
+  /** The health checks that the cause explains. Any code is accepted, because newer versions have additional codes. */
+  checks: z.array(HealthCheckSchema.extend({ code: z.string() })),
+  isMuted: z.boolean(),
+  notifiedChannels: z.array(z.string()),
+});
+export type IncidentDetails = z.infer<typeof IncidentDetailsSchema>;
+
+export const IncidentInputSchema = z.object({ id: z.string().min(1).max(64).describe('ID of the incident.') });
+
+export const ListIncidentsOutputSchema = z.object({
+  /** The open incidents, followed by those that ended last. */
+  incidents: z.array(IncidentSchema),
+});
+export type ListIncidentsOutput = z.infer<typeof ListIncidentsOutputSchema>;
