@@ -16,6 +16,8 @@ export const DiskSchema = z.object({
   /** The number of free inodes, or null if the file system does not count them. */
   freeFiles: z.number().nonnegative().nullable(),
   isReadOnly: z.boolean(),
+  /** Present while a write to the disk has waited for ten seconds or more. */
+  isHung: z.boolean().optional(),
   /** The time until the disk is full at the current growth rate, or null if it is unknown or usage is not growing. */
   fullInMs: z.number().nonnegative().nullable(),
 });

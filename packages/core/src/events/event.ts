@@ -123,6 +123,8 @@ export const EVENT_TYPES = [
   'storage.monitor-added',
   'storage.monitor-removed',
   'storage.address-changed',
+  'storage.bypassed',
+  'storage.returned',
 ] as const;
 export const EventTypeSchema = z.enum(EVENT_TYPES);
 export type EventType = z.infer<typeof EventTypeSchema>;

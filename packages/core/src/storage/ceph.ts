@@ -46,6 +46,17 @@ const OsdSchema = z.object({
 });
 export type Osd = z.infer<typeof OsdSchema>;
 
+/**
+ * What Quorate has taken out of service. The OSDs at both ends of a `link` serve no clients, and those of a `host` and the
+ * OSD of a `disk` are kept down. `sinceMs` is in Unix milliseconds.
+ */
+export const BypassSchema = z.discriminatedUnion('kind', [
+  z.object({ kind: z.literal('link'), hosts: z.tuple([HostTextSchema, HostTextSchema]), sinceMs: z.number() }),
+  z.object({ kind: z.literal('host'), host: HostTextSchema, sinceMs: z.number() }),
+  z.object({ kind: z.literal('disk'), osd: CountSchema, sinceMs: z.number() }),
+]);
+export type Bypass = z.infer<typeof BypassSchema>;
+
 /** What Ceph's monitors and its manager report. */
 export const CephStateSchema = z.object({
   fsid: z.uuid(),
@@ -54,6 +65,7 @@ export const CephStateSchema = z.object({
   osds: z.array(OsdSchema).max(MAX_OSDS),
   /** The hosts whose OSDs Ceph keeps waiting for while they are down (`noout`). */
   maintenanceHosts: z.array(HostTextSchema).max(MAX_OSDS),
+  bypass: BypassSchema.nullable(),
   /** Null until `createPool` has finished. `storedBytes` counts one copy, and is null if no manager runs. */
   pool: z
     .object({ copies: CountSchema, minCopies: CountSchema, isFull: z.boolean(), storedBytes: z.number().nullable() })

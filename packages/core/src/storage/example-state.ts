@@ -31,6 +31,7 @@ export const exampleCephState = ({
     .map((name, index) => ({ name, address: `10.0.0.${11 + index}`, isInQuorum: !down.includes(name) })),
   osds: hosts.map((host, id) => exampleOsd(id, host, down.includes(host) ? { isUp: false, usedBytes: null } : {})),
   maintenanceHosts: [],
+  bypass: null,
   pool: { copies: 3, minCopies: 2, isFull: false, storedBytes: 100 * GIB },
   data:
     data === null

@@ -1,6 +1,7 @@
 /** Reads the state of the Ceph cluster. Each schema lists the fields that Quorate uses of a command's output. */
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
-import { CEPH_POOL, type CephState, type Osd } from '@quorate/core/storage/ceph';
+import { BypassSchema, CEPH_POOL, type CephState, type Osd } from '@quorate/core/storage/ceph';
+import { tryParseJson } from '@quorate/core/text/json';
 import { z } from 'zod';
 import { type Command, parseOutput, requireSuccess, runCommands, sendCommands } from './commands';
 import { BUCKET_PREFIX, type CephRuntime } from './local';
@@ -10,6 +11,7 @@ export const DISK_KEY_PREFIX = 'quorate/disks/';
 export const REMOVAL_KEY_PREFIX = 'quorate/removals/';
 /** Ends with the number of an OSD. The value is its UUID, which Ceph forgets when it marks the OSD as destroyed. */
 export const DESTROYED_KEY_PREFIX = 'quorate/destroyed/';
+export const BYPASS_KEY = 'quorate/bypass';
 const StoredDiskSchema = z.object({ host: z.string(), diskId: z.string(), sizeBytes: z.number() });
 export type StoredDisk = z.infer<typeof StoredDiskSchema>;
 
@@ -98,6 +100,11 @@ const toOsds = (map: z.infer<typeof OsdMapSchema>, keysOutput: Buffer | undefine
       isRemoving: `${REMOVAL_KEY_PREFIX}${uuid}` in keys,
     };
   });
+};
+
+const toBypass = (keysOutput: Buffer | undefined): CephState['bypass'] => {
+  const text = parseOutput(z.record(z.string(), z.string()), keysOutput)[BYPASS_KEY];
+  return BypassSchema.safeParse(tryParseJson(text ?? '')).data ?? null;
 };
 
 /** Reads the monitors and the OSDs, which needs no manager. Throws the errors of `runCommands`. */
@@ -201,6 +208,7 @@ export const readState = async (runtime: CephRuntime): Promise<CephState> => {
     maintenanceHosts: Object.entries(map.crush_node_flags).flatMap(([bucket, flags]) =>
       bucket.startsWith(BUCKET_PREFIX) && flags.includes('noout') ? [bucket.slice(BUCKET_PREFIX.length)] : [],
     ),
+    bypass: toBypass(keys),
     pool: pool
       ? {
           copies: pool.size,
