@@ -14,6 +14,22 @@ export const MAX_NODE_ADDRESSES = 256;
 export const MAX_FORWARD_PORTS_LENGTH = 1_024;
 export const MAX_KVM_FAILURE_LENGTH = 300;
 export const MAX_WATCHDOG_FAILURE_LENGTH = 300;
+/** The most hosts that a node pings. */
+export const MAX_PROBED_HOSTS = 16;
+
+/** Ceph uses the storage network, and everything else the management network. They can be the same. */
+export const LINK_NETWORKS = ['management', 'storage'] as const;
+export type LinkNetwork = (typeof LINK_NETWORKS)[number];
+
+/** A host whose replies to a node's pings are missing: all of them, some, or those of full size. */
+export const LinkFaultSchema = z.object({
+  host: ShortTextSchema,
+  network: z.enum(LINK_NETWORKS),
+  fault: z.enum(['down', 'loss', 'large-frames']),
+});
+export type LinkFault = z.infer<typeof LinkFaultSchema>;
+export type LinkFaultKind = LinkFault['fault'];
+const ProbedHostsSchema = z.array(ShortTextSchema).max(MAX_PROBED_HOSTS);
 
 /**
  * The static properties of a node's host. `qemuVersion` and `accel` are null if QEMU is not installed. A node joins before
@@ -56,6 +72,13 @@ export const NodeFactsSchema = z.object({
   watchdogFailure: z.string().max(MAX_WATCHDOG_FAILURE_LENGTH).nullable().optional(),
   /** The names of the storage pools whose storage does not respond to this node. */
   lostPools: z.array(ShortTextSchema).max(MAX_LOST_POOLS).optional(),
+  /** The hosts that this node pings on each network. */
+  probedHosts: z.object({ management: ProbedHostsSchema, storage: ProbedHostsSchema }).optional(),
+  /** The failing pings among `probedHosts`. They are only evidence, which `findNetworkFaults` evaluates. */
+  linkFaults: z
+    .array(LinkFaultSchema)
+    .max(LINK_NETWORKS.length * MAX_PROBED_HOSTS)
+    .optional(),
   /** The NFS servers that the host has mounted, as HOST:PORT. They trust the node's address, which guests share. */
   nfsServers: z.array(ShortTextSchema).max(MAX_NFS_SERVERS).optional(),
   /** The names of the storage pools that could accept this node's delayed writes after a failover. */
