@@ -3,10 +3,8 @@
  * scenarios.
  */
 
-import { HEALTH_CHECK_CODES, type HealthCheckCode } from '@quorate/core/health/codes';
-import { healthCheckDocumentationLinks } from '@quorate/core/health/documentation-links';
-import { exampleFacts } from '@quorate/core/health/example-facts';
-import { buildHealthCheck } from '@quorate/core/health/message-catalog';
+import type { HealthCheckCode } from '@quorate/core/health/catalog';
+import { buildHealthCheck, HEALTH_CHECK_CODES, HEALTH_CHECKS } from '@quorate/core/health/catalog';
 import type { Topic } from '../failure-scenarios/scenario';
 import { formatCommands } from '../failure-scenarios/table';
 
@@ -170,12 +168,12 @@ export const renderSymptoms = (topics: readonly Topic[], getTitle: (document: st
     ),
   ]);
   const renderHealthCheck = (code: HealthCheckCode): string => {
-    const { severity, title, impact, remedy } = buildHealthCheck(code, exampleFacts[code]);
+    const { severity, title, impact, remedy } = buildHealthCheck(code);
     return renderEntry(code, {
       [`Example (${severity})`]: toMarkdown(title),
       Details: toMarkdown(impact),
       Fix: toMarkdown(remedy),
-      Guide: link(healthCheckDocumentationLinks[code]),
+      Guide: link(HEALTH_CHECKS[code].guide),
     });
   };
   const manualScenarios = topics.flatMap(({ scenarios }) =>

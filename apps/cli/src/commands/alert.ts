@@ -13,7 +13,6 @@ import {
   UnmuteInputSchema,
 } from '@quorate/core/api/alerts';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { HealthCheckCode } from '@quorate/core/health/codes';
 import { type Severity, SeveritySchema } from '@quorate/core/health/health-check';
 import { formatTime } from '@quorate/core/text/format';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
@@ -124,7 +123,7 @@ const muteCommand: CommandFactory = (run) =>
     .action(
       run(async (session, options: { for: string; reason?: string }, [checkCode, subject]) => {
         const input = validateInput(MuteInputSchema, {
-          code: parseHealthCheckCode(checkCode),
+          code: String(checkCode).toUpperCase(),
           subject,
           for: options.for,
           reason: options.reason,
@@ -144,26 +143,13 @@ const unmuteCommand: CommandFactory = (run) =>
     .argument(...SUBJECT_ARGUMENT)
     .action(
       run(async (session, _options, [checkCode, subject]) => {
-        const input = validateInput(UnmuteInputSchema, { code: parseHealthCheckCode(checkCode), subject });
+        const input = validateInput(UnmuteInputSchema, { code: String(checkCode).toUpperCase(), subject });
         const response = await (await session.connect()).request(MutesOutputSchema, (api, callOptions) =>
           api.alerts.unmute.mutate(input, callOptions),
         );
         printResult(session, response, () => formatMutes(response));
       }),
     );
-
-/**
- * Parses a health check code, ignoring case.
- * @throws AppError `INVALID_INPUT` if the code is unknown.
- */
-const parseHealthCheckCode = (text = ''): HealthCheckCode => {
-  const parsed = UnmuteInputSchema.shape.code.safeParse(text.toUpperCase());
-  if (parsed.success) return parsed.data;
-  throw new AppError('INVALID_INPUT', {
-    message: `unknown health check code ${JSON.stringify(text)}`,
-    hint: 'Run "quorate status" to see the codes of failing health checks.',
-  });
-};
 
 const channelListCommand: CommandFactory = (run) =>
   withSearchOption(

@@ -12,7 +12,7 @@ import { join } from 'node:path';
 import { parseSnapshotTime } from '@quorate/core/cluster-backups/snapshots/snapshot-name';
 import type { Config } from '@quorate/core/config/schema';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { HealthCheckFacts } from '@quorate/core/health/facts';
+import type { HealthCheckFacts } from '@quorate/core/health/catalog';
 import { access, chmod, lstat, readdir, realpath, stat } from '@quorate/kit/isolated-fs';
 import type { Logger } from '@quorate/kit/logger';
 

@@ -9,7 +9,7 @@ type ReportedState = {
   upgrade: ClusterFacts['upgrade'];
   failingChannels: ClusterFacts['failingChannels'];
   missingFiles: ClusterFacts['missingFiles'];
-  compute: ClusterFacts['compute'];
+  published: ClusterFacts['published'];
   nodes: ClusterFacts['nodes'];
   virtual: ClusterFacts['virtual'];
   reviewOnHold: ClusterFacts['reviewOnHold'];
@@ -26,7 +26,7 @@ export const createReportedState = (memberId: string) => {
     address: null,
     failingChannels: [],
     missingFiles: [],
-    compute: {},
+    published: {},
     nodes: undefined,
     virtual: null,
     reviewOnHold: null,
@@ -41,7 +41,6 @@ export const createReportedState = (memberId: string) => {
       upgrade: state.upgrade,
       failingChannels: state.failingChannels,
       missingFiles: state.missingFiles,
-      compute: state.compute,
       nodes: state.nodes,
       virtual: state.virtual,
       reviewOnHold: state.reviewOnHold,
@@ -71,8 +70,8 @@ export const createReportedState = (memberId: string) => {
       setMissingFiles: (files: ReportedState['missingFiles']) => {
         state.missingFiles = files;
       },
-      setComputeProblems: (problems: ReportedState['compute']) => {
-        state.compute = problems;
+      setComputeProblems: (problems: ReportedState['published']) => {
+        state.published = problems;
       },
       setNodeHealth: (nodes: ReportedState['nodes']) => {
         state.nodes = nodes;

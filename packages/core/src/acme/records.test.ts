@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest';
 import { AcmeSettingsSchema } from '../api/acme';
-import { evaluateAcme } from '../health/acme-checks';
 import { type AcmeStateRecord, EMPTY_ACME_STATE, getRetryDelayMs, planNextOrderMs } from './records';
 
 const DAY_MS = 86_400_000;
@@ -29,16 +28,6 @@ describe('planNextOrderMs', () => {
 
 it('doubles the retry delay from 5 minutes up to 6 hours', () => {
   expect([1, 2, 3, 8, 5_000].map((attempts) => getRetryDelayMs(attempts) / 60_000)).toEqual([5, 10, 20, 360, 360]);
-});
-
-it('reports a failed renewal as critical in the last week of the certificate', () => {
-  const health = {
-    failure: { message: 'm', replica: 'n1' },
-    notAfter: new Date(90 * DAY_MS).toISOString(),
-    problems: [],
-  };
-  const severities = [60, 84].map((day) => evaluateAcme({ acme: health, nowMs: day * DAY_MS }, 'n2')[0]?.severity);
-  expect(severities).toEqual(['warning', 'critical']);
 });
 
 it.each([

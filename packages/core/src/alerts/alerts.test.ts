@@ -5,9 +5,8 @@ import { describe, expect, it } from 'vitest';
 import type { Channel } from '../api/alert-channels';
 import { type Member, MemberSchema } from '../cluster/member';
 import { reportQuorum, toQuorumMember } from '../cluster/quorum';
-import { exampleFacts } from '../health/example-facts';
+import { buildHealthCheck } from '../health/catalog';
 import type { HealthCheck } from '../health/health-check';
-import { buildHealthCheck } from '../health/message-catalog';
 import { getPendingNotification, isQuiet } from './channel';
 import {
   applyStep,
@@ -34,7 +33,7 @@ const UNKNOWN_MEMBER_FIELDS = {
   join: null,
 };
 const DISK = {
-  ...buildHealthCheck('DISK_NEARLY_FULL', exampleFacts.DISK_NEARLY_FULL),
+  ...buildHealthCheck('DISK_NEARLY_FULL'),
   severity: 'warning',
   subject: 'n2',
 } as const;
@@ -155,7 +154,7 @@ describe('an alert for an unreachable replica', () => {
     ['has never been in contact', { memberOverrides: { n2: { lastContactAt: null } } }, SETTLE_MS],
     [
       'is being restarted by an upgrade',
-      { extraChecks: [{ ...buildHealthCheck('UPGRADE_RUNNING', exampleFacts.UPGRADE_RUNNING), severity: 'info' }] },
+      { extraChecks: [{ ...buildHealthCheck('UPGRADE_RUNNING'), severity: 'info' }] },
       PLANNED_RESTART_MS,
     ],
   ])('is delayed by a grace period if the replica %s', (_title, scenario, graceMs) => {
@@ -203,7 +202,7 @@ describe('an alert for any other health check', () => {
   });
 
   it('is raised for a dead host even without a channel', () => {
-    const extraChecks = [buildHealthCheck('HOST_DOWN', exampleFacts.HOST_DOWN)];
+    const extraChecks = [buildHealthCheck('HOST_DOWN')];
     const steps = plan('n0', { extraChecks, minSubscribedSeverity: null });
     expect(steps).toMatchObject([{ kind: 'raise', incident: { code: 'HOST_DOWN', severity: 'critical' } }]);
   });

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { buildHealthCheck } from '../health/message-catalog';
+import { buildHealthCheck } from '../health/catalog';
 import { findExcessIncidents, type Incident, type IncidentView, planSteps, toAlertKey } from './incident';
 
 it('keeps all firing incidents and the thousand that were resolved last', () => {

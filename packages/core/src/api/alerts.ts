@@ -1,8 +1,7 @@
 /** API schemas for alerts, alert channels and mutes (`/v1/alerts`). */
 import { z } from 'zod';
 import { DisplayNameSchema } from '../access/user-name';
-import { HealthCheckCodeSchema } from '../health/codes';
-import { HealthCheckSchema, SeveritySchema } from '../health/health-check';
+import { HealthCheckCodeSchema, HealthCheckSchema, SeveritySchema } from '../health/health-check';
 import { DurationSchema } from '../text/duration';
 import { ChannelKindSchema, ChannelSchema, QuietHoursSchema } from './alert-channels';
 

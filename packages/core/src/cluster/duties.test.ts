@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { exampleFacts } from '../health/example-facts';
-import { buildHealthCheck } from '../health/message-catalog';
+import { buildHealthCheck } from '../health/catalog';
 import { evaluateShutdownSafety, type Fitness, type SafetyView } from '../health/safety';
 import {
   COOL_DOWN_MS,
@@ -218,7 +217,7 @@ describe('evaluateShutdownSafety', () => {
   });
 
   it('is unsafe with two voters, without a leader, or during an upgrade', () => {
-    const conditions = [buildHealthCheck('UPGRADE_RUNNING', exampleFacts.UPGRADE_RUNNING)];
+    const conditions = [buildHealthCheck('UPGRADE_RUNNING')];
     expect(
       [
         evaluate([{}, {}]),

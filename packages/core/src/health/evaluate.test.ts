@@ -3,13 +3,11 @@ import type { JoinProgress } from '../cluster/join-saga';
 import type { Member } from '../cluster/member';
 import { reportQuorum } from '../cluster/quorum';
 import { NO_BACKUPS } from './backup-health';
-import { HEALTH_CHECK_CODES } from './codes';
-import { evaluateHealthChecks } from './evaluate';
-import { exampleFacts } from './example-facts';
+import { buildHealthCheck, HEALTH_CHECK_CODES } from './catalog';
+import { evaluateHealthChecks, evaluatePublished } from './evaluate';
 import { HealthCheckSchema } from './health-check';
 import type { HealthView } from './health-view';
-import { buildHealthCheck } from './message-catalog';
-import { NOT_SUSPENDED } from './suspension-messages';
+import { NOT_SUSPENDED } from './health-view';
 
 const NOW = Date.parse('2026-03-01T12:00:00Z');
 const DAY = 86_400_000;
@@ -611,6 +609,35 @@ describe('evaluateHealthChecks', () => {
     expect(summarizeChecks(overrides)).toEqual(expected);
   });
 
+  it('reports one check for each kind of problem, which names five VMs and counts the rest', () => {
+    const failed = [...'abcdefg'].map((vm) => ({ vm, node: 'n1', state: 'crashed' as const }));
+    expect(evaluatePublished({ VM_FAILED: failed, POOL_UNUSABLE: [] })).toMatchObject([
+      {
+        code: 'VM_FAILED',
+        title: '7 VMs have failed.',
+        evidence: expect.stringMatching(/e on n1 crashed; and 2 more$/),
+      },
+    ]);
+  });
+
+  it('reports a failed ACME renewal as critical in the last week of the certificate', () => {
+    const acme = {
+      failure: { message: 'm', replica: 'n1' },
+      notAfter: new Date(NOW + 30 * DAY).toISOString(),
+      problems: [],
+    };
+    const severities = [0, 24].map((day) => evaluateHealthChecks(view({ acme, nowMs: NOW + day * DAY }))[0]?.severity);
+    expect(severities).toEqual(['warning', 'critical']);
+  });
+
+  it.each([
+    ['24.24.0', '2028-04-30T23:59:59Z', []],
+    ['24.24.0', '2028-05-01T00:00:00Z', ['RUNTIME_END_OF_LIFE warning: support ended on 2028-04-30']],
+    ['99.0.0', '2040-01-01', []],
+  ])('reports Node.js %s at %s only after its end of life', (nodeVersion, now, expected) => {
+    expect(summarizeChecks({ nodeVersion, nowMs: Date.parse(now), certificates: [] })).toEqual(expected);
+  });
+
   it('sorts the most severe checks first', () => {
     const severities = evaluateHealthChecks(
       view({
@@ -645,7 +672,7 @@ describe('health checks for the address of this replica', () => {
 
 describe('the health check catalog', () => {
   it.each(HEALTH_CHECK_CODES)('has complete messages for %s', (code) => {
-    const check = buildHealthCheck(code, exampleFacts[code]);
+    const check = buildHealthCheck(code);
     expect(HealthCheckSchema.parse(check)).toEqual(check);
     for (const text of [check.title, check.impact, check.evidence, check.remedy]) {
       expect(text.length).toBeGreaterThan(0);
@@ -655,8 +682,6 @@ describe('the health check catalog', () => {
   });
 
   it('truncates long lists', () => {
-    expect(buildHealthCheck('RECORD_UNREADABLE', exampleFacts.RECORD_UNREADABLE).evidence).toBe(
-      'a, b, c, d, e and 2 more',
-    );
+    expect(buildHealthCheck('RECORD_UNREADABLE').evidence).toBe('a, b, c, d, e and 2 more');
   });
 });

@@ -1,8 +1,10 @@
-// The schema of a failing health check, as the API reports it. `codes.ts` lists the checks, the `*-checks.ts` files
-// decide which of them fail, and `message-catalog.ts` provides their messages.
+// The schema of a failing health check, as the API reports it. The files in `checks/` declare the checks.
 
 import { z } from 'zod';
-import { HealthCheckCodeSchema } from './codes';
+import type { HealthCheckCode } from './catalog';
+
+/** Accepts any code, because a stored record or a replica of another version can name a check that this one lacks. */
+export const HealthCheckCodeSchema = z.string() as unknown as z.ZodType<HealthCheckCode, string>;
 
 export const SeveritySchema = z.enum(['info', 'warning', 'critical']);
 export type Severity = z.infer<typeof SeveritySchema>;
@@ -18,5 +20,9 @@ export const HealthCheckSchema = z.object({
   remedy: z.string(),
   /** The name of the affected replica or other resource, or null if the check is about the whole cluster. */
   subject: z.string().nullable(),
+  /** The documentation page, as a path below /docs. */
+  guide: z.string().optional(),
+  /** Leads to the page of the dashboard on which the problem can be fixed. */
+  button: z.object({ label: z.string(), href: z.string() }).optional(),
 });
 export type HealthCheck = z.infer<typeof HealthCheckSchema>;

@@ -5,11 +5,11 @@ import type { Disk } from '../cluster/disk';
 import type { EtcdData } from '../cluster/etcd-change';
 import type { Member } from '../cluster/member';
 import type { QuorumReport } from '../cluster/reports';
+import type { RestorePhase } from '../cluster-backups/restore/operation';
+import type { RestoreReview } from '../cluster-backups/restore/review';
+import type { BoundWork } from '../jobs/waits-for';
+import type { RejoinReason } from '../join/rejoin';
 import type { BackupHealth } from './backup-health';
-import type { ComputeFacts } from './compute-messages';
-import type { HealthCheckFacts } from './facts';
-import type { SettingsProblems } from './settings-messages';
-import type { SuspensionHealth } from './suspension-messages';
 
 /** Everything that one replica knows when it evaluates the health checks. */
 export type HealthView = {
@@ -42,9 +42,13 @@ export type HealthView = {
     readonly majority: readonly string[];
   }[];
   /** Null unless this replica's etcd is crashing repeatedly. */
-  readonly etcdRestarting: Omit<HealthCheckFacts['ETCD_RESTARTING'], 'name'> | null;
+  readonly etcdRestarting: {
+    readonly restarts: number;
+    readonly reason: string;
+    readonly remedy: string | null;
+  } | null;
   /** The reasons that other daemons gave for their etcd being unavailable, by member ID. */
-  readonly peerErrors: ReadonlyMap<string, NonNullable<HealthCheckFacts['MEMBER_UNREACHABLE']['reportedError']>>;
+  readonly peerErrors: ReadonlyMap<string, { readonly reason: string; readonly remedy: string }>;
   /** The disks of this replica and of all reachable replicas. */
   readonly disks: readonly { readonly name: string; readonly disk: Disk }[];
   /** Set if the etcd binary that is installed on this host is incompatible with the existing data. */
@@ -73,7 +77,7 @@ export type HealthView = {
   /** Null until this replica has read the ACME records. */
   readonly acme?: AcmeHealth | null | undefined;
   /** Keys or data of this replica that other users can access. */
-  readonly permissionProblems?: HealthCheckFacts['FILE_PERMISSIONS_UNSAFE']['problems'] | undefined;
+  readonly permissionProblems?: readonly Readonly<Record<'path' | 'problem' | 'command', string>>[] | undefined;
   /** The Node.js version of this replica. It is undefined if the replica runs from a source checkout. */
   readonly nodeVersion?: string | undefined;
   /** The reason why this replica cannot hold the virtual IP, or null if it can or none is configured. */
@@ -82,49 +86,74 @@ export type HealthView = {
   readonly hasCaKey: boolean;
   readonly hasClusterKey: boolean;
   /** The backup copies that failed verification. `hasOther` is true if another copy of the same backup is valid. */
-  readonly corruptSnapshots: readonly HealthCheckFacts['BACKUP_CORRUPT'][];
+  readonly corruptSnapshots: readonly {
+    readonly replica: string;
+    readonly name: string;
+    readonly check: string;
+    readonly detail: string;
+    readonly hasOther: boolean;
+  }[];
   /** Set if this replica is the survivor of a quorum recovery. */
   readonly recovered: { readonly atMs: number; readonly fromGeneration: number } | null;
   /** The replicas that run another generation of this cluster while this generation also has quorum (split brain). */
   readonly competingReplicas: readonly { readonly name: string; readonly generation: number }[];
   /** Set if a node has presented a certificate of a newer generation that is not known to be abandoned. */
-  readonly reportedGeneration?: Omit<HealthCheckFacts['NEWER_GENERATION_REPORTED'], 'generation'> | null | undefined;
+  readonly reportedGeneration?:
+    | { readonly holder: string; readonly newerGeneration: number; readonly isBlocking: boolean }
+    | null
+    | undefined;
   readonly generation: number;
   readonly backups: BackupHealth;
   /** Whether this cluster is suspended as a possible clone, or shares its backup location with another cluster. */
   readonly suspension: SuspensionHealth;
   /** The rejoin requests that are waiting for approval. */
-  readonly rejoins: readonly (Omit<HealthCheckFacts['REJOIN_WAITING'], 'agoMs'> & { readonly requestedAtMs: number })[];
-  readonly failingChannels: readonly HealthCheckFacts['ALERTS_FAILING'][];
+  readonly rejoins: readonly { readonly name: string; readonly reason: RejoinReason; readonly requestedAtMs: number }[];
+  readonly failingChannels: readonly { readonly channel: string; readonly failure: string }[];
   /** Absent until this replica has read the nodes. */
   readonly nodes?: readonly NodeHealth[];
-  /** The problems of VMs, storage pools and VM backups, by health check. */
-  readonly compute?: Partial<ComputeFacts> | undefined;
   /** The replicated files that this replica cannot download. */
-  readonly missingFiles?: HealthCheckFacts['FILES_UNDER_REPLICATED']['files'];
+  readonly missingFiles?: readonly { readonly file: string; readonly reason: string }[];
   /** The jobs and schedules that need a specific replica or an external worker. */
-  readonly boundWork: readonly HealthCheckFacts['JOBS_WITHOUT_WORKER'][];
+  readonly boundWork: readonly BoundWork[];
   /** Null or absent unless the backlog is nearly full. */
-  readonly jobBacklog?: HealthCheckFacts['JOB_BACKLOG_HIGH'] | null | undefined;
+  readonly jobBacklog?:
+    | { readonly bytes: number; readonly limitBytes: number; readonly largestQueue: string }
+    | null
+    | undefined;
   /** Null or absent unless a share of the idempotency budget is nearly full. */
-  readonly keyShare?: HealthCheckFacts['IDEMPOTENCY_BUDGET_HIGH'] | null | undefined;
-  readonly failedJobs?: Pick<HealthCheckFacts, 'JOBS_FAILING' | 'JOBS_QUARANTINED' | 'JOBS_STALLED'> | undefined;
+  readonly keyShare?:
+    | {
+        readonly keyKind: 'generated' | 'chosen';
+        readonly bytes: number;
+        readonly limitBytes: number;
+      }
+    | null
+    | undefined;
   /** Null if no CA rotation is in progress. */
-  readonly caRotation:
-    | (Omit<HealthCheckFacts['CA_ROTATION_RUNNING'], 'sinceMs'> & { readonly phaseAtMs: number })
-    | null;
+  readonly caRotation: {
+    readonly phase: string;
+    readonly now: string | null;
+    readonly isHeld: boolean;
+    readonly phaseAtMs: number;
+  } | null;
   /** Null if no upgrade is in progress. */
-  readonly upgrade: HealthCheckFacts['UPGRADE_RUNNING'] | null;
+  readonly upgrade: { readonly version: string } | null;
   /** The cluster restore that has not finished on this replica, or null if there is none. */
-  readonly restore: (Omit<HealthCheckFacts['RESTORE_RUNNING'], 'agoMs'> & { readonly startedAtMs: number }) | null;
+  readonly restore: {
+    readonly id: string;
+    readonly name: string | null;
+    readonly phase: RestorePhase;
+    readonly coordinator: string;
+    readonly startedAtMs: number;
+  } | null;
   /** The hold after a restore. Absent or null if there is none. */
-  readonly reviewOnHold?: Omit<HealthCheckFacts['CLUSTER_ON_HOLD'], 'agoMs'> | null | undefined;
+  readonly reviewOnHold?: RestoreReview | null | undefined;
   /** The keys of the stored records that could not be decoded. */
   readonly unreadableKeys: readonly string[];
 };
 
 /** The state of a node. `vms` is empty while the node is alive. */
-export type NodeHealth = HealthCheckFacts['HOST_DOWN'] & {
+export type NodeHealth = SilentHostFacts & {
   readonly isAlive: boolean;
   readonly isDrained: boolean;
   /** True if the node's liveness has not changed since it joined. */
@@ -144,4 +173,49 @@ export type AcmeHealth = {
   readonly notAfter: string | null;
   /** What this replica is unable to do. */
   readonly problems: readonly { readonly message: string; readonly hint: string }[];
+};
+
+/** Returns the name of the replica that evaluates the checks. */
+export const selfName = ({ members }: HealthView): string => {
+  const self = members.find(({ isSelf }) => isSelf);
+  return self ? memberLabel(self) : 'this replica';
+};
+
+export type SilentHostFacts = {
+  readonly name: string;
+  /** When the host stopped responding, in ISO 8601 format. It is null if this replica has never reached the host. */
+  readonly since: string | null;
+  /** The VMs that should be running on the host. A VM leaves the list when it fails over. */
+  readonly vms: readonly { readonly name: string; readonly ha: boolean }[];
+};
+
+export type SuspensionReason = 'restored' | 'cloned' | 'moved';
+
+/** What one replica knows about the suspension of its cluster. */
+export type SuspensionHealth = {
+  /** The reason, description and start of the suspension, or null if the cluster is not suspended. */
+  readonly hold: { readonly reason: SuspensionReason; readonly message: string; readonly sinceMs: number } | null;
+  /** Set if another cluster writes to the same backup location. */
+  readonly contested: { readonly message: string; readonly sinceMs: number } | null;
+  /** The numbers of schedules and jobs that are waiting to run. */
+  readonly waiting: { readonly schedules: number; readonly jobs: number };
+};
+/** The state of a cluster that is neither suspended nor in conflict with a clone. */
+export const NOT_SUSPENDED: SuspensionHealth = { hold: null, contested: null, waiting: { schedules: 0, jobs: 0 } };
+
+/** The problems of the cluster settings, by health check. */
+export type SettingsProblems = {
+  /** `source` is where a replica overrides the setting, or null if it uses the cluster's value. */
+  readonly SETTINGS_DIFFER: readonly {
+    readonly key: string;
+    readonly replicas: readonly {
+      readonly name: string;
+      readonly value: string | null;
+      readonly source: string | null;
+    }[];
+  }[];
+  readonly SETTINGS_NOT_APPLIED: readonly {
+    readonly name: string;
+    readonly problems: readonly { readonly key: string; readonly reason: string }[];
+  }[];
 };

@@ -8,7 +8,7 @@ import { type Member, MemberIdSchema } from '../cluster/member';
 import { reportQuorum, toQuorumMember } from '../cluster/quorum';
 import { QuorumReportSchema } from '../cluster/reports';
 import { pluralize } from '../text/format';
-import type { HealthCheckCode } from './codes';
+import type { HealthCheckCode } from './catalog';
 import type { HealthCheck } from './health-check';
 
 export const SafetySchema = z.object({

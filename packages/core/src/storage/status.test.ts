@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { evaluateCompute } from '../health/compute-checks';
+import { evaluatePublished } from '../health/evaluate';
 import { type CephState, RELEASED_RATIOS } from './ceph';
 import { exampleCephState, exampleOsd } from './example-state';
 import { describeCeph, findStorageProblems, markStale, NO_STORAGE_PROBLEMS } from './status';
@@ -15,7 +15,7 @@ const toView = (state: CephState | null, acknowledged: string | null = null) => 
 /** Returns the health, followed by the failing checks. */
 const summarize = (state: CephState | null, acknowledged?: string) => [
   describeCeph(toView(state, acknowledged)).health,
-  ...evaluateCompute({ compute: findStorageProblems(toView(state, acknowledged)) }).map(
+  ...evaluatePublished(findStorageProblems(toView(state, acknowledged))).map(
     ({ code, severity }) => `${code.replace('STORAGE_', '')} ${severity}`,
   ),
 ];

@@ -1,7 +1,7 @@
 /** Translates Ceph's state into the status of replicated storage, and into the facts of its health checks. */
 
-import { evaluateCompute } from '../health/compute-checks';
-import type { ReplicatedStorageFacts } from '../health/replicated-storage-messages';
+import type { ReplicatedStorageFacts } from '../health/checks/replicated-storage';
+import { evaluatePublished } from '../health/evaluate';
 import { compareNatural } from '../text/natural-order';
 import { computeCapacity, sumByHost } from './capacity';
 import { type CephState, COPIES, DEFAULT_RATIOS, MONITOR_COUNT, type Osd } from './ceph';
@@ -60,7 +60,7 @@ const STALE: StorageStatus['problems'][number] = {
 
 /** Returns the failing checks as the status lists them. */
 export const describeProblems = (facts: ReplicatedStorageFacts): StorageStatus['problems'] =>
-  evaluateCompute({ compute: facts }).map(({ severity, title, impact, evidence, remedy }) => ({
+  evaluatePublished(facts).map(({ severity, title, impact, evidence, remedy }) => ({
     severity: severity === 'critical' ? severity : 'warning',
     message: `${title.slice(0, -1)}: ${evidence}. ${impact}`,
     remedy,

@@ -2,8 +2,7 @@ import type { Channel } from '@quorate/core/api/alert-channels';
 import type { AlertsOutput, Mute } from '@quorate/core/api/alerts';
 import type { IncidentDetails } from '@quorate/core/api/incidents';
 import { AppError } from '@quorate/core/errors/app-error';
-import { exampleFacts } from '@quorate/core/health/example-facts';
-import { buildHealthCheck } from '@quorate/core/health/message-catalog';
+import { buildHealthCheck } from '@quorate/core/health/catalog';
 import type { ApiServices } from '../../platform/rpc/services';
 
 const minutesAgo = (minutes: number): string => new Date(Date.now() - minutes * 60_000).toISOString();
@@ -42,7 +41,7 @@ const sampleIncident = (): IncidentDetails => ({
 const sampleAlerts = (): AlertsOutput => ({
   alerts: [
     {
-      ...buildHealthCheck('DISK_NEARLY_FULL', exampleFacts.DISK_NEARLY_FULL),
+      ...buildHealthCheck('DISK_NEARLY_FULL'),
       id: 'a1',
       since: minutesAgo(42),
       until: null,
@@ -50,7 +49,7 @@ const sampleAlerts = (): AlertsOutput => ({
       notifiedChannels: ['pager'],
     },
     {
-      ...buildHealthCheck('MEMBER_UNREACHABLE', exampleFacts.MEMBER_UNREACHABLE),
+      ...buildHealthCheck('MEMBER_UNREACHABLE'),
       id: 'a2',
       since: minutesAgo(300),
       until: minutesAgo(296),

@@ -1,5 +1,5 @@
 import { networkKind } from '@quorate/core/api/networks';
-import { evaluateCompute } from '@quorate/core/health/compute-checks';
+import { evaluatePublished } from '@quorate/core/health/evaluate';
 import { DEFAULT_NETWORK } from '@quorate/core/networks/network';
 import { type NetworkReport, NetworkReportSchema } from '@quorate/core/networks/network-report';
 import { PROXY_BLOCK_COUNT } from '@quorate/core/networks/overlay-addresses';
@@ -19,7 +19,7 @@ const node = (name: string, overrides: Partial<NetworkReport> = {}): ReportingNo
 };
 const EMPTY = { networks: [], vms: [], vnis: new Map() };
 const listChecks = (...nodes: ReportingNode[]) =>
-  evaluateCompute({ compute: findNetworkProblems(nodes, { ...EMPTY, networks: [DEFAULT_NETWORK] }) });
+  evaluatePublished(findNetworkProblems(nodes, { ...EMPTY, networks: [DEFAULT_NETWORK] }));
 const UNREACHABLE: Partial<NetworkReport> = { probes: [{ node: 'b', result: 'unreachable' }] };
 
 it.each<[string, Partial<NetworkReport>, string]>([
@@ -56,7 +56,7 @@ it('names a VM whose networks share their proxy addresses', () => {
   const check = (...names: string[]) => {
     const nics = names.map((name) => ({ network: { ...DEFAULT_NETWORK, name }, mac: '', address: null, forwards: [] }));
     const vms = [{ node: 'a', spec: { name: 'web', nics } }];
-    return evaluateCompute({ compute: findNetworkProblems([], { ...EMPTY, vms, vnis }) });
+    return evaluatePublished(findNetworkProblems([], { ...EMPTY, vms, vnis }));
   };
   expect(check('default', 'net1', 'net16')).toMatchObject([
     { code: 'NETWORK_PROXY_CONFLICT', evidence: expect.stringContaining('web in default and net16') },

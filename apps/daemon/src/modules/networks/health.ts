@@ -1,6 +1,6 @@
 /** Derives the health checks and the metrics of overlay networks from the nodes' reports. */
 
-import type { NetworkFacts } from '@quorate/core/health/compute-messages';
+import type { NetworkFacts } from '@quorate/core/health/checks/networks';
 import type { NetworkConfig, VmSpec } from '@quorate/core/vms/vm';
 import { Gauge, Registry } from 'prom-client';
 import { findProxyConflicts, type Vnis } from './assignments';

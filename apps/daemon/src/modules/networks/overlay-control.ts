@@ -2,7 +2,7 @@
 import type { NodeLinks } from '@quorate/agent/client/links';
 import type { Network, NetworkTopology } from '@quorate/core/api/networks';
 import type { Node } from '@quorate/core/api/nodes';
-import type { NetworkFacts } from '@quorate/core/health/compute-messages';
+import type { NetworkFacts } from '@quorate/core/health/checks/networks';
 import { PEERS_ID } from '@quorate/core/networks/network-state';
 import { coalesce } from '@quorate/kit/coalesce';
 import { memoizeLast } from '@quorate/kit/memoize';

@@ -5,7 +5,7 @@
 
 import { randomUUID } from 'node:crypto';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
-import type { ComputeFacts } from '@quorate/core/health/compute-messages';
+import type { PublishedFacts } from '@quorate/core/health/catalog';
 import { runLoop } from '@quorate/kit/loop';
 import type { JobRun } from '../jobs/job-kind';
 import { buildVmJob } from '../resources/vm-job';
@@ -64,7 +64,7 @@ const uploadMissing = (deps: SiteDeps, uploadedIds: Set<string>, run: JobRun): P
 /** Starts the loop that finds missing copies. `report` receives those that have been missing for an hour. */
 export const startUploadLoop = (
   deps: SiteDeps,
-  report: (missing: ComputeFacts['SITE_BACKUP_INCOMPLETE']) => void,
+  report: (missing: PublishedFacts['SITE_BACKUP_INCOMPLETE']) => void,
 ): void => {
   const { clock, logger } = deps;
   let last = { inputs: '', nextListAtMs: 0 };

@@ -5,7 +5,7 @@
 import { BACKUP_DAMAGE_TEXTS, type BackupDamage } from '@quorate/core/api/vm-backups';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { toVmSubject } from '@quorate/core/events/event';
-import { describeFirst } from '@quorate/core/health/compute-messages';
+import { describeFirst } from '@quorate/core/health/format-list';
 import { pluralize } from '@quorate/core/text/format';
 import { PACK_GROUP_COUNT, REPOSITORY_PAGE_SIZE, repositoryCalls } from '@quorate/core/vm-backups/repository-calls';
 import type { JobRun } from '../jobs/job-kind';

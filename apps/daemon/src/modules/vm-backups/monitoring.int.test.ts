@@ -3,8 +3,8 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { evaluateCompute } from '@quorate/core/health/compute-checks';
-import type { ComputeFacts } from '@quorate/core/health/compute-messages';
+import type { PublishedFacts } from '@quorate/core/health/catalog';
+import { evaluatePublished } from '@quorate/core/health/evaluate';
 import type { NodeInfo } from '@quorate/core/nodes/node';
 import type { Compare, Op } from '@quorate/etcd/api';
 import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
@@ -94,7 +94,7 @@ const startService = (connectedNodes: string[]) => {
 
 /** Starts the health checks. Returns a function that runs one round and lists the codes of the failing checks. */
 const startHealth = (state: { nowMs: number; isNodeTrusted: boolean; searchPath: string; pools?: KnownPool[] }) => {
-  let compute: Partial<ComputeFacts> = {};
+  let compute: Partial<PublishedFacts> = {};
   const context = {
     ...createContext(() => state.nowMs),
     config: { vms: {} },
@@ -102,7 +102,7 @@ const startHealth = (state: { nowMs: number; isNodeTrusted: boolean; searchPath:
     searchPath: state.searchPath,
     self: () => ({ name: 'quorate-0' }),
     untilServing: async () => undefined,
-    setComputeProblems: (problems: Partial<ComputeFacts>) => {
+    setComputeProblems: (problems: Partial<PublishedFacts>) => {
       compute = problems;
     },
   };
@@ -120,7 +120,7 @@ const startHealth = (state: { nowMs: number; isNodeTrusted: boolean; searchPath:
   const loop = runLoop.mock.calls.find(([{ name }]) => name === 'compute-health')?.[0];
   return async () => {
     await loop?.run(signal);
-    return evaluateCompute({ compute }).map(({ code }) => code);
+    return evaluatePublished(compute).map(({ code }) => code);
   };
 };
 

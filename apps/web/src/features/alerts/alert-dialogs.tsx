@@ -5,7 +5,7 @@
 import type { Channel, ChannelKind } from '@quorate/core/api/alert-channels';
 import type { Alert } from '@quorate/core/api/alerts';
 import { MuteInputSchema, PutChannelInputSchema } from '@quorate/core/api/alerts';
-import type { HealthCheckCode } from '@quorate/core/health/codes';
+import type { HealthCheckCode } from '@quorate/core/health/catalog';
 import { BellOff, Trash2 } from 'lucide-react';
 import { useFormContext } from 'react-hook-form';
 import type { z } from 'zod';

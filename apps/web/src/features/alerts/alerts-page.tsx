@@ -2,7 +2,7 @@
 
 import type { Channel } from '@quorate/core/api/alert-channels';
 import type { AlertsOutput, Mute } from '@quorate/core/api/alerts';
-import type { HealthCheckCode } from '@quorate/core/health/codes';
+import type { HealthCheckCode } from '@quorate/core/health/catalog';
 import { useQuery } from '@tanstack/react-query';
 import { BellOff, BellPlus } from 'lucide-react';
 import type { ReactNode } from 'react';

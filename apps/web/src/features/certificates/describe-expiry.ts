@@ -5,8 +5,11 @@
 
 import type { Certificate, ListCertificatesOutput } from '@quorate/core/api/certificates';
 import { renewsAtMs } from '@quorate/core/cluster/certificate-lifetime';
-import { CERTIFICATE_WARN_MS, CUSTOM_CERTIFICATE_WARN_MS } from '@quorate/core/health/local-replica-checks';
-import { CERTIFICATE_CRITICAL_MS } from '@quorate/core/health/time-messages';
+import {
+  CERTIFICATE_CRITICAL_MS,
+  CERTIFICATE_WARN_MS,
+  CUSTOM_CERTIFICATE_WARN_MS,
+} from '@quorate/core/health/thresholds';
 import { compareNatural } from '@quorate/core/text/natural-order';
 import { formatPlural } from '../../lib/format';
 import type { Tone } from '../../ui/tone';

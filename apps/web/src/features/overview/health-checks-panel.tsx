@@ -1,5 +1,3 @@
-import type { HealthCheckCode } from '@quorate/core/health/codes';
-import { healthCheckDocumentationLinks } from '@quorate/core/health/documentation-links';
 import type { HealthCheck } from '@quorate/core/health/health-check';
 import { useState } from 'react';
 import { DocumentLink } from '../../components/document-link';
@@ -13,75 +11,6 @@ import { canDismiss, useDismissed } from './dismissed';
 import { severityVerdicts } from './severity';
 
 const severityOrder = { critical: 0, warning: 1, info: 2 } as const;
-
-/** For each health check that can be fixed in the dashboard, the button that leads to the right page. */
-const FIX_LINKS: Partial<Record<HealthCheckCode, { readonly label: string; readonly href: string }>> = {
-  LEARNER_STALLED: { label: 'View replicas', href: '/replicas' },
-  LEARNER_DANGLING: { label: 'View replicas', href: '/replicas' },
-  REJOIN_WAITING: { label: 'Review request', href: '/replicas' },
-  HOST_DOWN: { label: 'View hosts', href: '/hosts' },
-  NODE_NOT_READY: { label: 'View nodes', href: '/hosts' },
-  VM_FAILED: { label: 'View VMs', href: '/vms' },
-  VM_RESTORE_STALLED: { label: 'View VMs', href: '/vms' },
-  VM_CHANGE_FAILING: { label: 'View VMs', href: '/vms' },
-  VM_HA_RESTART_FAILED: { label: 'View VMs', href: '/vms' },
-  VM_HA_CAPACITY_LOW: { label: 'View nodes', href: '/hosts' },
-  NODE_KVM_UNAVAILABLE: { label: 'View nodes', href: '/hosts' },
-  VM_UNMANAGED: { label: 'View nodes', href: '/hosts' },
-  HOST_OPERATION_FAILED: { label: 'View hosts', href: '/hosts' },
-  HOST_DISK_FAILING: { label: 'View hosts', href: '/hosts' },
-  HOST_DEVICE_MISSING: { label: 'View hosts', href: '/hosts' },
-  HOST_MIRROR_DEGRADED: { label: 'View hosts', href: '/hosts' },
-  HOST_CLUSTER_SHUTDOWN: { label: 'View progress', href: '/hosts' },
-  HOST_NETWORK_DEGRADED: { label: 'View hosts', href: '/hosts' },
-  HOST_REPLACEMENT_UNFINISHED: { label: 'View hosts', href: '/hosts' },
-  HOST_SERVICE_FAILED: { label: 'View hosts', href: '/hosts' },
-  HA_SUSPENDED: { label: 'View hosts', href: '/hosts' },
-  HA_NODE_NOT_REARMED: { label: 'View hosts', href: '/hosts' },
-  NODE_WATCHDOG_FAILED: { label: 'View nodes', href: '/hosts' },
-  NETWORK_PEER_UNREACHABLE: { label: 'View networks', href: '/networks' },
-  NETWORK_PATH_MTU_LOW: { label: 'View networks', href: '/networks' },
-  NETWORK_OUTBOUND_BLOCKED: { label: 'View nodes', href: '/hosts' },
-  NETWORK_APPLY_FAILED: { label: 'View networks', href: '/networks' },
-  NETWORK_SERVICE_FAILED: { label: 'View nodes', href: '/hosts' },
-  NETWORK_FALLBACK: { label: 'View nodes', href: '/hosts' },
-  NETWORK_RANGE_CONFLICT: { label: 'View networks', href: '/networks' },
-  NETWORK_PROXY_CONFLICT: { label: 'View networks', href: '/networks' },
-  VM_NETWORK_RESTART_NEEDED: { label: 'View networks', href: '/networks' },
-  STORAGE_NOT_RESPONDING: { label: 'View storage', href: '/storage' },
-  STORAGE_DATA_UNAVAILABLE: { label: 'View storage', href: '/storage' },
-  STORAGE_DEGRADED: { label: 'View storage', href: '/storage' },
-  STORAGE_MONITOR_DOWN: { label: 'View storage', href: '/storage' },
-  STORAGE_DISK_DOWN: { label: 'View storage', href: '/storage' },
-  STORAGE_NEARLY_FULL: { label: 'View storage', href: '/storage' },
-  STORAGE_FULL: { label: 'View storage', href: '/storage' },
-  STORAGE_LOST: { label: 'View storage', href: '/storage' },
-  STORAGE_DETACHED: { label: 'View storage', href: '/storage' },
-  STORAGE_RESERVE_RELEASED: { label: 'View storage', href: '/storage' },
-  STORAGE_RELEASE_UNSUPPORTED: { label: 'View storage', href: '/storage' },
-  STORAGE_CEPH_WARNING: { label: 'View storage', href: '/storage' },
-  POOL_MOUNT_UNSAFE: { label: 'View storage', href: '/storage' },
-  POOL_NEARLY_FULL: { label: 'View storage', href: '/storage' },
-  POOL_UNUSABLE: { label: 'View storage', href: '/storage' },
-  PROJECT_OVER_QUOTA: { label: 'View projects', href: '/projects' },
-  SITE_BACKUP_INCOMPLETE: { label: 'View site recovery', href: '/vm-backups?tab=site' },
-  VM_BACKUP_REPOSITORY_CORRUPT: { label: 'View VM backups', href: '/vm-backups' },
-  VM_BACKUP_FAILED: { label: 'View VM backups', href: '/vm-backups' },
-  VM_BACKUP_OVERDUE: { label: 'View VM backups', href: '/vm-backups?tab=coverage' },
-  CLUSTER_ON_HOLD: { label: 'Review changes', href: '/backups' },
-  BACKUP_FAILING: { label: 'View cluster backups', href: '/backups' },
-  BACKUP_STALE: { label: 'View cluster backups', href: '/backups' },
-  BACKUP_ON_REMOVED_REPLICAS: { label: 'View cluster backups', href: '/backups' },
-  BACKUP_RETENTION_SUSPENDED: { label: 'Review retention', href: '/backups' },
-  BACKUP_ON_ONE_DISK: { label: 'Edit backup policy', href: '/backups?policy=edit' },
-  JOBS_FAILING: { label: 'View jobs', href: '/jobs?phase=failed' },
-  JOBS_QUARANTINED: { label: 'View jobs', href: '/jobs?phase=quarantined' },
-  JOB_BACKLOG_HIGH: { label: 'View queues', href: '/jobs?tab=queues' },
-  JOBS_STALLED: { label: 'View queues', href: '/jobs?tab=queues' },
-  JOBS_WITHOUT_WORKER: { label: 'View jobs', href: '/jobs?stranded=1' },
-  RECOVERY_KIT_MISSING: { label: 'Create recovery kit', href: '/certificates?kit=new' },
-  RECOVERY_KIT_OUTDATED: { label: 'Create recovery kit', href: '/certificates?kit=new' },
-};
 
 /**
  * Lists the failing health checks with their suggested fixes, most severe first. Shows nothing if all checks pass,
@@ -121,7 +50,7 @@ export const HealthChecksPanel = ({ healthChecks }: { readonly healthChecks: rea
 const HealthCheckItem = ({ check, onDismiss }: { readonly check: HealthCheck; readonly onDismiss: () => void }) => {
   const verdict = severityVerdicts[check.severity];
   const Icon = TONE_STYLES[verdict.tone].icon;
-  const fixLink = FIX_LINKS[check.code];
+  const { button: fixLink, guide = '' } = check;
   const [isOpen, setIsOpen] = useState(check.severity === 'critical');
   return (
     <li className="flex gap-3 px-4 py-2.5">
@@ -162,7 +91,7 @@ const HealthCheckItem = ({ check, onDismiss }: { readonly check: HealthCheck; re
             Details
           </Button>
           <DocumentLink
-            to={healthCheckDocumentationLinks[check.code]}
+            to={guide}
             aria-label={`Documentation: ${check.title}`}
             className="inline-flex h-7 items-center rounded-md border border-transparent px-2 text-xs font-medium text-soft hover:bg-raised hover:text-ink"
           >

@@ -8,7 +8,7 @@ import { findCutLinks } from '@quorate/core/cluster/partitions';
 import { reportQuorum, toQuorumMember } from '@quorate/core/cluster/quorum';
 import { simulateCluster } from '@quorate/core/cluster/simulate-cluster';
 import { AppError } from '@quorate/core/errors/app-error';
-import { NOT_SUSPENDED } from '@quorate/core/health/suspension-messages';
+import { NOT_SUSPENDED } from '@quorate/core/health/health-view';
 import { createFeed } from '@quorate/kit/feed';
 import type { ClusterFacts } from '../../../modules/cluster/health/cluster-facts';
 import { buildClusterStatus } from '../../../modules/cluster/health/cluster-status';

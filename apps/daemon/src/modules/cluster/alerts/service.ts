@@ -21,6 +21,7 @@ import {
 } from '@quorate/core/api/alerts';
 import type { IncidentDetails, ListIncidentsOutput } from '@quorate/core/api/incidents';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { HEALTH_CHECK_CODES } from '@quorate/core/health/catalog';
 import { warnAndContinue } from '@quorate/kit/failure-log';
 import { randomHex } from '@quorate/kit/ids';
 import type { ServiceContext } from '../../../platform/context';
@@ -125,6 +126,11 @@ export const createAlertsService = (context: AlertsContext) => {
       { code, subject, for: forMs, reason = '' }: MuteInput,
       { actor, audit, signal }: AuditedMutationContext,
     ) => {
+      if (!HEALTH_CHECK_CODES.includes(code))
+        throw new AppError('INVALID_INPUT', {
+          message: `unknown health check code ${JSON.stringify(code)}`,
+          hint: 'Run "quorate status" to see the codes of failing health checks.',
+        });
       const mute: MuteRecord = {
         v: 1,
         code,

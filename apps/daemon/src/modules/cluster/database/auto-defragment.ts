@@ -1,7 +1,7 @@
 /** Prevents the etcd database from filling up. At 80% of the quota, the leader starts a defragmentation. */
 
 import type { Member } from '@quorate/core/cluster/member';
-import { DATABASE_WARN_RATIO } from '@quorate/core/health/storage-checks';
+import { DATABASE_WARN_RATIO } from '@quorate/core/health/checks/database';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import { canSpareMember } from './defragmentation';

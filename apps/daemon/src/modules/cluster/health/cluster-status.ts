@@ -60,7 +60,7 @@ export const buildClusterStatus = (facts: ClusterFacts): ClusterStatus => {
     links: describeLinks(facts, members),
     joins,
     incidents: [],
-    healthChecks: evaluateHealthChecks(toHealthView(facts, { quorum, members, leaderId })),
+    healthChecks: evaluateHealthChecks(toHealthView(facts, { quorum, members, leaderId }), facts.published),
     // Voters are listed first, because a learner reports to the first replica that responds and only a voter can
     // promote it.
     replicaUrls: [
@@ -78,41 +78,15 @@ const toHealthView = (
   facts: ClusterFacts,
   { quorum, members, leaderId }: Pick<ClusterStatus, 'quorum' | 'members' | 'leaderId'>,
 ): HealthView => ({
+  ...facts,
   quorum,
   hasLeader: leaderId !== null,
   members,
   recentlySlow: [...facts.recentlySlow],
-  nowMs: facts.nowMs,
-  clocks: facts.clocks,
-  latestEventAtMs: facts.latestEventAtMs,
   etcdErrors: facts.etcd?.errors ?? [],
-  quotaBytes: facts.quotaBytes,
-  fullInMs: facts.fullInMs,
-  isNearUserLimit: facts.isNearUserLimit,
-  backups: facts.backups,
-  suspension: facts.suspension,
-  caRotation: facts.caRotation,
-  upgrade: facts.upgrade,
-  restore: facts.restore,
-  reviewOnHold: facts.reviewOnHold,
   // A corrupt member is no longer reported after it has been removed.
   corrupt: facts.corrupt.filter(({ name }) => members.some((member) => member.name === name)),
-  corruptSnapshots: facts.corruptSnapshots,
-  rejoins: facts.rejoins,
-  boundWork: facts.boundWork,
-  failedJobs: facts.failedJobs,
-  jobBacklog: facts.jobBacklog,
-  keyShare: facts.keyShare,
-  failingChannels: facts.failingChannels,
-  missingFiles: facts.missingFiles,
-  compute: facts.compute,
-  nodes: facts.nodes,
-  settings: facts.settings,
   virtualIpProblem: facts.virtual?.problem ?? null,
-  recovered: facts.recovered,
-  competingReplicas: facts.competingReplicas,
-  reportedGeneration: facts.reportedGeneration,
-  generation: facts.generation,
   undoneJoins: facts.joins
     .filter(
       (join) =>
@@ -121,29 +95,16 @@ const toHealthView = (
         !members.some(({ name, role }) => name === join.joiner.name && role !== 'learner'),
     )
     .map((join) => ({ name: join.joiner.name, reason: join.undoneReason ?? '', atMs: join.updatedAtMs })),
-  etcdRestarting: facts.etcdRestarting,
-  incompatibleEtcd: facts.incompatibleEtcd,
   etcdData: members.flatMap(({ id, name, isSelf }) => {
     const data = isSelf ? facts.etcdData : (facts.peerReports.get(id)?.status.etcdData ?? null);
     return data === null ? [] : [{ name: name || id, data }];
   }),
-  peerErrors: facts.peerErrors,
   disks: collectDisks(facts),
-  modeIgnored: facts.modeIgnored,
-  ca: facts.ca,
-  address: facts.address,
   certificates: facts.certificates.map(({ file, notAfter, isRenewed }) => ({
     file,
     notAfterMs: notAfter.getTime(),
     isRenewed,
   })),
-  tlsFilesProblem: facts.tlsFilesProblem,
-  acme: facts.acme,
-  permissionProblems: facts.permissionProblems,
-  nodeVersion: facts.nodeVersion,
-  hasCaKey: facts.hasCaKey,
-  hasClusterKey: facts.hasClusterKey,
-  unreadableKeys: facts.unreadableKeys,
 });
 
 /**

@@ -23,6 +23,17 @@ import { describeMember } from './describe-member';
 import { type CachedMember, createMemberSaver } from './member-cache';
 import { createContacts } from './member-poller';
 
+/** The facts that the observer collects itself. */
+type ObservedFact =
+  | keyof ReturnType<ReturnType<typeof createContacts>['facts']>
+  | 'nowMs'
+  | 'clocks'
+  | 'members'
+  | 'joins'
+  | 'duties'
+  | 'history'
+  | 'unreadableKeys';
+
 export type ObserverDeps = {
   readonly etcd: Pick<EtcdClient, 'status' | 'memberList'>;
   readonly joins: Pick<JoinsStore, 'list'>;
@@ -39,58 +50,7 @@ export type ObserverDeps = {
     replicaRecord: CachedMember,
   ) => Pick<CachedMember, 'replicaUrl' | 'publicUrl'>;
   /** Returns the facts that do not change during a run and the facts that other services provide. */
-  readonly externalFacts: () => Pick<
-    ClusterFacts,
-    | 'self'
-    | 'clusterId'
-    | 'caFingerprint'
-    | 'generation'
-    | 'evictAfterMs'
-    | 'maxLagEntries'
-    | 'quotaBytes'
-    | 'admissionRole'
-    | 'fullInMs'
-    | 'isNearUserLimit'
-    | 'corrupt'
-    | 'corruptSnapshots'
-    | 'rejoins'
-    | 'boundWork'
-    | 'failedJobs'
-    | 'jobBacklog'
-    | 'keyShare'
-    | 'failingChannels'
-    | 'missingFiles'
-    | 'compute'
-    | 'nodes'
-    | 'settings'
-    | 'virtual'
-    | 'recovered'
-    | 'competingReplicas'
-    | 'reportedGeneration'
-    | 'etcdRestarting'
-    | 'incompatibleEtcd'
-    | 'etcdData'
-    | 'modeIgnored'
-    | 'ca'
-    | 'address'
-    | 'certificates'
-    | 'tlsFilesProblem'
-    | 'acme'
-    | 'permissionProblems'
-    | 'nodeVersion'
-    | 'hasCaKey'
-    | 'hasClusterKey'
-    | 'links'
-    | 'lastEventId'
-    | 'latestEventAtMs'
-    | 'backups'
-    | 'suspension'
-    | 'caRotation'
-    | 'upgrade'
-    | 'restore'
-    | 'reviewOnHold'
-    | 'disks'
-  >;
+  readonly externalFacts: () => Omit<ClusterFacts, ObservedFact>;
 };
 
 export type Observer = {

@@ -1,4 +1,4 @@
-import { buildHealthCheck } from '@quorate/core/health/message-catalog';
+import { buildHealthCheck } from '@quorate/core/health/catalog';
 import { expect, it } from 'vitest';
 import type { QueueCounts } from '../../jobs/store/read-store';
 import { createPendingWorkMonitor, type PendingWorkDeps } from './pending-work';

@@ -2,8 +2,9 @@
  * Tracks pending work for the health checks: jobs and schedules that are bound to one replica, job kinds without a
  * worker, failed jobs, and rejoin requests that await approval. All getters return the result of the last poll.
  */
+
+import type { HealthCheckFacts } from '@quorate/core/health/catalog';
 import { getDatabaseBudgets } from '@quorate/core/health/database-space';
-import type { PendingFacts } from '@quorate/core/health/pending-messages';
 import type { SettledJob } from '@quorate/core/jobs/settled-job';
 import type { BoundWork } from '@quorate/core/jobs/waits-for';
 import type { RejoinRecord } from '@quorate/core/join/rejoin';
@@ -40,9 +41,9 @@ export type PendingWorkMonitor = {
    * have had no worker for a while.
    */
   readonly boundWork: () => readonly BoundWork[];
-  readonly failedJobs: () => Pick<PendingFacts, 'JOBS_FAILING' | 'JOBS_QUARANTINED' | 'JOBS_STALLED'>;
+  readonly failedJobs: () => Pick<HealthCheckFacts, 'JOBS_FAILING' | 'JOBS_QUARANTINED' | 'JOBS_STALLED'>;
   /** Returns the backlog if it is nearly full, and otherwise null. */
-  readonly highBacklog: () => PendingFacts['JOB_BACKLOG_HIGH'] | null;
+  readonly highBacklog: () => HealthCheckFacts['JOB_BACKLOG_HIGH'] | null;
   /** Returns a share of the idempotency budget that is nearly full, and otherwise null. */
   readonly highKeyShare: () => KeyShare | null;
   /** Returns true if ready jobs are held back, even if that is not reported yet. */
@@ -71,7 +72,7 @@ export const createPendingWorkMonitor = (deps: PendingWorkDeps): PendingWorkMoni
   const scheduled = new Map<string, string | null>();
   const failed = createFailureTracker(deps);
   let waiting = 0;
-  let backlog: PendingFacts['JOB_BACKLOG_HIGH'] | null = null;
+  let backlog: HealthCheckFacts['JOB_BACKLOG_HIGH'] | null = null;
   let keyShare: KeyShare | null = null;
   let jobs: ReadonlyMap<string, number> = new Map();
   let rejoins: readonly RejoinRecord[] = [];
@@ -121,8 +122,8 @@ export const createPendingWorkMonitor = (deps: PendingWorkDeps): PendingWorkMoni
 /** Collects the facts about failed jobs. `bySchedule` holds the schedules that could not create their latest job. */
 const createFailureTracker = ({ failures }: Pick<PendingWorkDeps, 'failures'>) => {
   const bySchedule = new Map<string, { readonly kind: string; readonly reason: string }>();
-  let jobs: PendingFacts['JOBS_FAILING'] = [];
-  let quarantined: PendingFacts['JOBS_QUARANTINED'] = [];
+  let jobs: HealthCheckFacts['JOBS_FAILING'] = [];
+  let quarantined: HealthCheckFacts['JOBS_QUARANTINED'] = [];
   return {
     bySchedule,
     poll: async (queues: readonly QueueCounts[], signal: AbortSignal): Promise<void> => {
@@ -144,7 +145,7 @@ const createFailureTracker = ({ failures }: Pick<PendingWorkDeps, 'failures'>) =
 const findHighBacklog = (
   queues: readonly QueueCounts[],
   limitBytes: number,
-): PendingFacts['JOB_BACKLOG_HIGH'] | null => {
+): HealthCheckFacts['JOB_BACKLOG_HIGH'] | null => {
   const bytes = sumUserBacklog(queues);
   if (bytes < HIGH_BACKLOG_RATIO * limitBytes) return null;
   const [largest] = sumClasses(queues).toSorted((left, right) => getBacklog(right) - getBacklog(left));

@@ -1,5 +1,5 @@
 /** Explains why ready jobs do not start, for the health checks `JOBS_WITHOUT_WORKER` and `JOBS_STALLED`. */
-import type { PendingFacts } from '@quorate/core/health/pending-messages';
+import type { HealthCheckFacts } from '@quorate/core/health/catalog';
 import { FAILOVER_QUEUE, SYSTEM_QUEUES } from '@quorate/core/jobs/built-in-kinds';
 import { isDefaultClass } from '@quorate/core/jobs/job-class';
 import { getJobQueueId } from '@quorate/core/jobs/job-id';
@@ -23,7 +23,7 @@ type Observation = {
 /** Why the ready jobs of one class wait. `claims` hold the running jobs that the class waits for. */
 type Wait = {
   readonly jobClass: QueueCounts;
-  readonly reason: 'no-worker' | PendingFacts['JOBS_STALLED'][number]['reason'];
+  readonly reason: 'no-worker' | HealthCheckFacts['JOBS_STALLED'][number]['reason'];
   readonly claims: readonly Claim[];
 };
 
@@ -79,7 +79,7 @@ export const createWaitingJobsTracker = (deps: WaitingJobsDeps) => {
           },
         };
       }),
-    stalled: (): PendingFacts['JOBS_STALLED'] =>
+    stalled: (): HealthCheckFacts['JOBS_STALLED'] =>
       lasting().flatMap(({ jobClass: { record, counts }, reason, claims }) => {
         if (reason === 'no-worker') return [];
         const nowMs = deps.now();

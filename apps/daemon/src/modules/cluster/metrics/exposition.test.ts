@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { reportQuorum } from '@quorate/core/cluster/quorum';
-import { buildHealthCheck } from '@quorate/core/health/message-catalog';
+import { buildHealthCheck } from '@quorate/core/health/catalog';
 import { afterEach, expect, it } from 'vitest';
 import { createExposition, type ExpositionDeps } from './exposition';
 

@@ -1,7 +1,7 @@
 // Collects the Prometheus metrics of this replica and renders them in the text exposition format.
 
 import type { ClusterStatus } from '@quorate/core/api/cluster';
-import { HEALTH_CHECK_CODES } from '@quorate/core/health/codes';
+import { HEALTH_CHECK_CODES } from '@quorate/core/health/catalog';
 import { getDatabaseBudgets, getReservedBytes } from '@quorate/core/health/database-space';
 import { SeveritySchema } from '@quorate/core/health/health-check';
 import type { Clock } from '@quorate/kit/clock';

@@ -6,7 +6,7 @@ import {
   SETTING_KEYS,
   type SettingsRecord,
 } from '@quorate/core/config/cluster-settings';
-import type { SettingsProblems } from '@quorate/core/health/settings-messages';
+import type { SettingsProblems } from '@quorate/core/health/health-view';
 import { listConfigKeys } from '../../../config/config-keys';
 import type { SettingsReport } from './store';
 

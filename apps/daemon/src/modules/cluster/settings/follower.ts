@@ -12,7 +12,7 @@ import {
 } from '@quorate/core/config/cluster-settings';
 import type { Config } from '@quorate/core/config/schema';
 import { toAppError } from '@quorate/core/errors/app-error';
-import type { SettingsProblems } from '@quorate/core/health/settings-messages';
+import type { SettingsProblems } from '@quorate/core/health/health-view';
 import { type LeaseLimits, planLeaseLimits } from '@quorate/core/vms/lease-limits';
 import { runLoop } from '@quorate/kit/loop';
 import type { ClusterKey } from '@quorate/pki/secret-cipher';

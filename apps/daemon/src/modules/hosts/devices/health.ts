@@ -1,4 +1,4 @@
-import type { HostFacts } from '@quorate/core/health/compute-messages';
+import type { PublishedFacts } from '@quorate/core/health/catalog';
 import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../../platform/context';
 import type { ListClusterHosts } from '../../nodes/host-service/cluster-hosts';
@@ -10,7 +10,7 @@ type HealthContext = Pick<ServiceContext, 'logger' | 'observer' | 'resources' | 
 type HealthDeps = {
   readonly listHosts: ListClusterHosts;
   readonly readRecords: (signal: AbortSignal) => Promise<ReadonlyMap<string, HostRecord>>;
-  readonly publishProblems: (problems: Partial<HostFacts>) => void;
+  readonly publishProblems: (problems: Partial<PublishedFacts>) => void;
 };
 
 const TICK_MS = 10_000;

@@ -1,7 +1,7 @@
 /** Compares the mappings of named devices with the hardware that hosts report. The functions are pure. */
 
 import { AppError } from '@quorate/core/errors/app-error';
-import type { HostFacts } from '@quorate/core/health/compute-messages';
+import type { PublishedFacts } from '@quorate/core/health/catalog';
 import {
   areInseparable,
   type DeviceIdentity,
@@ -61,7 +61,7 @@ export const requireUsableMappings = (
 export const findMissingDevices = (
   definitions: DeviceDefinitions,
   hardware: ReadonlyMap<string, readonly DeviceIdentity[]>,
-): HostFacts['HOST_DEVICE_MISSING'] =>
+): PublishedFacts['HOST_DEVICE_MISSING'] =>
   [...hardware].flatMap(([host, devices]) =>
     listMappings(definitions, host).flatMap((mapping) => {
       const match = matchSelector(mapping, devices);

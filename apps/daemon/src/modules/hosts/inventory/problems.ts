@@ -1,10 +1,10 @@
-import type { HostFacts } from '@quorate/core/health/compute-messages';
+import type { PublishedFacts } from '@quorate/core/health/catalog';
 import { listMirrors } from '@quorate/core/hosts/disks';
 import { findNetworkProblems } from '@quorate/core/hosts/network/drift';
 import type { HostRecord } from '../../nodes/host-service/reports';
 
 /** Derives the facts of the health checks from the records of the hosts that are online. */
-export const findHostProblems = (records: readonly HostRecord[]): Partial<HostFacts> => ({
+export const findHostProblems = (records: readonly HostRecord[]): Partial<PublishedFacts> => ({
   HOST_SERVICE_FAILED: records.flatMap(({ name, problem, report }) => {
     if (problem !== null) return problem.isFailure ? [{ host: name, reason: problem.message }] : [];
     return report?.disks.problem ? [{ host: name, reason: `cannot read the disks: ${report.disks.problem}` }] : [];

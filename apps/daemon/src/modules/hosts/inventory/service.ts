@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Host, ListHostsOutput, ListHostUpdatesOutput } from '@quorate/core/api/hosts';
 import { isAppError, toAppError } from '@quorate/core/errors/app-error';
-import type { HostFacts } from '@quorate/core/health/compute-messages';
+import type { PublishedFacts } from '@quorate/core/health/catalog';
 import { withTimeout } from '@quorate/kit/abort';
 import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../../platform/context';
@@ -24,7 +24,7 @@ type InventoryContext = Pick<ServiceContext, 'clock' | 'etcd' | 'logger' | 'obse
 type InventoryDeps = {
   readonly calls: HostCalls;
   readonly listHosts: ListClusterHosts;
-  readonly publishProblems: (problems: Partial<HostFacts>) => void;
+  readonly publishProblems: (problems: Partial<PublishedFacts>) => void;
 };
 type Observation = Pick<HostRecord, 'report' | 'problem'>;
 

@@ -4,7 +4,7 @@
  */
 import { isUp, type Member } from '@quorate/core/cluster/member';
 import { isAppError, toAppError } from '@quorate/core/errors/app-error';
-import type { HealthCheckCode } from '@quorate/core/health/codes';
+import type { HealthCheckCode } from '@quorate/core/health/catalog';
 import type { Operation } from '../../../platform/operations/definition';
 import type { HostOperationData } from '../../nodes/host-service/operation';
 import type { OperationsDeps } from './deps';

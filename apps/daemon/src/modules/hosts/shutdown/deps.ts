@@ -1,7 +1,7 @@
 /** The dependencies and the calls that the files of the cluster shutdown share. */
 
 import { isAppError, toAppError } from '@quorate/core/errors/app-error';
-import type { HostFacts } from '@quorate/core/health/compute-messages';
+import type { PublishedFacts } from '@quorate/core/health/catalog';
 import { withTimeout } from '@quorate/kit/abort';
 import type { ServiceContext } from '../../../platform/context';
 import type { HostCalls } from '../../nodes/host-service/calls';
@@ -19,7 +19,7 @@ export type ShutdownServices = {
   readonly guests: GuestShutdown;
   readonly listHosts: ListClusterHosts;
   readonly readReports: (signal: AbortSignal) => Promise<ReadonlyMap<string, HostRecord>>;
-  readonly publishProblems: (problems: Partial<HostFacts>) => void;
+  readonly publishProblems: (problems: Partial<PublishedFacts>) => void;
 };
 export type ShutdownDeps = ShutdownContext &
   ShutdownServices & {

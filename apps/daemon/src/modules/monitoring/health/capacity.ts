@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers/promises';
-import type { ComputeFacts } from '@quorate/core/health/compute-messages';
+import type { PublishedFacts } from '@quorate/core/health/catalog';
 import type { NodeInfo } from '@quorate/core/nodes/node';
 import { createClusterLoad, type PlacementVm, toPlacementVm } from '@quorate/core/placement/cluster-load';
 import { createFailoverEstimator } from '@quorate/core/placement/failover-capacity';
@@ -23,7 +23,7 @@ export const findCapacityProblems = async ({
   nodes,
   pools,
   ...limits
-}: Cluster): Promise<ComputeFacts['VM_HA_CAPACITY_LOW']> => {
+}: Cluster): Promise<PublishedFacts['VM_HA_CAPACITY_LOW']> => {
   const restartable = vms.filter(({ value }) => value.spec.ha && value.desired === 'running');
   if (restartable.length === 0) return [];
   const load = createClusterLoad();
@@ -34,7 +34,7 @@ export const findCapacityProblems = async ({
   for (const vm of sortInTurns(restartable, ({ value }) => value.spec)) haVmsByNode.get(vm.value.node)?.push(toVm(vm));
   const poolNodes = new Map(pools.map((pool) => [pool.place.name, new Set(pool.nodes)]));
   const findUnplaced = createFailoverEstimator({ nodes, load, poolNodes, ...limits });
-  const problems: ComputeFacts['VM_HA_CAPACITY_LOW'][number][] = [];
+  const problems: PublishedFacts['VM_HA_CAPACITY_LOW'][number][] = [];
   for (const [node, haVms] of haVmsByNode) {
     // Yield after each node, so that a large cluster does not delay lease renewals.
     await setImmediate();

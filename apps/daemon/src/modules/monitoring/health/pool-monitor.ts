@@ -1,8 +1,8 @@
 /** Asks the nodes for the state of their storage pools, and keeps the latest results for the health checks. */
 import type { NodeLinks } from '@quorate/agent/client/links';
 import { isAppError } from '@quorate/core/errors/app-error';
-import { evaluatePoolSpace } from '@quorate/core/health/compute-checks';
-import type { ComputeFacts } from '@quorate/core/health/compute-messages';
+import type { PublishedFacts } from '@quorate/core/health/catalog';
+import { evaluatePoolSpace } from '@quorate/core/health/thresholds';
 import type { NodeInfo } from '@quorate/core/nodes/node';
 import { isTrustedNode, type NodeTrust } from '@quorate/core/nodes/node-trust';
 import { findHaProblem, findMountProblem } from '@quorate/core/nodes/pool-file-system';
@@ -112,16 +112,16 @@ export const createPoolMonitor = ({ links, clock }: MonitorDeps) => {
       return [...usages.values()];
     },
     /** Returns the unsafe mounts. Stricter rules apply to `haPools`, the names of the pools that HA VMs use. */
-    getUnsafeMounts: (haPools: ReadonlySet<string>): ComputeFacts['POOL_MOUNT_UNSAFE'] =>
+    getUnsafeMounts: (haPools: ReadonlySet<string>): PublishedFacts['POOL_MOUNT_UNSAFE'] =>
       [...targets.values()].flatMap(({ pool, node, state }) => {
         const findProblem = haPools.has(pool.name) ? findHaProblem : findMountProblem;
         const reason = state.space?.fileSystem && findProblem(state.space.fileSystem);
         return reason ? [{ pool: pool.name, node, reason }] : [];
       }),
     /** Returns the current problems. A nearly full shared pool is listed once, and the fullest pool is first. */
-    getProblems: (): Pick<ComputeFacts, 'POOL_NEARLY_FULL' | 'POOL_UNUSABLE'> => {
-      const nearlyFull = new Map<string, ComputeFacts['POOL_NEARLY_FULL'][number]>();
-      const unusable: ComputeFacts['POOL_UNUSABLE'][number][] = [];
+    getProblems: (): Pick<PublishedFacts, 'POOL_NEARLY_FULL' | 'POOL_UNUSABLE'> => {
+      const nearlyFull = new Map<string, PublishedFacts['POOL_NEARLY_FULL'][number]>();
+      const unusable: PublishedFacts['POOL_UNUSABLE'][number][] = [];
       for (const { pool, node, state } of targets.values())
         if (state.problem !== null) unusable.push({ pool: pool.name, node, reason: state.problem });
       for (const { key, pool, isShared, node, space } of listMeasured()) {

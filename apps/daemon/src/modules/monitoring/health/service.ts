@@ -4,7 +4,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { NodeLinks } from '@quorate/agent/client/links';
-import type { ComputeFacts } from '@quorate/core/health/compute-messages';
+import type { PublishedFacts } from '@quorate/core/health/catalog';
 import type { NodeInfo } from '@quorate/core/nodes/node';
 import { pluralize } from '@quorate/core/text/format';
 import { coalesce } from '@quorate/kit/coalesce';
@@ -34,14 +34,14 @@ type HealthContext = Pick<
   ServiceContext,
   'clock' | 'config' | 'logger' | 'observer' | 'resources' | 'searchPath' | 'self' | 'signal' | 'untilServing'
 > &
-  WithJobsStores & { readonly setComputeProblems: (problems: Partial<ComputeFacts>) => void };
+  WithJobsStores & { readonly setComputeProblems: (problems: Partial<PublishedFacts>) => void };
 
 type HealthDeps = {
   readonly links: NodeLinks;
   /** Returns the nodes, from memory once they are loaded. */
   readonly listNodes: (signal: AbortSignal) => Promise<readonly NodeInfo[]>;
   readonly listPools: (signal: AbortSignal) => Promise<readonly KnownPool[]>;
-  readonly findUnavailableImages: (signal: AbortSignal) => Promise<ComputeFacts['IMAGE_UNAVAILABLE']>;
+  readonly findUnavailableImages: (signal: AbortSignal) => Promise<PublishedFacts['IMAGE_UNAVAILABLE']>;
 };
 
 /** The VMs are evaluated at most once in this time, however many of them change. */
@@ -61,14 +61,14 @@ export const startComputeHealth = (context: HealthContext, deps: HealthDeps) => 
   const groups = createSecurityGroupsStore(context.resources);
   const poolMonitor = createPoolMonitor({ links, clock });
   const findOverdue = createOverdueFinder(context, vms);
-  let problems: Partial<ComputeFacts> = {};
-  const replaceProblems = (next: Partial<ComputeFacts>): void => {
+  let problems: Partial<PublishedFacts> = {};
+  const replaceProblems = (next: Partial<PublishedFacts>): void => {
     if (isDeepStrictEqual(next, problems)) return;
     problems = next;
     context.setComputeProblems(next);
     observer.rebuildStatus();
   };
-  const publish = (changes: Partial<ComputeFacts>): void => replaceProblems({ ...problems, ...changes });
+  const publish = (changes: Partial<PublishedFacts>): void => replaceProblems({ ...problems, ...changes });
 
   let hasNodes = false;
   const evaluateVms = coalesce(
@@ -147,9 +147,9 @@ const findRepositoryProblems = async (
   { nodes, pools }: { readonly nodes: readonly NodeInfo[]; readonly pools: readonly KnownPool[] },
   signal: AbortSignal,
 ) => {
-  const exposed: ComputeFacts['VM_BACKUP_REPOSITORY_EXPOSED'][number][] = [];
-  const corrupt: ComputeFacts['VM_BACKUP_REPOSITORY_CORRUPT'][number][] = [];
-  const unchecked: ComputeFacts['VM_BACKUP_CHECK_OVERDUE'][number][] = [];
+  const exposed: PublishedFacts['VM_BACKUP_REPOSITORY_EXPOSED'][number][] = [];
+  const corrupt: PublishedFacts['VM_BACKUP_REPOSITORY_CORRUPT'][number][] = [];
+  const unchecked: PublishedFacts['VM_BACKUP_CHECK_OVERDUE'][number][] = [];
   for (const { value } of await createRepositoriesStore(resources.etcd).all(signal)) {
     const entries = await getVmBackupIndex(resources).listInRepository(value.id, signal);
     if (entries.length === 0) continue;
@@ -172,20 +172,20 @@ const findRepositoryProblems = async (
   };
 };
 
-const findKvmFailures = (nodes: readonly NodeInfo[]): ComputeFacts['NODE_KVM_UNAVAILABLE'] =>
+const findKvmFailures = (nodes: readonly NodeInfo[]): PublishedFacts['NODE_KVM_UNAVAILABLE'] =>
   nodes.flatMap(({ name, isAlive, kvmFailure, vmsAwaitingKvm = 0 }) => {
     if (!isAlive || (!kvmFailure && vmsAwaitingKvm === 0)) return [];
     const awaiting = `KVM works now, but ${pluralize(vmsAwaitingKvm, 'emulated VM')} must be stopped and started`;
     return [{ node: name, reason: kvmFailure ?? awaiting }];
   });
 
-const findWatchdogFailures = (nodes: readonly NodeInfo[]): ComputeFacts['NODE_WATCHDOG_FAILED'] =>
+const findWatchdogFailures = (nodes: readonly NodeInfo[]): PublishedFacts['NODE_WATCHDOG_FAILED'] =>
   nodes.flatMap(({ name, isAlive, watchdogFailure: reason }) => (isAlive && reason ? [{ node: name, reason }] : []));
 
 /** Creates the function that finds overdue backups. It reads the backup records only if a policy or schedule exists. */
 const createOverdueFinder = ({ clock, resources, stores }: HealthContext, { cache }: VmsStore) => {
   const backups = getVmBackupIndex(resources);
-  return async (signal: AbortSignal): Promise<ComputeFacts['VM_BACKUP_OVERDUE']> => {
+  return async (signal: AbortSignal): Promise<PublishedFacts['VM_BACKUP_OVERDUE']> => {
     if (cache.all().length === 0) return [];
     const [schedules, policies] = await Promise.all([
       readBackupSchedules(stores.schedules, signal),

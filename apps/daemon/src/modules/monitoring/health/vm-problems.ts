@@ -2,8 +2,9 @@
 import { VM_BACKUP_KIND } from '@quorate/core/api/vm-backups';
 import { pastOrZero } from '@quorate/core/cluster-backups/snapshots/order';
 import { isAppError } from '@quorate/core/errors/app-error';
-import { VM_BACKUP_GRACE_MS } from '@quorate/core/health/compute-checks';
-import { type ComputeFacts, FAILED_VM_STATES } from '@quorate/core/health/compute-messages';
+import type { PublishedFacts } from '@quorate/core/health/catalog';
+import { FAILED_VM_STATES } from '@quorate/core/health/checks/vms';
+import { VM_BACKUP_GRACE_MS } from '@quorate/core/health/thresholds';
 import { createTicks } from '@quorate/core/schedules/ticks';
 import { listRecentRestarts } from '@quorate/core/vms/claims';
 import type { ResourceStatus } from '../../../platform/resources/resource-status';
@@ -16,7 +17,7 @@ import { getOpenChange } from '../../vms/state/change-state';
 import { isMissing } from '../../vms/state/status';
 
 type VmProblems = Pick<
-  ComputeFacts,
+  PublishedFacts,
   'VM_FAILED' | 'VM_CHANGE_FAILING' | 'VM_HA_RESTART_FAILED' | 'VM_RESTORE_STALLED' | 'VM_BACKUP_FAILED'
 >;
 type VmStatus = Pick<ResourceStatus<Pick<VmReport, 'node' | 'state' | 'restore'>>, 'report' | 'conditions'>;
@@ -96,8 +97,8 @@ export const findOverdueBackups = (
   schedules: readonly BackupSchedule[],
   vms: readonly BackedUpVm[],
   nowMs: number,
-): ComputeFacts['VM_BACKUP_OVERDUE'] => {
-  const overdue = new Map<string, ComputeFacts['VM_BACKUP_OVERDUE'][number]>();
+): PublishedFacts['VM_BACKUP_OVERDUE'] => {
+  const overdue = new Map<string, PublishedFacts['VM_BACKUP_OVERDUE'][number]>();
   const vmsById = new Map<unknown, BackedUpVm>(vms.map((vm) => [vm.id, vm]));
   for (const schedule of schedules.filter(isActiveBackupSchedule)) {
     const vm = vmsById.get(schedule.job.payload['vmId']);

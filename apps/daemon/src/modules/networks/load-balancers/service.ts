@@ -4,7 +4,7 @@ import type { loadBalancerKind } from '@quorate/core/api/load-balancers';
 import { networkKind } from '@quorate/core/api/networks';
 import { getVirtualIpAddresses } from '@quorate/core/config/virtual-ip';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { ComputeFacts } from '@quorate/core/health/compute-messages';
+import type { PublishedFacts } from '@quorate/core/health/catalog';
 import type { LoadBalancerSpec } from '@quorate/core/networks/load-balancer';
 import type { NetworkPlan } from '@quorate/core/networks/network';
 import type { NodeInfo } from '@quorate/core/nodes/node';
@@ -45,7 +45,7 @@ type Deps = {
     ) => Promise<(target: Metadata) => { condition: Condition; observedGeneration: number }>;
     readonly subscribe: (kind: 'balancer', listener: (change: { readonly name: string }) => void) => () => void;
   };
-  readonly publishProblems: (problems: Partial<ComputeFacts>) => void;
+  readonly publishProblems: (problems: Partial<PublishedFacts>) => void;
   /** Names the replicas that should hold the virtual IP. An empty list means any replica. */
   readonly preferVirtualIpHolders: (replicas: readonly string[]) => void;
 };
@@ -111,7 +111,7 @@ export const startLoadBalancersService = (context: Context, deps: Deps) => {
 };
 
 /** A single backend that is down is not a problem, because a load balancer exists to tolerate that. */
-const findProblems = (cache: LoadBalancersStore['cache']): ComputeFacts['LOAD_BALANCER_UNHEALTHY'] =>
+const findProblems = (cache: LoadBalancersStore['cache']): PublishedFacts['LOAD_BALANCER_UNHEALTHY'] =>
   cache.all().flatMap(({ name }) => {
     const { conditions, report } = cache.status(name);
     const ready = conditions.find(({ type }) => type === 'Ready');

@@ -1,4 +1,4 @@
-import type { ComputeFacts } from '@quorate/core/health/compute-messages';
+import type { PublishedFacts } from '@quorate/core/health/catalog';
 
 /** Replaces the subjects of the given health checks. The monitoring module provides this function to the others. */
-export type PublishProblems = (problems: Partial<ComputeFacts>) => void;
+export type PublishProblems = (problems: Partial<PublishedFacts>) => void;

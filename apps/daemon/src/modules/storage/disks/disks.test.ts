@@ -1,6 +1,6 @@
 import { exampleHostReport } from '@quorate/core/api/example-host-report';
 import { AppError } from '@quorate/core/errors/app-error';
-import { hostMessages } from '@quorate/core/health/host-messages';
+import { buildHealthCheck } from '@quorate/core/health/catalog';
 import type { DisksReport } from '@quorate/core/hosts/disks';
 import { describe, expect, it } from 'vitest';
 import { findHostProblems } from '../../hosts/inventory/problems';
@@ -120,11 +120,11 @@ describe('the report of a host', () => {
 
   it('names the system mirror, and the command that repairs it', () => {
     const mirrors = findHostProblems([record]).HOST_MIRROR_DEGRADED ?? [];
-    const check = hostMessages.HOST_MIRROR_DEGRADED(mirrors);
+    const check = buildHealthCheck('HOST_MIRROR_DEGRADED', mirrors);
     expect(JSON.stringify(check.evidence)).toContain('n1: the system mirror is degraded');
     expect(check.remedy).toContain('"quorate host disk replace n1 --system --disk ID"');
     const foreign = mirrors.map((mirror) => ({ ...mirror, isReplaceable: false }));
-    expect(hostMessages.HOST_MIRROR_DEGRADED(foreign).remedy).toContain('mdadm');
+    expect(buildHealthCheck('HOST_MIRROR_DEGRADED', foreign).remedy).toContain('mdadm');
   });
 
   it('has metrics', async () => {

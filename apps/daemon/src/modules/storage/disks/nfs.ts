@@ -2,7 +2,7 @@
 import type { MountNfsInput, NfsOutput } from '@quorate/core/api/host-disks';
 import { poolKind } from '@quorate/core/api/pools';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
-import type { HostFacts } from '@quorate/core/health/compute-messages';
+import type { PublishedFacts } from '@quorate/core/health/catalog';
 import { getMountPoint } from '@quorate/core/hosts/disks';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
 import { alreadyExistsError, notFoundError } from '../../resources/api/writer';
@@ -113,7 +113,7 @@ export const extendPool = async (
 export const findMissingMounts = async (
   deps: DisksDeps,
   signal: AbortSignal,
-): Promise<HostFacts['HOST_NFS_NOT_MOUNTED']> => {
+): Promise<PublishedFacts['HOST_NFS_NOT_MOUNTED']> => {
   const pools = await listNfsPools(deps, signal);
   if (pools.length === 0) return [];
   const [nodes, records] = await Promise.all([listNodes(deps, signal), deps.readRecords(signal)]);

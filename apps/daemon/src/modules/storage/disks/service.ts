@@ -1,6 +1,6 @@
 /** Manages the disks of hosts and their NFS mounts. See packages/host/src/service/disks/DESIGN.md. */
 import type { ListHostDisksOutput } from '@quorate/core/api/host-disks';
-import type { HostFacts } from '@quorate/core/health/compute-messages';
+import type { PublishedFacts } from '@quorate/core/health/catalog';
 import { getMountPoint } from '@quorate/core/hosts/disks';
 import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../../platform/context';
@@ -16,7 +16,7 @@ type DisksContext = Pick<
   ServiceContext,
   'clock' | 'events' | 'gate' | 'logger' | 'observer' | 'signal' | 'untilServing'
 >;
-type ServiceDeps = WipeDeps & { readonly publishProblems: (problems: Partial<HostFacts>) => void };
+type ServiceDeps = WipeDeps & { readonly publishProblems: (problems: Partial<PublishedFacts>) => void };
 
 const TICK_MS = 10_000;
 const RETRY_MOUNT_MS = 60_000;

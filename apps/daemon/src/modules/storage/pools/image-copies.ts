@@ -3,7 +3,7 @@
  * or a pool was not mounted. The nodes are asked instead.
  */
 
-import type { ComputeFacts } from '@quorate/core/health/compute-messages';
+import type { PublishedFacts } from '@quorate/core/health/catalog';
 import { volumeCalls } from '@quorate/core/storage/pool-calls';
 import { getPoolCapabilities } from '@quorate/core/storage/pool-types';
 import { withTimeout } from '@quorate/kit/abort';
@@ -90,8 +90,8 @@ export const createUnavailableImageFinder = (deps: PoolsDeps) => {
       }
     return { found: null, isCertain };
   };
-  return async (signal: AbortSignal): Promise<ComputeFacts['IMAGE_UNAVAILABLE']> => {
-    const unavailable: ComputeFacts['IMAGE_UNAVAILABLE'][number][] = [];
+  return async (signal: AbortSignal): Promise<PublishedFacts['IMAGE_UNAVAILABLE']> => {
+    const unavailable: PublishedFacts['IMAGE_UNAVAILABLE'][number][] = [];
     const nowFound = new Map<string, PoolDirectory | null>();
     for (const { value } of (await deps.store.images.read(signal)).all()) {
       const image = value.phase === 'ready' && value.file === null ? toReadyImage(value) : null;

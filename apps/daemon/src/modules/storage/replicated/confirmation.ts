@@ -1,4 +1,4 @@
-import type { ReplicatedStorageFacts } from '@quorate/core/health/replicated-storage-messages';
+import type { ReplicatedStorageFacts } from '@quorate/core/health/checks/replicated-storage';
 
 /** Longer than the peering after a disk was added, and shorter than the interval of the health checks. */
 const CONFIRM_MS = 15_000;

@@ -1,7 +1,7 @@
 /** What the files of the replicated storage share. */
 import type { NodeLinks } from '@quorate/agent/client/links';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { ReplicatedStorageFacts } from '@quorate/core/health/replicated-storage-messages';
+import type { ReplicatedStorageFacts } from '@quorate/core/health/checks/replicated-storage';
 import type { CephMembership } from '@quorate/core/storage/ceph';
 import type { ServiceContext } from '../../../platform/context';
 import { createOperationStore, type OperationRecord } from '../../../platform/operations/store';

@@ -1,6 +1,6 @@
 /** Describes the replicated storage for the API. */
 
-import type { ReplicatedStorageFacts } from '@quorate/core/health/replicated-storage-messages';
+import type { ReplicatedStorageFacts } from '@quorate/core/health/checks/replicated-storage';
 import type { StorageStatus } from '@quorate/core/storage/schemas';
 import {
   type CephView,

@@ -1,8 +1,8 @@
 /** Finds the VMs that a backup policy should have backed up, for the health check `VM_BACKUP_OVERDUE`. */
 
 import { pastOrZero } from '@quorate/core/cluster-backups/snapshots/order';
-import { VM_BACKUP_GRACE_MS } from '@quorate/core/health/compute-checks';
-import type { ComputeFacts } from '@quorate/core/health/compute-messages';
+import type { PublishedFacts } from '@quorate/core/health/catalog';
+import { VM_BACKUP_GRACE_MS } from '@quorate/core/health/thresholds';
 import { compileSelector } from '@quorate/core/resources/label-selector';
 import type { Labels } from '@quorate/core/resources/metadata';
 import { createTicks } from '@quorate/core/schedules/ticks';
@@ -32,7 +32,7 @@ export const findOverduePolicyVms = (
   { name: policy, project, spec, activeSinceMs, lastRun }: Policy,
   vms: readonly Vm[],
   nowMs: number,
-): ComputeFacts['VM_BACKUP_OVERDUE'] => {
+): PublishedFacts['VM_BACKUP_OVERDUE'] => {
   // After a successful run, a VM without a backup got its labels later, and is not due before the next tick.
   const isSuccessful = lastRun !== null && lastRun.failed + lastRun.pendingJobIds.length === 0;
   const sinceMs = pastOrZero(activeSinceMs, nowMs);

@@ -1,4 +1,4 @@
-import type { ComputeFacts } from '@quorate/core/health/compute-messages';
+import type { PublishedFacts } from '@quorate/core/health/catalog';
 import type { NodeInfo } from '@quorate/core/nodes/node';
 import { findRestic } from '@quorate/restic/commands';
 import type { ServiceContext } from '../../../platform/context';
@@ -10,7 +10,7 @@ export const findMissingMaintenance = async (
   { resources, searchPath, self }: Pick<ServiceContext, 'resources' | 'searchPath' | 'self'>,
   nodes: readonly NodeInfo[],
   signal: AbortSignal,
-): Promise<ComputeFacts['VM_BACKUP_MAINTENANCE_UNAVAILABLE']> => {
+): Promise<PublishedFacts['VM_BACKUP_MAINTENANCE_UNAVAILABLE']> => {
   const connected = nodes.filter(({ isAlive }) => isAlive).map(({ name }) => name);
   if (chooseTrustedHost(nodes, { connected }) !== THIS_REPLICA || findRestic(searchPath) !== undefined) return [];
   return (await createRepositoriesStore(resources.etcd).all(signal)).length === 0 ? [] : [{ replica: self().name }];

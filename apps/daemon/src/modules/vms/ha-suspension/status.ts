@@ -1,6 +1,6 @@
 /** Derives the status, the health checks and the metrics of the HA suspension from its records. */
 import { type HaNode, type HaStatus, HaStatusSchema, listAwaitedNodes } from '@quorate/core/api/ha';
-import type { ComputeFacts } from '@quorate/core/health/compute-messages';
+import type { PublishedFacts } from '@quorate/core/health/catalog';
 import { Gauge, Registry } from 'prom-client';
 import {
   type ClusterFencing,
@@ -49,7 +49,7 @@ export const describeHa = (
   return { state: isWaiting ? 'resuming' : 'armed', holds, nodes };
 };
 
-export type HaProblems = Pick<ComputeFacts, 'HA_SUSPENDED' | 'HA_NODE_NOT_REARMED'>;
+export type HaProblems = Pick<PublishedFacts, 'HA_SUSPENDED' | 'HA_NODE_NOT_REARMED'>;
 
 export const findHaProblems = (status: HaStatus): HaProblems => {
   const awaited = listAwaitedNodes(status).map((node) => ({ ...node, isAlive: node.isAlive && !node.isReplaced }));

@@ -1,6 +1,6 @@
 /** Remembers the unmanaged VMs that reconciliation has found. Each replica has its own list in memory. */
 import type { UnmanagedReason, UnmanagedVm } from '@quorate/core/api/unmanaged-vms';
-import type { ComputeFacts } from '@quorate/core/health/compute-messages';
+import type { PublishedFacts } from '@quorate/core/health/catalog';
 import { getOwnedVolumes, getSlot, type VmSpec, type VmStatus } from '@quorate/core/vms/vm';
 import type { VmsStore } from '../../resources/definitions/vm';
 
@@ -24,7 +24,7 @@ export const toUnmanagedVm = (
 /** Creates the list of one replica. `report` receives the facts of the health check `VM_UNMANAGED`. */
 export const createUnmanagedVms = (
   { cache }: Pick<VmsStore, 'cache'>,
-  report: (facts: ComputeFacts['VM_UNMANAGED']) => void,
+  report: (facts: PublishedFacts['VM_UNMANAGED']) => void,
 ) => {
   const byNode = new Map<string, readonly UnmanagedVm[]>();
   /** Another replica may have adopted a VM since its node was reconciled. */

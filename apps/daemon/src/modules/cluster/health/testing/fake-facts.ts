@@ -2,7 +2,7 @@
 
 import { NO_DUTIES } from '@quorate/core/cluster/duties';
 import { NO_BACKUPS } from '@quorate/core/health/backup-health';
-import { NOT_SUSPENDED } from '@quorate/core/health/suspension-messages';
+import { NOT_SUSPENDED } from '@quorate/core/health/health-view';
 import type { JoinRecord } from '@quorate/core/join/join-record';
 import type { ReplicaStatus } from '@quorate/core/join/wire';
 import type { EtcdStatus } from '@quorate/etcd/api';

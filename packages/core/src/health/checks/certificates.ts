@@ -1,0 +1,209 @@
+// The health checks about certificates and keys.
+
+import { formatTime, pluralize } from '../../text/format';
+import { defineCheck } from '../declaration';
+import { formatCoarseDuration } from '../format-time';
+import { type HealthView, selfName } from '../health-view';
+import { CERTIFICATE_CRITICAL_MS, CERTIFICATE_WARN_MS, CUSTOM_CERTIFICATE_WARN_MS } from '../thresholds';
+
+/** The warning starts early enough for an operator to schedule the CA rotation. */
+const CA_WARN_MS = 180 * 86_400_000;
+/** A phase normally takes seconds, so a phase that takes this long needs an operator's attention. */
+const ROTATION_SLOW_MS = 10 * 60_000;
+/** A rotation can be paused for as long as clients need, but after a week it has probably been forgotten. */
+const ROTATION_PAUSED_MS = 7 * 86_400_000;
+const DAY_MS = 86_400_000;
+
+export const certificateChecks = {
+  /** `untilValidMs` is positive if the CA is not valid yet. `leftMs` is the time until it expires. */
+  CA_VALIDITY: defineCheck<{
+    readonly untilValidMs: number;
+    readonly leftMs: number;
+    readonly notBefore: string;
+    readonly notAfter: string;
+  }>({
+    guide: 'guides/tls-certificates#rotate-the-ca',
+    example: { untilValidMs: 1, leftMs: 2, notBefore: 'a', notAfter: 'b' },
+    find: (view) => {
+      if (!isCaInvalidSoon(view)) return [];
+      const { validFromMs, validToMs } = view.ca;
+      const notBefore = new Date(validFromMs).toISOString();
+      const notAfter = new Date(validToMs).toISOString();
+      return [{ untilValidMs: validFromMs - view.nowMs, leftMs: validToMs - view.nowMs, notBefore, notAfter }];
+    },
+    describe: ({ untilValidMs, leftMs, notBefore, notAfter }) => {
+      const isValid = untilValidMs <= 0 && leftMs > 0;
+      const title =
+        leftMs <= 0
+          ? 'The cluster CA has expired.'
+          : `The cluster CA is ${isValid ? 'about to expire' : 'not valid yet'}.`;
+      return {
+        severity: isValid && leftMs > 30 * DAY_MS ? 'warning' : 'critical',
+        title,
+        impact: isValid
+          ? 'When the CA expires, all cluster certificates will become invalid, and the replicas will be unable to connect to each other.'
+          : 'Replicas cannot open new connections to each other, and no replica can join. Existing connections keep working.',
+        evidence: `valid from ${formatTime(notBefore)} to ${formatTime(notAfter)}`,
+        remedy: `${isValid ? 'Rotate' : 'Check the clock of each host with "date -u". If the clocks are correct, rotate'} the CA with "quorate ca rotate start". The rotation takes a few minutes and causes no downtime.`,
+      };
+    },
+  }),
+  CERTIFICATE_EXPIRING: defineCheck<{
+    readonly name: string;
+    /** Null for the uploaded certificate, which all replicas share. */
+    readonly file: string | null;
+    readonly leftMs: number;
+    readonly notAfter: string;
+    /** False for a custom certificate of the public listener, which Quorate does not renew. */
+    readonly isRenewed: boolean;
+  }>({
+    guide: 'guides/tls-certificates',
+    example: { name: 'quorate-1', file: 'f', leftMs: 1, notAfter: 't', isRenewed: true },
+    find: (view) =>
+      view.certificates.flatMap(({ file, notAfterMs, isRenewed }) => {
+        const leftMs = notAfterMs - view.nowMs;
+        // These certificates expire with the CA, and only a CA rotation fixes that.
+        if (isRenewed && isCaInvalidSoon(view)) return [];
+        if (leftMs >= (isRenewed ? CERTIFICATE_WARN_MS : CUSTOM_CERTIFICATE_WARN_MS)) return [];
+        return [{ name: selfName(view), file, leftMs, notAfter: new Date(notAfterMs).toISOString(), isRenewed }];
+      }),
+    describe: ({ name, file, leftMs, notAfter, isRenewed }) => ({
+      severity: leftMs < CERTIFICATE_CRITICAL_MS ? 'critical' : 'warning',
+      title: leftMs <= 0 ? `A certificate of ${name} has expired.` : `A certificate of ${name} expires soon.`,
+      impact: isRenewed
+        ? 'The other replicas reject new connections that use an expired certificate. Existing connections keep working.'
+        : 'Browsers and API clients cannot connect to the public listener of this replica while its certificate is expired.',
+      evidence: `${file ?? 'the certificate'} is valid until ${formatTime(notAfter)}${leftMs > 0 ? ` (${pluralize(Math.floor(leftMs / DAY_MS), 'day')} left)` : ''}`,
+      remedy: isRenewed
+        ? 'Quorate retries the renewal every hour and whenever the system clock changes. No restart is needed. If the problem persists, check that this replica has the CA key, and search its log for certificate renewal errors.'
+        : 'Replace the files set in listeners.public.cert_file and key_file with a new certificate and key. They are reloaded within a minute, without a restart.',
+      subject: name,
+      ...(file === null && {
+        title: `The uploaded certificate ${leftMs <= 0 ? 'has expired' : 'expires soon'}.`,
+        impact: 'Browsers and API clients reject an expired certificate.',
+        remedy: 'Upload a new certificate on the Certificates page, or with "quorate certificate upload".',
+        subject: null,
+      }),
+    }),
+  }),
+  TLS_FILES_INVALID: defineCheck<{ readonly name: string; readonly reason: string }>({
+    guide: 'guides/tls-certificates#use-a-custom-certificate',
+    example: { name: 'quorate-1', reason: 'r' },
+    find: (view) => (view.tlsFilesProblem ? [{ name: selfName(view), reason: view.tlsFilesProblem }] : []),
+    describe: ({ name, reason }) => ({
+      severity: 'warning',
+      title: `${name} cannot load its TLS certificate or key.`,
+      impact:
+        'The public listener keeps using the previous certificate, or a certificate from the cluster CA if there was none. That certificate may expire, or browsers may not trust it.',
+      evidence: reason,
+      remedy:
+        'Fix the files set in listeners.public.cert_file and key_file. They are reloaded within a minute, without a restart.',
+      subject: name,
+    }),
+  }),
+  /** `expiry` describes the previous certificate, and is null if there is none. */
+  ACME_ORDER_FAILING: defineCheck<{
+    readonly replica: string;
+    readonly reason: string;
+    readonly expiry: { readonly notAfter: string; readonly leftMs: number } | null;
+  }>({
+    guide: 'guides/tls-certificates#troubleshoot-acme',
+    example: { replica: 'quorate-1', reason: 'r', expiry: null },
+    find: ({ acme, nowMs }) => {
+      if (!acme?.failure) return [];
+      const { failure, notAfter } = acme;
+      const expiry = notAfter === null ? null : { notAfter, leftMs: Date.parse(notAfter) - nowMs };
+      return [{ replica: failure.replica, reason: failure.message, expiry }];
+    },
+    describe: ({ replica, reason, expiry }) => ({
+      severity: expiry !== null && expiry.leftMs < CERTIFICATE_CRITICAL_MS ? 'critical' : 'warning',
+      title: `The ACME certificate cannot be ${expiry === null ? 'ordered' : 'renewed'}.`,
+      impact:
+        expiry === null
+          ? 'The replicas keep using their default certificates, which browsers may not trust.'
+          : `Browsers and API clients reject the current certificate after ${formatTime(expiry.notAfter)}.`,
+      evidence: `the last order on ${replica} failed: ${reason}`,
+      remedy:
+        'Check the DNS records, and either port 80 or the credentials of the DNS provider. Quorate retries automatically. To retry now, select Renew now on the Certificates page, or run "quorate certificate acme renew".',
+    }),
+  }),
+  ACME_REPLICA_FAILING: defineCheck<{
+    readonly name: string;
+    readonly problems: readonly { readonly message: string; readonly hint: string }[];
+  }>({
+    guide: 'guides/tls-certificates#troubleshoot-acme',
+    example: {
+      name: 'quorate-1',
+      problems: [{ message: 'certbot is not installed', hint: 'Run "apt install certbot" on every replica.' }],
+    },
+    find: (view) => (view.acme?.problems.length ? [{ name: selfName(view), problems: view.acme.problems }] : []),
+    describe: ({ name, problems }) => ({
+      severity: 'warning',
+      title: `${name} cannot order, validate or load the dashboard's certificate.`,
+      impact: 'Renewals can fail, or this replica can present an outdated certificate.',
+      evidence: problems.map(({ message }) => message).join('; '),
+      remedy: problems.map(({ hint }) => hint).join(' '),
+      subject: name,
+    }),
+  }),
+  CA_KEY_MISSING: defineCheck<{ readonly name: string }>({
+    guide: 'guides/tls-certificates',
+    example: { name: 'quorate-1' },
+    find: (view) => (isVoter(view) && !view.hasCaKey ? [{ name: selfName(view) }] : []),
+    describe: ({ name }) => ({
+      severity: 'warning',
+      title: `Voter ${name} does not have the CA key.`,
+      impact: 'The replica cannot accept joins or renew its own certificates.',
+      evidence: 'the CA key file is missing; a new voter downloads it from another voter',
+      remedy:
+        'The replica retries the download automatically while other voters are up. If the problem persists, check that it can reach their replica port (8443).',
+      subject: name,
+    }),
+  }),
+  CLUSTER_KEY_MISSING: defineCheck<{ readonly name: string }>({
+    guide: 'guides/tls-certificates',
+    example: { name: 'quorate-1' },
+    find: (view) => (isVoter(view) && !view.hasClusterKey ? [{ name: selfName(view) }] : []),
+    describe: ({ name }) => ({
+      severity: 'warning',
+      title: `Voter ${name} does not have the cluster key.`,
+      impact:
+        'The replica cannot encrypt or decrypt stored secrets. Signing in through this replica may fail, and it cannot provide the key to other replicas.',
+      evidence: 'the file cluster.key is missing and has not been downloaded from another voter yet',
+      remedy:
+        'The replica retries the download automatically while other voters are up. If the problem persists, check that it can reach their replica port (8443). Alternatively, copy cluster.key from the recovery kit to the directory of the CA key and restart the replica.',
+      subject: name,
+    }),
+  }),
+  /**
+   * `now` describes what the rotation is doing, or is null if that is unknown. `isHeld` is true if the rotation is
+   * paused until a user resumes it.
+   */
+  CA_ROTATION_RUNNING: defineCheck<{
+    readonly phase: string;
+    readonly now: string | null;
+    readonly isHeld: boolean;
+    readonly sinceMs: number;
+  }>({
+    guide: 'guides/tls-certificates#rotate-the-ca',
+    example: { phase: 'issue', now: null, isHeld: false, sinceMs: 1 },
+    find: ({ caRotation, nowMs }) =>
+      caRotation ? [{ ...caRotation, sinceMs: Math.max(0, nowMs - caRotation.phaseAtMs) }] : [],
+    describe: ({ phase, now, isHeld, sinceMs }) => ({
+      severity: sinceMs > (isHeld ? ROTATION_PAUSED_MS : ROTATION_SLOW_MS) ? 'warning' : 'info',
+      title: isHeld ? 'The CA rotation is paused while the replicas trust both CAs.' : 'A CA rotation is in progress.',
+      impact: isHeld
+        ? 'The pause gives you time to install the new CA on clients. The rotation must be resumed manually, and no replica can join until it finishes.'
+        : 'The replicas restart one at a time, and no replica can join until the rotation finishes. The rotation continues automatically after an outage.',
+      evidence: `in phase ${phase} for ${formatCoarseDuration(sinceMs)}${now === null ? '' : `: ${now}`}`,
+      remedy: isHeld
+        ? 'Install both CAs on your clients (see "quorate ca bundle"), then run "quorate task resume ca.rotate".'
+        : 'Run "quorate task show ca.rotate". If the rotation is waiting for a replica, start that replica. If the replica is permanently gone, remove it with "quorate cluster member remove".',
+    }),
+  }),
+};
+
+const isCaInvalidSoon = ({ ca, nowMs }: HealthView): boolean =>
+  ca.validFromMs > nowMs || ca.validToMs - nowMs <= CA_WARN_MS;
+
+const isVoter = ({ members }: HealthView): boolean => members.some(({ isSelf, role }) => isSelf && role === 'voter');

@@ -1,0 +1,238 @@
+// The health checks about hosts that do not respond, and about their hardware and operating systems.
+
+import { isUp } from '../../cluster/member';
+import { formatTime, pluralize } from '../../text/format';
+import { BUTTONS, defineCheck, definePublishedCheck } from '../declaration';
+import { describeFirst, formatList } from '../format-list';
+import type { HealthView, SilentHostFacts } from '../health-view';
+
+type DegradedMirror = {
+  readonly host: string;
+  /** Null for the system mirror. */
+  readonly pool: string | null;
+  readonly state: string;
+  readonly isReplaceable: boolean;
+};
+
+/** A replica that is not a node gets as much time as a node, which is two heartbeats with the default settings. */
+const REPLICA_DOWN_MS = 10_000;
+/** The evidence names more VMs than the title, but must fit into the 4,096 bytes of an ntfy message. */
+const MAX_VMS_IN_EVIDENCE = 20;
+
+export const hostChecks = {
+  HOST_DOWN: defineCheck<SilentHostFacts>({
+    guide: 'guides/replace-a-host#replace-a-dead-host',
+    button: BUTTONS.hosts,
+    example: { name: 'host-4', since: '2026-06-06T03:15:00.000Z', vms: [{ name: 'db', ha: false }] },
+    find: (view) => [...findSilentNodes(view).filter(({ isHostDown }) => isHostDown), ...findSilentReplicas(view)],
+    describe: (host) => {
+      const { name, vms } = host;
+      const downVms = `${pluralize(vms.length, 'VM is', 'VMs are')} down: ${formatList(listVms(host))}.`;
+      return {
+        severity: 'critical',
+        title: `Host ${name} is down.${vms.length === 0 ? '' : ` ${downVms}`}`,
+        impact: describeImpact(host, 'do not fail over, but keep running if only quorated or the network has failed'),
+        evidence: describeEvidence(host),
+        remedy: `Check the power and the network of ${name}, and that quorated is running. If the host cannot be repaired, replace it.`,
+        subject: name,
+      };
+    },
+  }),
+  NODE_NOT_READY: defineCheck<SilentHostFacts>({
+    guide: 'guides/nodes#troubleshooting',
+    button: BUTTONS.hosts,
+    example: { name: 'host-4', since: '2026-06-06T03:15:00.000Z', vms: [] },
+    find: (view) => findSilentNodes(view).filter(({ isHostDown }) => !isHostDown),
+    describe: (host) => ({
+      severity: host.vms.length > 0 ? 'critical' : 'warning',
+      title: `Node ${host.name} is not ready.`,
+      impact: describeImpact(host, 'may still be running, but cannot be managed'),
+      evidence: describeEvidence(host),
+      remedy: `Check the log on ${host.name}, and that the node can reach port 8443 on the replicas. If the host no longer runs VMs, run "quorate node delete ${host.name}".`,
+      subject: host.name,
+    }),
+  }),
+  HOST_OPERATION_FAILED: definePublishedCheck<Readonly<Record<'host' | 'step' | 'reason', string>>>({
+    guide: 'guides/hosts#if-an-operation-fails',
+    button: BUTTONS.hosts,
+    example: [{ host: 'host-4', step: 'installing updates', reason: 'apt failed to install the updates' }],
+    describe: (hosts) => ({
+      severity: 'warning',
+      title: `The maintenance, reboot or update of ${nameHosts(hosts)} has stopped.`,
+      impact: 'The host may be down or drained, and no other host can be changed until the operation has ended.',
+      evidence: describeFirst(hosts, ({ step, reason }) => `Failed while ${step}: ${reason}`),
+      remedy:
+        'Run "quorate task list" to find the operation. Fix the cause and run "quorate task resume ID", or run "quorate task cancel ID" to return the host to service.',
+    }),
+  }),
+  HOST_MIRROR_DEGRADED: definePublishedCheck<DegradedMirror>({
+    guide: 'guides/host-disks#replace-a-disk-of-a-mirror',
+    button: BUTTONS.hosts,
+    example: [{ host: 'host-4', pool: 'fast', state: 'degraded', isReplaceable: true }],
+    describe: (mirrors) => ({
+      severity: mirrors.every(({ state }) => state === 'rebuilding') ? 'warning' : 'critical',
+      title: `A mirror is degraded on ${nameHosts(mirrors)}.`,
+      impact: mirrors.some(({ pool }) => pool === null)
+        ? 'If the last system disk fails, the host stops, and its operating system and the data on that disk are lost.'
+        : 'The VM disks in the storage pool are lost if its last disk fails.',
+      evidence: describeFirst(
+        mirrors,
+        ({ host, pool, state }) =>
+          `${host}: the ${pool === null ? 'system mirror' : `mirror of pool ${pool}`} is ${state}`,
+      ),
+      remedy: describeMirrorRemedy(mirrors),
+    }),
+  }),
+  HOST_DEVICE_MISSING: definePublishedCheck<{
+    readonly host: string;
+    readonly device: string;
+    readonly reason: string;
+  }>({
+    guide: 'guides/passthrough#if-a-device-is-missing',
+    button: BUTTONS.hosts,
+    example: [{ host: 'host-4', device: 'gpu', reason: 'there is no PCI device at 0000:01:00 (10de:2204)' }],
+    describe: (devices) => ({
+      severity: 'warning',
+      title: `A PCI or USB device is missing or cannot be identified on ${nameHosts(devices)}.`,
+      impact: 'A VM that has the device cannot start. A running VM gets a USB device again when it is reconnected.',
+      evidence: describeFirst(devices, ({ host, device, reason }) => `${host}, device ${device}: ${reason}`),
+      remedy: `Run "quorate host device list ${devices[0]?.host}". Connect the hardware, or change the mapping with "quorate device set ${devices[0]?.device}". To accept other hardware at the same address, remove the mapping and add it again.`,
+    }),
+  }),
+  HOST_DISK_FAILING: definePublishedCheck<{
+    readonly host: string;
+    readonly disk: string;
+    readonly isFailing: boolean;
+    readonly reasons: readonly string[];
+  }>({
+    guide: 'guides/host-disks#health-checks-and-metrics',
+    button: BUTTONS.hosts,
+    example: [{ host: 'host-4', disk: 'S4EW', isFailing: true, reasons: ['the overall SMART assessment failed'] }],
+    describe: (disks) => ({
+      severity: disks.some(({ isFailing }) => isFailing) ? 'critical' : 'warning',
+      title: `SMART reports disk problems on ${nameHosts(disks)}.`,
+      impact: 'The disk may fail soon. Its data is then lost, unless the disk is part of a mirror.',
+      evidence: describeFirst(disks, ({ host, disk, reasons }) => `${host}, disk ${disk}: ${reasons.join(', ')}`),
+      remedy: `Run "quorate host disk list ${disks[0]?.host}" to see what uses the disk. Replace it in its mirror with "quorate host disk replace", or move its VMs to another pool.`,
+    }),
+  }),
+  HOST_NFS_NOT_MOUNTED: definePublishedCheck<{ readonly host: string; readonly pool: string; readonly source: string }>(
+    {
+      guide: 'guides/host-disks#mount-an-nfs-export',
+      example: [{ host: 'host-4', pool: 'nas', source: 'nas:/srv/vms' }],
+      describe: (mounts) => ({
+        severity: 'warning',
+        title: `An NFS storage pool is missing on ${nameHosts(mounts)}.`,
+        impact: "The pool's VMs cannot run on the node, or fail over to it. Quorate retries every minute.",
+        evidence: describeFirst(mounts, ({ host, pool, source }) => `${host}: pool ${pool} (${source})`),
+        remedy: `Run "quorate host disk mount-nfs ${mounts[0]?.pool} ${mounts[0]?.source}" to retry and to see the reason. Check that the server exports the directory to the node.`,
+      }),
+    },
+  ),
+  HOST_CLUSTER_SHUTDOWN: definePublishedCheck<{ readonly requestedBy: string; readonly isEmergency: boolean }>({
+    guide: 'guides/cluster-shutdown#shut-down-the-cluster',
+    button: BUTTONS.hosts,
+    example: [{ requestedBy: 'ada', isEmergency: false }],
+    describe: (shutdowns) => ({
+      severity: 'critical',
+      title: 'The cluster is shutting down.',
+      impact: 'All VMs are stopped, and all hosts are then powered off.',
+      evidence: describeFirst(
+        shutdowns,
+        ({ requestedBy, isEmergency }) => `${requestedBy} requested ${isEmergency ? 'an emergency' : 'the'} shutdown`,
+      ),
+      remedy:
+        'Run "quorate task show cluster.shutdown" to see the progress. While the guests stop, "quorate task cancel cluster.shutdown" ends a shutdown that is not an emergency.',
+    }),
+  }),
+  HOST_REPLACEMENT_UNFINISHED: definePublishedCheck<{ readonly host: string; readonly reason: string }>({
+    guide: 'guides/replace-a-host#continue-or-cancel',
+    button: BUTTONS.hosts,
+    example: [{ host: 'host-4', reason: 'waiting for the new host to join' }],
+    describe: (hosts) => ({
+      severity: 'warning',
+      title: `The replacement of ${nameHosts(hosts)} is not finished.`,
+      impact: 'The cluster lacks the vote or the capacity of the old host, and its VMs may not have been restored.',
+      evidence: describeFirst(hosts, ({ host, reason }) => `${host}: ${reason}`),
+      remedy: 'Run "quorate task list" to see the next step.',
+    }),
+  }),
+  HOST_SERVICE_FAILED: definePublishedCheck<{ readonly host: string; readonly reason: string }>({
+    guide: 'guides/hosts#the-host-service',
+    button: BUTTONS.hosts,
+    example: [{ host: 'host-4', reason: 'the host service does not respond' }],
+    describe: (hosts) => ({
+      severity: 'warning',
+      title: `The host service does not work on ${nameHosts(hosts)}.`,
+      impact:
+        'Quorate cannot manage or monitor the operating system of the host. VMs and the replica are not affected.',
+      evidence: describeFirst(hosts, ({ host, reason }) => `${host}: ${reason}`),
+      remedy: 'On the host, run "systemctl status quorate-host" and "journalctl -u quorate-host", and fix the cause.',
+    }),
+  }),
+  HOST_NETWORK_DEGRADED: definePublishedCheck<{ readonly host: string; readonly reason: string }>({
+    guide: 'guides/host-networking#health-check',
+    button: BUTTONS.hosts,
+    example: [{ host: 'host-4', reason: 'eno2, a port of bond0, has no link' }],
+    describe: (hosts) => ({
+      severity: 'warning',
+      title: `The network of ${nameHosts(hosts)} is degraded.`,
+      impact: 'A bond has lost its redundancy, or an interface does not have the settings that Quorate manages.',
+      evidence: describeFirst(hosts, ({ host, reason }) => `${host}: ${reason}`),
+      remedy: `Run "quorate host network show ${hosts[0]?.host}". Check the cable and the switch port, or undo the manual change.`,
+    }),
+  }),
+};
+
+const nameHosts = (items: readonly { readonly host: string }[]): string => {
+  const { size } = new Set(items.map(({ host }) => host));
+  return size === 1 ? `host ${items[0]?.host}` : `${size} hosts`;
+};
+
+const describeMirrorRemedy = (mirrors: readonly DegradedMirror[]): string => {
+  const mirror = mirrors.find(({ state }) => state !== 'rebuilding');
+  if (mirror === undefined)
+    return `Wait until the copy is complete. "quorate host disk list ${mirrors[0]?.host}" shows its progress.`;
+  const { host, pool, isReplaceable } = mirror;
+  if (!isReplaceable)
+    return `Run "quorate host disk list ${host}" to see the disks. Replace the failed or missing disk with mdadm, and install the boot loader on the new disk.`;
+  return `Connect a new disk, or the one that was missing, and run "quorate host disk replace ${host} ${pool ?? '--system'} --disk ID".`;
+};
+
+/** VMs without HA come first, because they need an operator. */
+const listVms = ({ vms }: SilentHostFacts): string[] =>
+  vms.toSorted((a, b) => Number(a.ha) - Number(b.ha)).map(({ name }) => name);
+
+const describeImpact = ({ vms }: SilentHostFacts, fateWithoutHa: string): string => {
+  const formatVms = (ha: boolean) => formatList(vms.filter((vm) => vm.ha === ha).map(({ name }) => name));
+  const sentences = [
+    formatVms(false) && `VMs without HA (${formatVms(false)}) ${fateWithoutHa}.`,
+    formatVms(true) && `HA VMs (${formatVms(true)}) are waiting for a failover.`,
+  ];
+  return sentences.join(' ').trim() || 'No VM is waiting for this host.';
+};
+
+const describeEvidence = (host: SilentHostFacts): string => {
+  const since = host.since === null ? 'this replica started' : formatTime(host.since);
+  const vms = formatList(listVms(host), MAX_VMS_IN_EVIDENCE);
+  return `no response since ${since}${vms && `; VMs: ${vms}`}`;
+};
+
+/** Maintenance excuses a silent node only if no VM should be running on it. */
+const findSilentNodes = ({ nodes = [], members, peerErrors }: HealthView) =>
+  nodes.flatMap((node) => {
+    const member = members.find(({ name }) => name === node.name);
+    if (node.isAlive || (node.vms.length === 0 && (node.isDrained || member?.maintenance))) return [];
+    const isDaemonUp = member !== undefined && (member.isSelf || isUp(member) || peerErrors.has(member.id));
+    return [{ ...node, isHostDown: !isDaemonUp && !node.isNew }];
+  });
+
+/** Returns the silent replicas that are not nodes. Without quorum, this replica may be the one that is partitioned. */
+const findSilentReplicas = ({ nodes, members, peerErrors, rejoins, quorum, nowMs }: HealthView): SilentHostFacts[] =>
+  members.flatMap(({ id, name, role, phase, isSelf, maintenance, lastContactAt: since }) => {
+    if (nodes === undefined || !quorum.hasQuorum || phase !== 'unreachable' || role === 'learner') return [];
+    const isDaemonUp = isSelf || peerErrors.has(id) || rejoins.some((rejoin) => rejoin.name === name);
+    if (isDaemonUp || maintenance !== null || nodes.some((node) => node.name === name)) return [];
+    const isOverdue = since === null || nowMs - Date.parse(since) >= REPLICA_DOWN_MS;
+    return isOverdue ? [{ name, since, vms: [] }] : [];
+  });

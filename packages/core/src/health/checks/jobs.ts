@@ -1,0 +1,176 @@
+// The health checks about jobs and schedules.
+
+import { type BoundWork, describeBoundWork } from '../../jobs/waits-for';
+import { formatBytes, pluralize } from '../../text/format';
+import { defineCheck, definePublishedCheck } from '../declaration';
+import { describeFirst } from '../format-list';
+import { formatTimeAgo } from '../format-time';
+import type { HealthView } from '../health-view';
+
+type StalledJobs = {
+  readonly queue: string;
+  /** Null for the built-in kinds. */
+  readonly kind: string | null;
+  readonly reason: 'paused' | 'limited' | 'busy';
+  readonly waitingJobs: number;
+  readonly runningJobs: number;
+  /** The time since the last of the running jobs started. */
+  readonly runningForMs: number;
+  /** The ID of one running job that has no timeout, or null if all have one. */
+  readonly jobWithoutTimeout: string | null;
+};
+
+/** Jobs without a timeout that have held all slots for this long may never finish. */
+const JOB_STALLED_MS = 10 * 60_000;
+const MAX_LISTED_NAMES = 5;
+const STALL_REMEDIES = {
+  paused: 'Resume a paused queue with "quorate queue resume NAME".',
+  limited: 'Raise the limit of the queue with "quorate queue set NAME".',
+  busy: 'If the running jobs are healthy, raise the concurrency of the workers or start more workers.',
+} as const satisfies Record<StalledJobs['reason'], string>;
+
+export const jobChecks = {
+  JOBS_WITHOUT_WORKER: defineCheck<BoundWork>({
+    guide: 'guides/jobs#troubleshooting',
+    button: { label: 'View jobs', href: '/jobs?stranded=1' },
+    example: { replica: 'quorate-1', schedules: ['nightly'], waitingJobs: 0 },
+    find: ({ boundWork, members }) =>
+      boundWork.filter(({ kind, replica }) => kind !== undefined || !members.some(({ name }) => name === replica)),
+    describe: ({ replica, kind, schedules, waitingJobs, mismatch }) => ({
+      severity: 'warning',
+      evidence: `${describeBoundWork({ schedules, waitingJobs })}${describeMismatch(mismatch)}`,
+      ...(kind === undefined
+        ? {
+            title: `Jobs or schedules are pinned to ${replica}, which is not in the cluster.`,
+            impact: 'A job or schedule that is pinned to a replica cannot run on any other replica.',
+            remedy: `Assign the schedules to another replica with "quorate schedule set NAME --replica …", and cancel the jobs (see "quorate job list --phase queued"). Alternatively, add a replica named ${replica}.`,
+            subject: replica,
+          }
+        : {
+            title: `No worker is available for ${kind} jobs.`,
+            impact: 'Jobs of this kind are run by external workers. They stay queued until a worker claims them.',
+            remedy: `Start a worker for ${kind} jobs in these queues, or correct the kinds and queues of a running worker. Names are case-sensitive. Alternatively, cancel the jobs (see "quorate job list --stranded").`,
+            subject: kind,
+          }),
+    }),
+  }),
+  /** `jobId` is null if a schedule could not create its job, and `schedule` is null for a job without a schedule. */
+  JOBS_FAILING: definePublishedCheck<{
+    readonly kind: string;
+    readonly schedule: string | null;
+    readonly jobId: string | null;
+    readonly reason: string;
+  }>({
+    guide: 'guides/jobs#failed-jobs',
+    button: { label: 'View jobs', href: '/jobs?phase=failed' },
+    example: [{ kind: 'http.request', schedule: 'nightly', jobId: '01jobofnightly', reason: 'TIMEOUT' }],
+    describe: (failures) => ({
+      severity: 'warning',
+      title: `${pluralize(failures.length, 'job')} failed without a later success.`,
+      impact:
+        'The latest run of a schedule, or of a job that Quorate starts automatically, did not do its work. Or a job that must finish keeps failing, and blocks its resource.',
+      evidence: describeFirst(failures, ({ kind, schedule, jobId, reason }) => {
+        const work = schedule === null ? kind : `schedule ${schedule}`;
+        return `${work} (${jobId === null ? 'no job was created' : `job ${jobId}`}): ${reason}`;
+      }),
+      remedy:
+        'Run "quorate job show ID" or "quorate schedule list", and fix the cause. The check passes when a later run succeeds, or when you retry or delete the failed job.',
+    }),
+  }),
+  JOBS_QUARANTINED: definePublishedCheck<{ readonly queue: string; readonly count: number }>({
+    guide: 'guides/jobs#failed-jobs',
+    button: { label: 'View jobs', href: '/jobs?phase=quarantined' },
+    example: [{ queue: 'vms', count: 1 }],
+    describe: (queues) => ({
+      severity: 'warning',
+      title: 'Quarantined jobs are waiting for an operator.',
+      impact:
+        'A job is quarantined if it repeatedly loses its worker or if its record is unreadable. It does not run again.',
+      evidence: describeFirst(queues, ({ queue, count }) => `${pluralize(count, 'job')} in queue ${queue}`),
+      remedy: 'Run "quorate job list --phase quarantined". Fix the cause, and then retry, cancel or delete each job.',
+    }),
+  }),
+  /** Ready jobs that wait for a paused queue, or for running jobs of which none has ended recently. */
+  JOBS_STALLED: definePublishedCheck<StalledJobs>({
+    guide: 'guides/jobs#troubleshooting',
+    button: { label: 'View queues', href: '/jobs?tab=queues' },
+    example: [
+      {
+        queue: 'mail',
+        kind: 'email.send',
+        reason: 'busy',
+        waitingJobs: 10,
+        runningJobs: 3,
+        runningForMs: 1_200_000,
+        jobWithoutTimeout: '1k2j3h4g5f0a5m9x8c7v6b0001a2',
+      },
+    ],
+    describe: (stalls) => {
+      const untimed = stalls.filter(({ jobWithoutTimeout }) => jobWithoutTimeout !== null);
+      const remedies: string[] = [...new Set(stalls.map(({ reason }) => STALL_REMEDIES[reason]))];
+      if (untimed.length > 0)
+        remedies.push('Stop a job that hangs with "quorate job cancel ID", and enqueue such jobs with a timeout.');
+      return {
+        severity: untimed.some(({ runningForMs }) => runningForMs >= JOB_STALLED_MS) ? 'warning' : 'info',
+        title: 'Jobs are ready, but cannot start.',
+        impact: 'The jobs stay queued. A handler that never returns keeps its slot unless its job has a timeout.',
+        evidence: describeFirst(stalls, describeStall),
+        remedy: remedies.join(' '),
+      };
+    },
+  }),
+  /** The unfinished jobs of users, and their budget. */
+  JOB_BACKLOG_HIGH: defineCheck<NonNullable<HealthView['jobBacklog']>>({
+    guide: 'guides/jobs#backpressure',
+    button: { label: 'View queues', href: '/jobs?tab=queues' },
+    example: { bytes: 650 * 2 ** 20, limitBytes: 716 * 2 ** 20, largestQueue: 'mail' },
+    find: ({ jobBacklog }) => (jobBacklog ? [jobBacklog] : []),
+    describe: ({ bytes, limitBytes, largestQueue }) => ({
+      severity: 'warning',
+      title: bytes < limitBytes ? 'The job backlog is nearly full.' : 'The job backlog is full.',
+      impact: 'At the limit, new jobs are rejected and schedules skip their runs. VM operations and backups continue.',
+      evidence: `unfinished jobs use ${formatBytes(bytes)} of ${formatBytes(limitBytes)}; largest queue: ${largestQueue}`,
+      remedy:
+        'Run "quorate queue list". Add workers, resume paused queues, or cancel jobs. To raise the limit, increase etcd.quota_backend_bytes on every replica.',
+    }),
+  }),
+  /** The records of one kind of idempotency key, and their share of the budget. */
+  IDEMPOTENCY_BUDGET_HIGH: defineCheck<NonNullable<HealthView['keyShare']>>({
+    guide: 'guides/api-and-automation#how-long-idempotency-keys-last',
+    example: { keyKind: 'chosen', bytes: 80 * 2 ** 20, limitBytes: 96 * 2 ** 20 },
+    find: ({ keyShare }) => (keyShare ? [keyShare] : []),
+    describe: ({ keyKind, bytes, limitBytes }) => ({
+      severity: 'warning',
+      title: `The budget for idempotency keys is ${bytes < limitBytes ? 'nearly full' : 'full'}.`,
+      impact: `At the limit, new jobs and key-value changes with ${keyKind} keys are rejected until records expire.`,
+      evidence: `the records of ${keyKind} keys use ${formatBytes(bytes)} of ${formatBytes(limitBytes)}`,
+      remedy:
+        'Let the client library generate the keys, and reuse one client for many requests. To raise the limit, increase etcd.quota_backend_bytes on every replica.',
+    }),
+  }),
+};
+
+const describeStall = (stall: StalledJobs): string => {
+  const { queue, kind, reason, waitingJobs, runningJobs, runningForMs, jobWithoutTimeout } = stall;
+  const waiting = `${pluralize(waitingJobs, 'job')}${kind === null ? '' : ` of the kind ${kind}`} in queue ${queue}`;
+  if (reason === 'paused') return `${waiting}: the queue is paused`;
+  const cause = reason === 'limited' ? 'the queue is at its concurrency limit' : 'all slots of the workers are busy';
+  const running = `${pluralize(runningJobs, 'job')} running, of which the last started ${formatTimeAgo(runningForMs)}`;
+  const timeout = jobWithoutTimeout === null ? '' : `, and job ${jobWithoutTimeout} has no timeout`;
+  return `${waiting}: ${cause}, with ${running}${timeout}`;
+};
+
+const listNames = (names: readonly string[]): string => {
+  const omitted = names.length - MAX_LISTED_NAMES;
+  return `${names.slice(0, MAX_LISTED_NAMES).join(', ')}${omitted > 0 ? ` and ${omitted} more` : ''}`;
+};
+
+/** Compares the waiting jobs with what the connected workers request. */
+const describeMismatch = (mismatch: BoundWork['mismatch']): string => {
+  if (mismatch === undefined) return '';
+  const { queues, workerKinds, workerQueues } = mismatch;
+  const location = ` in the queue${queues.length === 1 ? '' : 's'} ${listNames(queues)}`;
+  if (workerQueues.length > 0) return `${location}; the workers for this kind read only ${listNames(workerQueues)}`;
+  if (workerKinds.length > 0) return `${location}; the connected workers run only ${listNames(workerKinds)}`;
+  return `${location}; no external worker has requested jobs`;
+};

@@ -1,0 +1,94 @@
+// The health checks about storage pools and images.
+
+import { NFS_MOUNT_OPTIONS } from '../../nodes/pool-file-system';
+import { formatBytes, pluralize } from '../../text/format';
+import { BUTTONS, definePublishedCheck } from '../declaration';
+import { describeFirst, shorten } from '../format-list';
+
+/** One directory of a storage pool. `node` is null for a directory that several nodes share. */
+type PoolDirectory = { readonly pool: string; readonly node: string | null };
+
+export const poolChecks = {
+  POOL_MOUNT_UNSAFE: definePublishedCheck<{ readonly pool: string; readonly node: string; readonly reason: string }>({
+    guide: 'guides/nfs-and-ceph#high-availability-on-nfs',
+    button: BUTTONS.storage,
+    example: [
+      { pool: 'nas', node: 'host-4', reason: "NFS 3 may accept a failed node's delayed writes after a failover" },
+    ],
+    describe: (directories) => ({
+      severity: 'critical',
+      title: `${countPools(directories)} mounted with unsafe NFS settings.`,
+      impact:
+        'These settings can corrupt VM disks. HA VMs in the pool cannot start on the affected nodes or fail over to them.',
+      evidence: describeFirst(directories, (entry) => `${describeDirectory(entry)}: ${shorten(entry.reason)}`),
+      remedy: `Drain the node, unmount the export, and mount it with the options "${NFS_MOUNT_OPTIONS}". Leave the kernel parameter nfs.recover_lost_locks off.`,
+    }),
+  }),
+  /** `isFull` means that writes can fail at any moment. */
+  POOL_NEARLY_FULL: definePublishedCheck<
+    PoolDirectory & {
+      readonly freeBytes: number;
+      readonly totalBytes: number;
+      readonly isFull: boolean;
+    }
+  >({
+    guide: 'guides/storage-pools#health-checks',
+    button: BUTTONS.storage,
+    example: [{ pool: 'nas', node: null, freeBytes: 2 ** 35, totalBytes: 2 ** 40, isFull: false }],
+    describe: (directories) => ({
+      severity: directories.some(({ isFull }) => isFull) ? 'critical' : 'warning',
+      title: `${countPools(directories)} nearly full.`,
+      impact:
+        'VM disks grow as guests write to them. When a storage pool is full, the VMs that write to it are paused.',
+      evidence: describeFirst(
+        directories,
+        (entry) =>
+          `${describeDirectory(entry)} has ${formatBytes(entry.freeBytes)} of ${formatBytes(entry.totalBytes)} free`,
+      ),
+      remedy:
+        'Enlarge the file system, delete VMs, snapshots or VM backups that you do not need, or migrate VMs to another pool. Run "quorate pool show NAME" to see what uses the space.',
+    }),
+  }),
+  POOL_UNUSABLE: definePublishedCheck<{ readonly pool: string; readonly node: string; readonly reason: string }>({
+    guide: 'guides/storage-pools#health-checks',
+    button: BUTTONS.storage,
+    example: [{ pool: 'nas', node: 'host-4', reason: 'its file system may not be mounted' }],
+    describe: (directories) => ({
+      severity: 'critical',
+      title: `${countPools(directories)} unusable on ${pluralize(new Set(directories.map(({ node }) => node)).size, 'node')}.`,
+      impact:
+        'A node cannot start VMs from a storage pool that it cannot access, and its running VMs may hang or be paused. Its HA VMs wait too, unless another node can use the pool and the pool is on Ceph, NFS 4.1 or NFS 4.2.',
+      evidence: describeFirst(directories, (entry) => `${describeDirectory(entry)}: ${shorten(entry.reason)}`),
+      remedy:
+        "On the node, check that the pool's file system is mounted and responds, and that Quorate can access the directory. For an RBD pool, check Ceph's status, the key and the node's packages. The pool then becomes usable automatically.",
+    }),
+  }),
+  /** `isCertain` is false if a node that may have a copy did not respond. */
+  IMAGE_UNAVAILABLE: definePublishedCheck<{
+    readonly image: string;
+    readonly canDownload: boolean;
+    readonly isCertain: boolean;
+  }>({
+    guide: 'guides/storage-pools#health-checks',
+    example: [{ image: 'golden', canDownload: false, isCertain: true }],
+    describe: (images) => ({
+      severity: images.every(({ canDownload }) => canDownload) ? 'info' : 'warning',
+      title: `${images.length === 1 ? `Image ${images[0]?.image} has` : `${images.length} images have`} no copy on a reachable node.`,
+      impact:
+        'A VM cannot be created from an image without a copy, unless the same file can still be downloaded from its URL.',
+      evidence: describeFirst(
+        images,
+        ({ image, isCertain }) => `${image} (${isCertain ? 'no node has a copy' : 'some nodes did not respond'})`,
+      ),
+      remedy:
+        'Start a node that has a copy, or download the image again with "quorate image copy". If all copies are lost, delete the image and create it again.',
+    }),
+  }),
+};
+
+const countPools = (items: readonly PoolDirectory[]): string => {
+  const pools = new Set(items.map(({ pool }) => pool));
+  return pools.size === 1 ? `Storage pool ${items[0]?.pool} is` : `${pools.size} storage pools are`;
+};
+
+const describeDirectory = ({ pool, node }: PoolDirectory): string => (node === null ? pool : `${pool} on ${node}`);

@@ -1,0 +1,224 @@
+// The health checks about replicas that are unavailable or are joining.
+
+import { isUp, type Maintenance } from '../../cluster/member';
+import type { RejoinReason } from '../../join/rejoin';
+import { formatTime } from '../../text/format';
+import { BUTTONS, type CheckMessages, defineCheck } from '../declaration';
+import { formatList } from '../format-list';
+import { formatTimeAgo } from '../format-time';
+import { type HealthView, memberLabel, selfName } from '../health-view';
+import { LOCAL_ETCD_REMEDY } from './quorum';
+
+/** A join that was rolled back is reported for one hour. */
+const ROLLED_BACK_JOIN_REPORT_MS = 3_600_000;
+
+export const replicaChecks = {
+  /**
+   * `reportedError` is the member's own explanation of why its etcd is unavailable, or null if its daemon does not
+   * respond.
+   */
+  MEMBER_UNREACHABLE: defineCheck<{
+    readonly isStandby?: boolean;
+    readonly isSelf?: boolean;
+    readonly name: string;
+    readonly lastContactAt: string | null;
+    readonly reportedError: { readonly reason: string; readonly remedy: string } | null;
+  }>({
+    guide: 'guides/hosts#if-a-replica-does-not-become-ready',
+    example: { name: 'quorate-1', lastContactAt: null, reportedError: null },
+    find: ({ members, peerErrors, rejoins }) =>
+      members
+        .filter(({ role, phase }) => role !== 'learner' && phase === 'unreachable')
+        .map((member) => ({
+          ...member,
+          name: memberLabel(member),
+          reportedError: peerErrors.get(member.id) ?? describePendingRejoin(rejoins, memberLabel(member)),
+          isStandby: member.role === 'standby',
+        })),
+    describe: ({ name, lastContactAt, reportedError: report, isStandby, isSelf }) =>
+      isSelf
+        ? describeLocalEtcdDown(name)
+        : {
+            severity: 'warning',
+            title: report === null ? `${name} is unreachable.` : `etcd on ${name} is unavailable.`,
+            impact: `${report === null ? 'The replica or its network connection may be down' : 'quorated is running on that host and has reported the cause'}. ${isStandby ? 'The replica is a standby, so quorum is not affected' : 'Failure tolerance is reduced by one until the replica recovers'}.`,
+            evidence:
+              report?.reason ??
+              (lastContactAt === null
+                ? 'no contact since this replica started'
+                : `last seen at ${formatTime(lastContactAt)}`),
+            remedy:
+              report?.remedy ??
+              `Check that quorated is running on ${name} and that its replica port is open. If its data is intact, the replica reconnects automatically, even after a long outage. If its data is corrupt, it requests to rejoin, and a health check reports the request.`,
+            subject: name,
+          },
+  }),
+  REPLICAS_SLOW: defineCheck<{ readonly names: readonly string[] }>({
+    guide: 'guides/replica-roles#slow-replicas',
+    example: { names: ['quorate-1', 'quorate-2'] },
+    find: ({ members, recentlySlow = [], quorum }) => {
+      const names = members
+        .filter(({ id, role, maintenance }) => recentlySlow.includes(id) && role !== 'learner' && maintenance === null)
+        .map(memberLabel);
+      return names.length > 0 && quorum.hasQuorum ? [{ names }] : [];
+    },
+    describe: ({ names }) => ({
+      severity: 'warning',
+      title:
+        names.length === 1
+          ? `${formatList(names)} is responding slowly.`
+          : `Several replicas are responding slowly: ${formatList(names)}.`,
+      impact: 'The cluster has quorum, but requests take longer than usual and some may time out.',
+      evidence: 'status requests took longer than 0.9 s for at least three seconds',
+      remedy:
+        'Check the CPU load, disk latency and network of these hosts. Do not restart or remove a replica because it is slow.',
+    }),
+  }),
+  MEMBER_IN_MAINTENANCE: defineCheck<Maintenance & { readonly name: string; readonly isUp: boolean }>({
+    guide: 'guides/hosts#maintenance-mode-of-a-replica',
+    example: {
+      name: 'quorate-1',
+      until: '2026-03-01T11:00:00.000Z',
+      reason: 'new disk',
+      by: 'ada',
+      isUp: true,
+    },
+    find: ({ members }) =>
+      members.flatMap(({ name, phase, maintenance }) =>
+        maintenance === null ? [] : [{ ...maintenance, name, isUp: isUp({ phase }) }],
+      ),
+    describe: ({ name, until, reason, by, isUp }) => ({
+      severity: 'info',
+      title: `${name} is in maintenance mode${isUp ? '' : ' and is down'}.`,
+      impact: 'The replica will not become the leader or run jobs, and warnings about it are suppressed.',
+      evidence: `${reason === '' ? '' : `${reason}; `}set by ${by} until ${formatTime(until)}`,
+      remedy: `Maintenance mode expires automatically. To end it now, run "quorate cluster member uncordon ${name}".`,
+      subject: name,
+    }),
+  }),
+  LEARNER_STALLED: defineCheck<{ readonly name: string; readonly reason: string }>({
+    guide: 'troubleshooting/failed-join#stalled-or-dangling-learner',
+    button: BUTTONS.replicas,
+    example: { name: 'quorate-1', reason: 'r' },
+    find: ({ members }) =>
+      members
+        .filter(({ role, join, phase }) => role === 'learner' && join !== null && phase === 'stalled')
+        .map((member) => ({ name: memberLabel(member), reason: member.join?.stallReason ?? 'no progress' })),
+    describe: ({ name, reason }) => ({
+      severity: 'warning',
+      title: `The join of ${name} has stalled.`,
+      impact:
+        'Replicas join one at a time, so other joins are blocked. The learner will be evicted if it continues to make no progress.',
+      evidence: reason,
+      remedy: `Check the quorated log on ${name}. Run the same "quorated join" command to resume the join, or to start over after an eviction.`,
+      subject: name,
+    }),
+  }),
+  LEARNER_DANGLING: defineCheck<{ readonly id: string; readonly name: string; readonly peerUrl: string }>({
+    guide: 'troubleshooting/failed-join#stalled-or-dangling-learner',
+    button: BUTTONS.replicas,
+    example: { id: 'a1', name: '', peerUrl: 'https://10.0.0.11:2380' },
+    find: ({ members }) =>
+      members
+        .filter(({ role, join }) => role === 'learner' && join === null)
+        .map(({ id, name, peerUrls }) => ({ id, name, peerUrl: peerUrls.join(', ') })),
+    describe: ({ id, name, peerUrl }) => ({
+      severity: 'warning',
+      title: `Learner ${name || id} is not part of any active join.`,
+      impact: 'A dangling learner does not affect quorum, but it blocks other joins until it is removed or promoted.',
+      evidence: `member ${id} at ${peerUrl} has no join record`,
+      remedy: `Run "quorate cluster member remove ${id}". Otherwise, the learner will be evicted automatically if it makes no progress.`,
+      subject: name || id,
+    }),
+  }),
+  JOIN_ROLLED_BACK: defineCheck<{ readonly name: string; readonly reason: string; readonly agoMs: number }>({
+    guide: 'troubleshooting/failed-join#the-join-was-rolled-back',
+    example: { name: 'quorate-1', reason: '', agoMs: 0 },
+    find: ({ undoneJoins, nowMs }) =>
+      undoneJoins
+        .map((join) => ({ ...join, agoMs: Math.max(0, nowMs - join.atMs) }))
+        .filter(({ agoMs }) => agoMs <= ROLLED_BACK_JOIN_REPORT_MS),
+    describe: ({ name, reason, agoMs }) => ({
+      severity: 'warning',
+      title: `The join of ${name} was rolled back.`,
+      impact:
+        'The cluster membership is unchanged, and the attempt does not count toward the usage limit of the join token.',
+      evidence: `${reason || 'no reason was recorded'}; ${formatTimeAgo(agoMs)}`,
+      remedy: `Run the same "quorated join" command on ${name} again. The command repeats every check and prints the fix for each one that fails.`,
+      subject: name,
+    }),
+  }),
+  /** `remedy` is null unless the cause is known. */
+  ETCD_RESTARTING: defineCheck<{
+    readonly name: string;
+    readonly restarts: number;
+    readonly reason: string;
+    readonly remedy: string | null;
+  }>({
+    guide: 'guides/hosts#if-a-replica-does-not-become-ready',
+    example: { name: 'quorate-1', restarts: 1, reason: 'r', remedy: null },
+    find: (view) => (view.etcdRestarting ? [{ name: selfName(view), ...view.etcdRestarting }] : []),
+    describe: ({ name, restarts, reason, remedy }) => ({
+      severity: 'critical',
+      title: `etcd on ${name} is crashing repeatedly.`,
+      impact: 'The replica is unavailable while its etcd is not running.',
+      evidence: `${restarts === 1 ? '1 restart' : `${restarts} restarts`}; last reason: ${reason}`,
+      remedy: remedy ?? 'Run "journalctl -u quorated" on that host and check the last lines of the etcd log.',
+      subject: name,
+    }),
+  }),
+  MODE_IGNORED: defineCheck<{ readonly name: string }>({
+    guide: 'getting-started/add-replicas#join-with-a-configuration-file',
+    example: { name: 'quorate-1' },
+    find: (view) => (view.modeIgnored ? [{ name: selfName(view) }] : []),
+    describe: ({ name }) => ({
+      severity: 'info',
+      title: `The etcd.mode setting on ${name} is ignored.`,
+      impact:
+        'The configuration requests a join, but the replica already has data from its own cluster. A replica always starts with its existing data.',
+      evidence: 'etcd.mode is "join", but the data directory was not created by a join',
+      remedy:
+        'To join the other cluster, run "quorated join" on that host. The command moves the existing data to the set-aside directory. To keep the current cluster, set etcd.mode to "single".',
+      subject: name,
+    }),
+  }),
+  REJOIN_WAITING: defineCheck<{ readonly name: string; readonly reason: RejoinReason; readonly agoMs: number }>({
+    guide: 'troubleshooting/lost-quorum#approve-a-rejoin-request',
+    button: { label: 'Review request', href: '/replicas' },
+    example: { name: 'quorate-1', reason: 'corrupt', agoMs: 0 },
+    find: ({ rejoins, nowMs }) =>
+      rejoins.map((rejoin) => ({ ...rejoin, agoMs: Math.max(0, nowMs - rejoin.requestedAtMs) })),
+    describe: ({ name, reason, agoMs }) => ({
+      severity: 'warning',
+      title: `${name} is requesting to rejoin the cluster.`,
+      impact: {
+        removed: 'The replica was removed from the cluster, either while it was offline or by mistake.',
+        fenced: 'The cluster was recovered or restored without this replica.',
+        corrupt:
+          'The data of this replica is corrupt. The replica must rejoin as a new member and copy the data from the leader.',
+      }[reason],
+      evidence: `last requested ${formatTimeAgo(agoMs)}; waiting for approval`,
+      remedy: `To approve the request, run "quorate cluster rejoin approve ${name}". The replica moves its old data to the set-aside directory and joins as a learner. To deny the request, run "quorate cluster rejoin deny ${name}".`,
+      subject: name,
+    }),
+  }),
+};
+
+/** Explains that a member is unavailable because it is waiting for rejoin approval. Returns null if it is not. */
+const describePendingRejoin = (rejoins: HealthView['rejoins'], name: string) =>
+  rejoins.some((rejoin) => rejoin.name === name)
+    ? {
+        reason: 'the replica has requested to rejoin the cluster',
+        remedy: `Approve the request with "quorate cluster rejoin approve ${name}".`,
+      }
+    : null;
+
+/** Returns the MEMBER_UNREACHABLE messages as the affected replica itself reports them. */
+const describeLocalEtcdDown = (name: string): CheckMessages => ({
+  severity: 'warning',
+  title: `etcd on ${name} is not responding.`,
+  impact: 'This replica is running, but it cannot serve requests without its etcd process.',
+  evidence: 'status requests to the local etcd fail',
+  remedy: LOCAL_ETCD_REMEDY,
+  subject: name,
+});

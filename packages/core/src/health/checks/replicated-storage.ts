@@ -1,0 +1,245 @@
+// The health checks about replicated storage. `storage/status.ts` derives their facts from Ceph's state.
+
+import { formatBytes, pluralize } from '../../text/format';
+import { BUTTONS, definePublishedCheck, type PublishedFactsOf } from '../declaration';
+import { formatList } from '../format-list';
+
+type DegradedData = {
+  readonly hosts: readonly string[];
+  readonly isPlanned: boolean;
+  readonly canHeal: boolean;
+};
+
+type DownDisk = {
+  readonly host: string;
+  readonly isOnline: boolean;
+  readonly osd: number;
+  readonly disk: string;
+};
+
+const ADD_DISKS = 'add disks with "quorate storage add-disk"';
+const FREE_MONITOR_DISK = 'Free up space on the system disks of the storage hosts, because a monitor stops without it.';
+const CHECK_HARDWARE = 'Check the disks with "quorate host disk list HOST", and the network between the hosts.';
+const REPLACE_CORRUPT_DISK =
+  'A disk has returned corrupt data. Back up the VMs, find the disk with "quorate host disk list HOST", and replace it.';
+/** The remedies for Ceph's own checks, by Ceph's code. */
+const CEPH_REMEDIES: Readonly<Record<string, string>> = {
+  HOST_NOT_IN_CLUSTER:
+    'Join the host to the cluster again, or power it off and run "quorate storage remove-host HOST".',
+  MON_CLOCK_SKEW: 'Synchronize the clocks of the storage hosts with a time service such as chrony.',
+  MON_DISK_LOW: FREE_MONITOR_DISK,
+  MON_DISK_CRIT: FREE_MONITOR_DISK,
+  SLOW_OPS: CHECK_HARDWARE,
+  BLUESTORE_SLOW_OP_ALERT: CHECK_HARDWARE,
+  OSD_SLOW_PING_TIME_BACK: CHECK_HARDWARE,
+  OSD_SLOW_PING_TIME_FRONT: CHECK_HARDWARE,
+  OSD_SCRUB_ERRORS: REPLACE_CORRUPT_DISK,
+  OSD_TOO_MANY_REPAIRS: REPLACE_CORRUPT_DISK,
+  OBJECT_UNFOUND: 'The latest copy of some data is on a disk that is down. Start its host, and do not erase the disk.',
+  PG_BACKFILL_FULL: `Ceph lacks the space to move data. Delete VMs or snapshots, or ${ADD_DISKS}.`,
+  PG_RECOVERY_FULL: `Ceph lacks the space to restore copies. Delete VMs or snapshots, or ${ADD_DISKS}.`,
+  DAEMON_OLD_VERSION: 'Update all hosts, so that they run the same version of Ceph.',
+};
+const UNKNOWN_CHECK_REMEDY =
+  'Look up the code under "Health checks" in the documentation of Ceph. "journalctl -u \'quorate-ceph*\'" on a storage host shows the log.';
+
+export const replicatedStorageChecks = {
+  /** `monitors` means that Ceph does not respond at all, and `manager` that only the state of the data is unknown. */
+  STORAGE_NOT_RESPONDING: definePublishedCheck<{ readonly missing: 'monitors' | 'manager' }>({
+    guide: 'guides/replicated-storage#health-checks',
+    button: BUTTONS.storage,
+    example: [{ missing: 'monitors' }],
+    describe: ([first]) =>
+      first?.missing === 'manager'
+        ? {
+            severity: 'warning',
+            title: 'The state of the data in replicated storage is unknown.',
+            impact: 'VMs can keep running, but Quorate cannot see missing copies or a pool that fills up.',
+            evidence: "Ceph's manager does not run, or has no current report from the disks",
+            remedy:
+              'Wait a minute, because a manager restarts automatically. If the problem persists, stop the VMs in the pool, and reboot a host that has a monitor.',
+          }
+        : {
+            severity: 'critical',
+            title: 'Replicated storage does not respond.',
+            impact: "If Ceph's monitors have no quorum, VMs in the pool hang and cannot start. Their data is kept.",
+            evidence: 'no storage host has returned the state of Ceph',
+            remedy:
+              'Start the storage hosts, and check the network between them. Two of the three monitors must run. "quorate host list" shows whether the host services work.',
+          },
+  }),
+  /** `hosts` have disks that are down. */
+  STORAGE_DATA_UNAVAILABLE: definePublishedCheck<{ readonly hosts: readonly string[] }>({
+    guide: 'guides/replicated-storage#health-checks',
+    button: BUTTONS.storage,
+    example: [{ hosts: ['host-4', 'host-5'] }],
+    describe: ([first]) => ({
+      severity: 'critical',
+      title: 'Data in replicated storage is unavailable.',
+      impact: 'VMs hang when they access this data. They continue when two of its three copies are available again.',
+      evidence: describeDownHosts(first?.hosts ?? []),
+      remedy:
+        'Start the hosts, reconnect their disks, and check the network. Do not erase or remove a disk that is down, because it may have the only current copy.',
+    }),
+  }),
+  /** `isPlanned` means that all these hosts are in maintenance. `canHeal` means that three hosts have working disks. */
+  STORAGE_DEGRADED: definePublishedCheck<DegradedData>({
+    guide: 'guides/replicated-storage#health-checks',
+    button: BUTTONS.storage,
+    example: [{ hosts: ['host-4'], isPlanned: false, canHeal: false }],
+    describe: ([first = { hosts: [], isPlanned: false, canHeal: true }]) => ({
+      severity: first.isPlanned ? 'info' : 'warning',
+      title: 'Data in replicated storage has fewer than three copies.',
+      impact: 'VMs keep running. If another storage host or disk fails, they can hang until it returns.',
+      evidence: first.hosts.length > 0 ? describeDownHosts(first.hosts) : 'Ceph is still updating some copies',
+      remedy: describeHealing(first),
+    }),
+  }),
+  STORAGE_MONITOR_DOWN: definePublishedCheck<{ readonly down: readonly string[]; readonly inQuorum: number }>({
+    guide: 'guides/replicated-storage#health-checks',
+    button: BUTTONS.storage,
+    example: [{ down: ['host-4'], inQuorum: 2 }],
+    describe: ([first = { down: [], inQuorum: 0 }]) => ({
+      severity: 'warning',
+      title: 'Replicated storage has fewer than three working monitors.',
+      impact: 'If another monitor fails, all VMs in the pool can hang until it returns.',
+      evidence: `${pluralize(first.inQuorum, 'monitor')} in the quorum${first.down.length > 0 ? `; down: ${formatList(first.down)}` : ''}`,
+      remedy: `Start the host, and check its network, its clock and the free space on its system disk. If the host is lost, run "quorate storage remove-host ${first.down[0] ?? 'HOST'}", and ${ADD_DISKS} on another host.`,
+    }),
+  }),
+  STORAGE_DISK_DOWN: definePublishedCheck<DownDisk>({
+    guide: 'guides/replicated-storage#health-checks',
+    button: BUTTONS.storage,
+    example: [{ host: 'host-4', isOnline: true, osd: 2, disk: 'S4EWNX0R' }],
+    describe: (disks) => ({
+      severity: 'warning',
+      title: `${pluralize(disks.length, 'disk')} of replicated storage ${disks.length === 1 ? 'is' : 'are'} down.`,
+      impact: 'The copies on a disk that is down are unavailable, and the pool has less capacity.',
+      evidence: formatList(
+        disks.map(
+          ({ host, osd, disk, isOnline }) => `OSD ${osd} (${disk} on ${host}${isOnline ? '' : ', which is offline'})`,
+        ),
+      ),
+      remedy: describeDiskRepair(disks),
+    }),
+  }),
+  /** `fullestPercent` is the use of the fullest disk. `isUrgent` means that it has reached Ceph's warning level. */
+  STORAGE_NEARLY_FULL: definePublishedCheck<{
+    readonly usedBytes: number | null;
+    readonly safeBytes: number;
+    readonly fullestPercent: number;
+    readonly isUrgent: boolean;
+  }>({
+    guide: 'guides/replicated-storage#health-checks',
+    button: BUTTONS.storage,
+    example: [{ usedBytes: 780 * 2 ** 30, safeBytes: 850 * 2 ** 30, fullestPercent: 78, isUrgent: false }],
+    describe: ([first = { usedBytes: null, safeBytes: 0, fullestPercent: 0, isUrgent: false }]) => ({
+      severity: first.isUrgent ? 'critical' : 'warning',
+      title: `Replicated storage is ${first.isUrgent ? 'nearly full' : 'running low on space'}.`,
+      impact:
+        'After a failure, Ceph may lack the space to restore three copies. When one disk is full, all VMs in the pool hang.',
+      evidence: `the fullest disk is ${first.fullestPercent}% full${first.usedBytes === null ? '' : `; ${formatBytes(first.usedBytes)} used, and ${formatBytes(first.safeBytes)} fit after a failure`}`,
+      remedy: `Delete VMs or snapshots, move VMs to another pool, or ${ADD_DISKS}. With three hosts, each host needs more space.`,
+    }),
+  }),
+  STORAGE_FULL: definePublishedCheck<{ readonly isReserveReleased: boolean }>({
+    guide: 'guides/replicated-storage#health-checks',
+    button: BUTTONS.storage,
+    example: [{ isReserveReleased: false }],
+    describe: ([first]) => ({
+      severity: 'critical',
+      title: 'Replicated storage is full.',
+      impact: 'VMs in the pool hang when they write, and cannot start. They continue when space is available.',
+      evidence: `a disk has reached its limit${first?.isReserveReleased ? ', and the reserve is used up' : ''}`,
+      remedy: first?.isReserveReleased
+        ? `Delete stopped VMs or their snapshots, or ${ADD_DISKS}. With three hosts, each host needs more space.`
+        : `Run "quorate storage release-reserve" to allow writes again. Then immediately stop the VMs that fill the pool, and delete VMs or snapshots, or ${ADD_DISKS}.`,
+    }),
+  }),
+  STORAGE_DETACHED: definePublishedCheck<{ readonly hosts: readonly string[] }>({
+    guide: 'guides/replicated-storage#health-checks',
+    button: BUTTONS.storage,
+    example: [{ hosts: ['n1', 'n2', 'n3'] }],
+    describe: ([first]) => ({
+      severity: 'warning',
+      title: 'Replicated storage is not attached to the cluster.',
+      impact: 'New VMs cannot use it, and Quorate may not notice a failed disk or a pool that fills up.',
+      evidence: `Ceph runs on ${formatList(first?.hosts ?? [])}, but the cluster has no record or no storage pool for it`,
+      remedy: 'Run "quorate storage attach". It changes nothing in Ceph.',
+    }),
+  }),
+  STORAGE_LOST: definePublishedCheck<{ readonly pool: string }>({
+    guide: 'guides/replicated-storage#if-all-hosts-have-lost-ceph',
+    button: BUTTONS.storage,
+    example: [{ pool: 'replicated' }],
+    describe: ([first]) => ({
+      severity: 'critical',
+      title: 'Replicated storage is lost.',
+      impact: 'The VMs in the pool have lost their disks, and new VMs cannot use the pool.',
+      evidence: `no host of the cluster has the Ceph files of storage pool ${first?.pool}`,
+      remedy:
+        'If the original storage hosts still exist, add them to the cluster and run "quorate storage attach". Otherwise, run "quorate storage enable" to create the pool again, empty. Then delete its VMs, and restore them with "quorate vm backup restore".',
+    }),
+  }),
+  STORAGE_RESERVE_RELEASED: definePublishedCheck<{ readonly fullPercent: number }>({
+    guide: 'guides/replicated-storage#health-checks',
+    button: BUTTONS.storage,
+    example: [{ fullPercent: 97 }],
+    describe: ([first]) => ({
+      severity: 'warning',
+      title: 'The reserve of replicated storage is released.',
+      impact: 'If the pool fills up again, no reserve is left to let the VMs continue.',
+      evidence: `writes stop when a disk is ${first?.fullPercent}% full`,
+      remedy: 'Free up space or add disks. Then run "quorate storage restore-reserve".',
+    }),
+  }),
+  STORAGE_RELEASE_UNSUPPORTED: definePublishedCheck<{ readonly version: string; readonly notice: string }>({
+    guide: 'guides/replicated-storage#health-checks',
+    button: BUTTONS.storage,
+    example: [{ version: '18.2.7', notice: 'The Ceph project no longer supports Ceph 18.' }],
+    describe: ([first]) => ({
+      severity: 'warning',
+      title: 'Replicated storage runs a release of Ceph that has reached its end of life.',
+      impact: first?.notice ?? '',
+      evidence: `Ceph ${first?.version}`,
+      remedy:
+        'Install the security updates of your distribution, and keep untrusted devices off the network of the hosts. To accept the risk, run "quorate storage acknowledge".',
+    }),
+  }),
+  STORAGE_CEPH_WARNING: definePublishedCheck<{
+    readonly code: string;
+    readonly isError: boolean;
+    readonly message: string;
+  }>({
+    guide: 'guides/replicated-storage#health-checks',
+    button: BUTTONS.storage,
+    example: [{ code: 'MON_CLOCK_SKEW', isError: false, message: 'clock skew detected on mon.host-4' }],
+    describe: (checks) => ({
+      severity: checks.some(({ isError }) => isError) ? 'critical' : 'warning',
+      title: `Ceph reports ${checks.length === 1 ? 'a problem' : `${checks.length} problems`} in replicated storage.`,
+      impact: 'The VMs in the pool may be slow, or their data may be less safe than it should be.',
+      evidence: formatList(checks.map(({ code, message }) => `${code} (${message.slice(0, 200)})`)),
+      remedy: [...new Set(checks.map(({ code }) => CEPH_REMEDIES[code] ?? UNKNOWN_CHECK_REMEDY))].join(' '),
+    }),
+  }),
+};
+
+export type ReplicatedStorageFacts = PublishedFactsOf<typeof replicatedStorageChecks>;
+
+const describeDownHosts = (hosts: readonly string[]): string =>
+  hosts.length === 0 ? 'all disks are up' : `disks are down on ${formatList(hosts)}`;
+
+const describeHealing = ({ hosts, isPlanned, canHeal }: DegradedData): string => {
+  if (isPlanned) return 'Finish the maintenance. Ceph then updates the copies on the host automatically.';
+  if (!canHeal)
+    return `Three copies require working disks on three hosts. Start the host or replace its disk, or ${ADD_DISKS} on another host. Ceph then restores the copies automatically.`;
+  const delay = hosts.length > 0 ? ', after it has waited some minutes for the disks to return' : '';
+  return `Ceph restores the copies automatically${delay}. Keep the other hosts running. "quorate storage status" shows the progress.`;
+};
+
+const describeDiskRepair = (disks: readonly DownDisk[]): string => {
+  const disk = disks.find(({ isOnline }) => isOnline);
+  return disk === undefined
+    ? `Start the host. If the host is lost, run "quorate storage remove-host ${disks[0]?.host}", and ${ADD_DISKS} on another host.`
+    : `Check the disk with "quorate host disk list ${disk.host}". If it has failed, connect a new disk and run "quorate storage replace-disk ${disk.osd}".`;
+};

@@ -1,0 +1,129 @@
+// The health checks about VM backups and their repositories.
+
+import { formatTime } from '../../text/format';
+import { BUTTONS, definePublishedCheck } from '../declaration';
+import { countVms, describeFirst, shorten, toVmArgument } from '../format-list';
+
+export const vmBackupChecks = {
+  VM_BACKUP_REPOSITORY_CORRUPT: definePublishedCheck<{
+    readonly id: string;
+    readonly location: string;
+    /** The corrupt backups, newest first. */
+    readonly backups: readonly { readonly id: string; readonly vm: string }[];
+  }>({
+    guide: 'guides/vm-backup-repositories#corrupt-backups',
+    button: BUTTONS.vmBackups,
+    example: [{ id: '3fa85f645717', location: 'the object store', backups: [{ id: 'k3v9x2m7q1zc', vm: 'web1' }] }],
+    describe: (repositories) => {
+      const count = repositories.reduce((sum, { backups }) => sum + backups.length, 0);
+      const corruptTitle = `${count === 1 ? 'A VM backup is' : `${count} VM backups are`} corrupt.`;
+      return {
+        severity: 'warning',
+        title: count === 0 ? 'A repository of VM backups failed its check.' : corruptTitle,
+        impact:
+          'The storage of a repository has lost or changed data. A corrupt backup cannot be restored completely, and does not count as coverage. New backups store the lost data again if a VM still has it.',
+        evidence: describeFirst(repositories, ({ id, location, backups }) => {
+          const named = describeFirst(backups, (backup) => `backup ${backup.id} of ${backup.vm}`);
+          return `repository ${id} in ${location} (${named || 'no backup is known to be affected'})`;
+        }),
+        remedy:
+          'Check the storage, and back up the VMs again. Delete the backups that "quorate vm backup list" still shows as corrupt. The check passes after the next daily check, or after "quorate vm backup repository check ID".',
+      };
+    },
+  }),
+  VM_BACKUP_MAINTENANCE_UNAVAILABLE: definePublishedCheck<{ readonly replica: string }>({
+    guide: 'guides/vm-backup-repositories#trusted-hosts',
+    example: [{ replica: 'quorate-0' }],
+    describe: (replicas) => ({
+      severity: 'warning',
+      title: 'No trusted host can maintain the repositories of VM backups.',
+      impact: 'Backups and restores work, but prunes, checks and copies fail, so deleted backups keep using space.',
+      evidence: describeFirst(
+        replicas,
+        ({ replica }) => `restic is missing on replica ${replica} and all trusted nodes`,
+      ),
+      remedy:
+        'Run "apt install restic" on every replica, or trust a node that has restic with "quorate node trust NAME".',
+    }),
+  }),
+  SITE_BACKUP_INCOMPLETE: definePublishedCheck<{ readonly kind: 'file' | 'image'; readonly name: string }>({
+    guide: 'guides/site-recovery#files-and-images',
+    button: { label: 'View site recovery', href: '/vm-backups?tab=site' },
+    example: [{ kind: 'image', name: 'golden' }],
+    describe: (missing) => ({
+      severity: 'warning',
+      title: 'Some files or images have no backup in the object store.',
+      impact:
+        'A file or image has not been uploaded for more than an hour, so it would not survive the loss of all hosts.',
+      evidence: describeFirst(missing, ({ kind, name }) => `${kind} ${name}`),
+      remedy:
+        'Run "quorate site upload" to retry the upload and see its errors. After the loss of all hosts, run "quorate site restore" first.',
+    }),
+  }),
+  VM_BACKUP_FAILED: definePublishedCheck<{ readonly vm: string; readonly reason: string }>({
+    guide: 'guides/vm-backups#health-checks',
+    button: BUTTONS.vmBackups,
+    example: [{ vm: 'web1', reason: 'storage pool local is full' }],
+    describe: (vms) => ({
+      severity: 'warning',
+      title: `${countVms(vms, 'could')} not be backed up.`,
+      impact:
+        'The latest backup of the VM failed or did not pass verification, so recent changes to its disks may not be recoverable.',
+      evidence: describeFirst(vms, ({ vm, reason }) => `${vm}: ${shorten(reason)}`),
+      remedy: `Fix the cause, and run "quorate vm backup create ${toVmArgument(vms)}". The check passes after the next successful backup of the VM. After a failed verification, that backup must be verified.`,
+    }),
+  }),
+  /** `dueAtMs` is the first time of the schedule since which the VM has not been backed up. */
+  VM_BACKUP_OVERDUE: definePublishedCheck<
+    { readonly vm: string; readonly dueAtMs: number } & ({ readonly schedule: string } | { readonly policy: string })
+  >({
+    guide: 'guides/vm-backups#health-checks',
+    button: { label: 'View VM backups', href: '/vm-backups?tab=coverage' },
+    example: [{ vm: 'web1', schedule: 'web1-nightly', dueAtMs: Date.UTC(2026, 5, 6, 3) }],
+    describe: (vms) => ({
+      severity: 'warning',
+      title: `${countVms(vms, 'is', 'are')} overdue for a scheduled backup.`,
+      impact: 'A backup policy or schedule was due more than six hours ago, and has not backed up the VM since then.',
+      evidence: describeFirst(
+        vms,
+        ({ vm, dueAtMs, ...source }) =>
+          `${vm} was due at ${formatTime(dueAtMs)} (${'policy' in source ? `policy ${source.policy}` : `schedule ${source.schedule}`})`,
+      ),
+      remedy: `Run "quorate job list --kind vm.backup" to see whether the jobs fail or wait. To back up the VM now, run "quorate vm backup create ${toVmArgument(vms)}".`,
+    }),
+  }),
+  VM_BACKUP_CHECK_OVERDUE: definePublishedCheck<{ readonly id: string; readonly location: string }>({
+    guide: 'guides/vm-backup-repositories#check-a-repository',
+    example: [{ id: '3fa85f645717', location: 'the object store' }],
+    describe: (repositories) => ({
+      severity: 'warning',
+      title: 'A repository of VM backups has not been checked for two days.',
+      impact: 'Without the daily check, corruption of older backups stays unnoticed until a restore needs them.',
+      evidence: describeFirst(repositories, ({ id, location }) => `repository ${id} in ${location}`),
+      remedy:
+        'Run "quorate job list --kind vm.backup-scrub" to see whether the jobs fail or wait, and make the destination reachable. If the destination no longer exists, delete its backups from the list.',
+    }),
+  }),
+  /** `nodes` have the repository's directory, and are not trusted. */
+  VM_BACKUP_REPOSITORY_EXPOSED: definePublishedCheck<{
+    readonly id: string;
+    readonly pool: string;
+    readonly nodes: readonly string[];
+  }>({
+    guide: 'guides/vm-backup-repositories#backups-on-nodes-that-are-not-trusted',
+    example: [{ id: '3fa85f645717', pool: 'nas', nodes: ['rack-4'] }],
+    describe: (repositories) => ({
+      severity: 'warning',
+      title: 'A node that is not trusted can delete VM backups.',
+      impact:
+        'Root on a node can delete every repository in the storage pools of that node, including the backups of VMs on other nodes. Quorate stores no further backups in these repositories.',
+      evidence: describeFirst(
+        repositories,
+        ({ id, pool, nodes }) =>
+          `repository ${id} in storage pool ${pool} (${describeFirst(nodes, (n) => `node ${n}`)})`,
+      ),
+      remedy:
+        'If the node may read and delete all backups, run "quorate node trust NAME". Otherwise, restrict a shared pool to trusted nodes with "quorate pool set POOL --node NAME", and export its directory only to them. Alternatively, back up to the object store or a trusted node, copy the existing backups there with "quorate vm backup copy ID", and delete the originals. This check then clears when their recovery period has ended.',
+    }),
+  }),
+};
