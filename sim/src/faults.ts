@@ -1,7 +1,7 @@
 /** The faults of a simulation. Each one starts when it is called, and returns the function that ends it. */
 import type { Server } from './cluster/server';
 import type { Host } from './kernel/host';
-import { addNetworkFault, type Network } from './kernel/network';
+import { addNetworkFault, type Network, type NetworkFault } from './kernel/network';
 import type { Process } from './kernel/process';
 import { note, record } from './timeline';
 
@@ -50,15 +50,33 @@ export const isolate = (
   return inject(host, description, addNetworkFault({ isCut: true, matches, network }));
 };
 
-/** Drops the packets between two hosts, or only those from the first to the second. */
-export const cutLink = (a: Host, b: Host, { isOneWay = false } = {}): Repair => {
-  const matches = (from: Host, to: Host) => (from === a && to === b) || (!isOneWay && from === b && to === a);
-  return inject(
-    a,
-    `packets ${isOneWay ? 'to' : 'to and from'} ${b.name} are lost`,
-    addNetworkFault({ isCut: true, matches }),
-  );
+/** By default, a fault of a link affects both networks and both directions. `isOneWay` affects only what `a` sends. */
+type LinkOptions = { readonly network?: Network | undefined; readonly isOneWay?: boolean };
+type LinkEffect = Pick<NetworkFault, 'isCut' | 'lossRate' | 'dropsLargeFrames'> & { readonly share: string };
+
+/** Without `b`, the fault affects all links of `a`. */
+const breakLink = (
+  a: Host,
+  b: Host | null,
+  { network, isOneWay, share, ...effect }: LinkOptions & LinkEffect,
+): Repair => {
+  const isOutgoing = (from: Host, to: Host) => from === a && to === (b ?? to);
+  const matches = (from: Host, to: Host) => isOutgoing(from, to) || (!isOneWay && isOutgoing(to, from));
+  const path = `${isOneWay ? 'to' : 'to and from'} ${b?.name ?? 'all hosts'}`;
+  const description = `${share} ${network ? `${network} ` : ''}packets ${path} are lost`;
+  return inject(a, description, addNetworkFault({ ...effect, matches, network }));
 };
+
+export const cutLink = (a: Host, b: Host, options: LinkOptions = {}): Repair =>
+  breakLink(a, b, { ...options, isCut: true, share: 'all' });
+
+/** Drops a share of the packets between two hosts. If `b` is null, all links of `a` are affected. */
+export const losePackets = (a: Host, b: Host | null, options: LinkOptions & { readonly lossRate: number }): Repair =>
+  breakLink(a, b, { ...options, share: `${100 * options.lossRate}% of the` });
+
+/** Drops full-size packets between two hosts. If `b` is null, all links of `a` are affected. */
+export const dropLargeFrames = (a: Host, b: Host | null, options: LinkOptions = {}): Repair =>
+  breakLink(a, b, { ...options, dropsLargeFrames: true, share: 'large' });
 
 export const cutAllLinks = (): Repair =>
   inject(null, 'all switches are down', addNetworkFault({ isCut: true, matches: () => true }));

@@ -17,7 +17,7 @@ const startHost = (number: number): CephHost => {
   installQemu(server);
   server.powerOn();
   return {
-    ...{ name: server.name, address: server.address, serviceDir: HOST_SERVICE_DIRS.run },
+    ...{ name: server.name, address: server.storageAddress, serviceDir: HOST_SERVICE_DIRS.run },
     run: (work) => runOn(server, work),
     powerOff: () => server.powerOff(),
     powerOn: () => server.powerOn(),

@@ -6,11 +6,15 @@ import { world } from './world';
 /** All hosts, by their IP address. */
 export const hosts = new Map<string, Host>();
 
+export const STORAGE_NETWORK = '10.1.0.0/24';
+
 const DIRECTORIES = ['/dev', '/etc', '/mnt', '/proc', '/run', '/tmp', '/usr/bin', '/var/lib'];
 
 export class Host {
   readonly name: string;
   readonly address: string;
+  /** The address in `STORAGE_NETWORK`, which Ceph uses. */
+  readonly storageAddress: string;
   readonly cpus = 8;
   readonly memoryBytes = 32 * 2 ** 30;
   /** The system disk. */
@@ -32,6 +36,7 @@ export class Host {
   constructor(name: string, address: string) {
     this.name = name;
     this.address = address;
+    this.storageAddress = `10.1.0.${address.split('.')[3]}`;
     hosts.set(address, this);
     for (const path of DIRECTORIES) this.#makeDirectory(path);
     this.#addEntry('/bin', Object.assign(new Inode(this.disk, 'symlink', 0o777), { target: 'usr/bin' }));

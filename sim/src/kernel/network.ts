@@ -13,6 +13,10 @@ export type NetworkFault = {
   readonly network?: Network | undefined;
   /** The packets are dropped. */
   readonly isCut?: boolean;
+  /** The probability that a packet is dropped. */
+  readonly lossRate?: number;
+  /** Packets of more than `MAX_SMALL_PACKET_BYTES` are dropped. A model's message counts as small. */
+  readonly dropsLargeFrames?: boolean;
   /** The packets are delayed by up to this time. */
   readonly delayMs?: number;
   /** The probability that a server's response is lost, and its connection is reset. */
@@ -26,6 +30,8 @@ export type Packet = Buffer | { readonly message: unknown } | 'end' | 'reset' | 
 const RETRANSMIT = { minMs: 200, maxMs: 120_000, giveUpMs: 924_000 };
 /** Node.js sends ten keep-alive probes, one per second. */
 const KEEP_ALIVE_PROBES = 10;
+
+export const MAX_SMALL_PACKET_BYTES = 1_400;
 
 const faults = new Set<NetworkFault>();
 
@@ -49,6 +55,31 @@ export const canSend = (from: Host, to: Host, network: Network = 'management'): 
 export const canConnect = (a: Host, b: Host, network?: Network): boolean =>
   canSend(a, b, network) && canSend(b, a, network);
 
+/**
+ * Describes the path from one host to another, in that direction only.
+ *
+ * @returns `lossRate` is the share of small packets that are lost, which is 1 if `canSend` is false.
+ */
+export const getPathQuality = (from: Host, to: Host, network: Network = 'management') => {
+  const quality = { lossRate: canSend(from, to, network) ? 0 : 1, dropsLargeFrames: false };
+  for (const fault of faults) {
+    if (from === to || !affects(fault, network) || !fault.matches(from, to)) continue;
+    if (fault.lossRate) quality.lossRate += (1 - quality.lossRate) * fault.lossRate;
+    if (fault.dropsLargeFrames) quality.dropsLargeFrames = true;
+  }
+  return quality;
+};
+
+/** Draws whether one packet is lost. */
+export const isDropped = (
+  from: Host,
+  to: Host,
+  { network, isLarge }: { network?: Network; isLarge?: boolean } = {},
+) => {
+  const { lossRate, dropsLargeFrames } = getPathQuality(from, to, network);
+  return lossRate === 1 || (dropsLargeFrames && isLarge === true) || (lossRate > 0 && world.random.next() < lossRate);
+};
+
 export const drawLatencyMs = (from: Host, to: Host, network: Network = 'management'): number => {
   let latencyMs = from === to ? world.random.between(0.02, 0.1) : world.random.between(0.05, 0.4);
   for (const fault of faults)
@@ -65,7 +96,7 @@ const isReplyLost = (from: Host, to: Host): boolean => {
 
 /**
  * One end of a TCP connection or Unix socket. It delivers packets in order, and retransmits them with backoff while
- * either direction is cut. There is no flow control.
+ * either direction is cut or they are lost. There is no flow control.
  */
 export class Endpoint {
   readonly process: Process;
@@ -130,7 +161,8 @@ export class Endpoint {
     const from = this.process.host;
     const to = peer.process.host;
     if (!this.#isBooted()) return;
-    if (this.#isUnacknowledged ? !canConnect(from, to) : !canSend(from, to)) {
+    const isLarge = this.#outbox.some((packet) => Buffer.isBuffer(packet) && packet.length > MAX_SMALL_PACKET_BYTES);
+    if (isDropped(from, to, { isLarge }) || (this.#isUnacknowledged && !canSend(to, from))) {
       const retry = () => this.#transmit(peer, sinceMs, Math.min(2 * retryMs, RETRANSMIT.maxMs));
       if (world.nowMs - sinceMs > RETRANSMIT.giveUpMs) this.#deliver(['timeout']);
       else schedule(retryMs, retry, world.root);

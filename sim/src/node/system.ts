@@ -30,6 +30,7 @@ const hostFunctions = {
   networkInterfaces: () => ({
     lo: [describeAddress('127.0.0.1', 8)],
     eth0: [describeAddress(world.current.host.address, 24)],
+    eth1: [describeAddress(world.current.host.storageAddress, 24)],
   }),
   release: () => world.current.host.kernelRelease,
   tmpdir: () => '/tmp',

@@ -2,12 +2,15 @@
 import type { StorageStatus } from '@quorate/core/storage/schemas';
 import type { Cluster } from '../cluster/cluster';
 import { installVms } from '../cluster/vms';
+import { STORAGE_NETWORK } from '../kernel/host';
 import { cephClusters } from '../models/ceph/cluster';
 import { installHostService } from '../models/host-service/install';
 import { MINUTE, SECOND, until } from '../scenario';
 import { watchHostSafety } from './host-safety';
 import { createUpdater, untilInService } from './host-updates';
 import { attempt, type Workload } from './workload';
+
+const SETTINGS = { network: STORAGE_NETWORK, acceptWarnings: true };
 
 /** Lists the unused disks of all nodes, in the form in which a request selects them. */
 export const listSpareDisks = async ({ api }: Cluster) =>
@@ -39,7 +42,7 @@ export const untilStorageIsHealthy = ({ api }: Cluster, withinMs = 5 * MINUTE): 
 
 /** Sets up replicated storage with one disk on each host. */
 export const enableStorage = async (cluster: Cluster): Promise<void> => {
-  await cluster.api.storage.enable.mutate({ disks: await selectFirstDisks(cluster), acceptWarnings: true });
+  await cluster.api.storage.enable.mutate({ disks: await selectFirstDisks(cluster), ...SETTINGS });
   await untilStorageIsHealthy(cluster);
 };
 
@@ -68,7 +71,7 @@ export const storage: Workload = {
     const enable = async (): Promise<StorageStatus | null> => {
       const status = await attempt(null, () => api.storage.status.query());
       if (status === null || status.state === 'enabled') return status;
-      await attempt('enable storage', () => api.storage.enable.mutate({ disks: firstDisks, acceptWarnings: true }));
+      await attempt('enable storage', () => api.storage.enable.mutate({ disks: firstDisks, ...SETTINGS }));
       return null;
     };
     const add = async (replaces?: number): Promise<unknown> => {

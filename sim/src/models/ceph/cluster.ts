@@ -202,7 +202,7 @@ export class CephCluster {
     }
     osd.seenAtMs = world.nowMs;
     if (osd.isUp || this.flags.get(`osd.${osd.id}`) === 'noup') return;
-    const { name, address } = osd.process.host;
+    const { name, storageAddress: address } = osd.process.host;
     if (osd.location === undefined) osd.weight = DISK_BYTES / 2 ** 40;
     Object.assign(osd, { isUp: true, isIn: true, location: { bucket: `host-${name}`, address } });
     note(`osd.${osd.id} is up on ${name}`, 'ceph');

@@ -63,7 +63,7 @@ const READS: Readonly<Record<string, Handler>> = {
   'mon dump': ({ monitors }) => ({
     mons: monitors.map(({ address }) => ({ public_addrs: toAddresses(address, 3_300) })),
   }),
-  'mgr dump': ({ manager }) => ({ active_addrs: toAddresses(manager?.host.address ?? '0.0.0.0', 6_900) }),
+  'mgr dump': ({ manager }) => ({ active_addrs: toAddresses(manager?.host.storageAddress ?? '0.0.0.0', 6_900) }),
   'osd dump': (ceph) => ({
     fsid: ceph.fsid,
     ...Object.fromEntries(Object.entries(ceph.ratios).map(([name, ratio]) => [`${name}_ratio`, ratio])),

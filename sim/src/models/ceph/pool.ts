@@ -71,7 +71,7 @@ export class Pool {
     return {
       pool: this,
       process,
-      address: `${process.host.address}:0/${++this.#lastNonce}`,
+      address: `${process.host.storageAddress}:0/${++this.#lastNonce}`,
       isClosed: false,
       heardAtMs,
     };

@@ -58,7 +58,7 @@ const runMonmaptool: Program = async (self) => {
 
 const runMonitor: Program = async (self) => {
   if (self.argv.includes('--mkfs')) {
-    const monitor = { name: getOption(self, '--id'), address: self.host.address, storeId: randomUUID() };
+    const monitor = { name: getOption(self, '--id'), address: self.host.storageAddress, storeId: randomUUID() };
     const store: Store = { monitor, map: await readJson(getOption(self, '--monmap')) };
     return writeFile(`${getOption(self, '--mon-data')}/store`, JSON.stringify(store), { flush: true });
   }

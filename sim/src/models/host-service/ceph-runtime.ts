@@ -49,7 +49,7 @@ export const createCephRuntime = (host: Host, { services }: Systemd, apt: Apt): 
       isInstalled: apt.hasCeph,
       version: CEPH_VERSION,
       isClockSynchronized: true,
-      addresses: [{ address: host.address, prefixLength: 24, speedMbps: 10_000 }],
+      addresses: [{ address: host.storageAddress, prefixLength: 24, speedMbps: 10_000 }],
     }),
     enable: async ({ name, command }) => {
       const program = findProgram(`/usr/bin/${command[0]}`) ?? (() => 127);
