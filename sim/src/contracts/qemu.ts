@@ -9,6 +9,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { formatDeadline, sinceBootMs, startWatchdog } from '@quorate/agent/watchdog';
 import { FILES } from '@quorate/qemu/arguments';
 import { findStandaloneQcow2Problem } from '@quorate/qemu/disk-header';
+import { readDiskActivity } from '@quorate/qemu/disk-waits';
 import { type Disks, offlineDisks, onlineDisks, openOfflineDisk } from '@quorate/qemu/disks';
 import { WATCHDOG_KILL_MARKER } from '@quorate/qemu/exit-report';
 import { findGuestAccessProblem } from '@quorate/qemu/guest-access-test';
@@ -110,6 +111,16 @@ export const qemuContract: Record<string, (subject: QemuSubject) => Promise<void
     await qmp.run('quit').catch(() => undefined);
     assert.ok(await waitForProcessExit(process, EXIT_TIMEOUT_MS));
     await assert.rejects(readFile(join(dir, FILES.pid)), { code: 'ENOENT' });
+  },
+
+  'a process reports that its disks have no open requests': async ({ launch }) => {
+    const { qmp } = await launch();
+    const idle = { hasOpenRequests: false, requests: 0, bytes: 0, totalMs: 0 };
+    const disks = await readDiskActivity(qmp, { slots: [1, 2], cpus: 1 });
+    assert.deepEqual(disks, [{ slot: 1, ...idle }]);
+    const queue = (slot: number) => ({ path: `/machine/peripheral/disk-device${slot}/virtio-backend`, queue: 0 });
+    assert.equal(((await qmp.run('x-query-virtio-queue-status', queue(1))) as { inuse: number }).inuse, 0);
+    await assert.rejects(qmp.run('x-query-virtio-queue-status', queue(2)), { code: 'QEMU_FAILED' });
   },
 
   'a monitor serves its second client only after the first has left': async ({ launch }) => {

@@ -5,7 +5,7 @@
 
 import { getDefaultRouteMac } from '@quorate/core/networks/default-route';
 import { hasOverlayNic } from '@quorate/core/vms/network-backend';
-import type { ProcessState, VmSpec } from '@quorate/core/vms/vm';
+import type { ProcessState, VmSpec, VmStatus } from '@quorate/core/vms/vm';
 import { findDifferingSlots, findDisk } from '@quorate/core/vms/vm-disks';
 import type { VmSample } from '@quorate/core/vms/vm-sample';
 import { pickVmSettings } from '@quorate/core/vms/vm-settings';
@@ -67,6 +67,7 @@ export type ActiveRun = {
   guestAgent?: GuestAgent;
   /** True while VMs with a higher start order wait for this guest. */
   isBooting?: boolean;
+  stall?: VmStatus['stall'];
   /** QEMU's reason for the latest disk error, such as "Permission denied". QEMU reports it only in an event. */
   diskErrorReason?: string;
   /** The size of QEMU's log when QEMU last responded. Null until then. */
@@ -79,7 +80,7 @@ export type ActiveRun = {
   exitHandled: Promise<void> | null;
 };
 
-/** Returns the fields of a VM's status that say how its process differs from its spec. */
+/** Returns the fields of a VM's status that describe its process, and how the process differs from the spec. */
 export const compareWithRun = (activeRun: ActiveRun | null, spec: VmSpec, { qemu, networks }: VmContext) => {
   if (activeRun === null) return { isRestartNeeded: false };
   const { run } = activeRun;
@@ -94,6 +95,8 @@ export const compareWithRun = (activeRun: ActiveRun | null, spec: VmSpec, { qemu
     ...(pendingDiskSlots && { pendingDiskSlots }),
     ...(hasOverlayNic(run.spec) && { networkBackend: run.networkBackend }),
     ...(nics.length > 0 && { nics }),
+    ...(activeRun.isBooting && { isBooting: true }),
+    ...(activeRun.stall && { stall: activeRun.stall }),
     ...(run.bootIso && { bootIso: run.bootIso.image }),
   };
 };

@@ -96,7 +96,6 @@ export class ManagedVm {
       change: this.record.change,
       guestAgent: this.activeRun?.guestAgent?.getReport(),
       restore: this.restore.getReport(spec),
-      ...(this.activeRun?.isBooting && { isBooting: true }),
     };
   }
 

@@ -1,13 +1,15 @@
 /**
- * Runs a VM's periodic work: collecting metrics, trimming the console log, detecting a frozen QEMU and polling the guest
- * agent.
+ * Runs a VM's periodic work: collecting metrics, trimming the console log, detecting a frozen QEMU or a stalled
+ * guest, and polling the guest agent.
  */
 
 import { join } from 'node:path';
 import { SAMPLE_EVERY_MS } from '@quorate/core/api/history-metrics';
 import { GUEST_AGENT_WAIT_MS, getMaxBootWaitMs } from '@quorate/core/vms/start-order';
+import { findDisk, getAttachedDisks } from '@quorate/core/vms/vm-disks';
 import { getVmSettings } from '@quorate/core/vms/vm-settings';
 import { FILES } from '@quorate/qemu/arguments';
+import { type DiskWait, isStalled, readDiskActivity, STALLED_AFTER_MS, trackDiskWait } from '@quorate/qemu/disk-waits';
 import { readDiskCounters } from '@quorate/qemu/disks';
 import { createGuestMetricsReader, type GuestMetricsReader } from '@quorate/qemu/guest-metrics';
 import { readProcessUsage } from '@quorate/qemu/process';
@@ -21,6 +23,12 @@ import { getVmMetrics } from './samples';
 /** QEMU responds within milliseconds, unless it is frozen or is waiting for unresponsive storage. */
 const UNRESPONSIVE_AFTER_MS = 5_000;
 const BOOT_POLL_MS = 500;
+const DISK_POLL_MS = 5_000;
+/** Not a round number, so that the polls do not keep hitting the writes of a guest that writes once a second. */
+const WAITING_DISK_POLL_MS = 618;
+
+/** Aligns all VMs to the same instant, so that the agent wakes up once and reads the network counters once. */
+const getAlignedDelayMs = (nowMs: number, everyMs: number): number => everyMs * 1.5 - ((nowMs + everyMs / 2) % everyMs);
 
 /** Samples the VM's current process in the background, until the process exits or the agent stops. */
 export const startSampling = (vm: ManagedVm): void => {
@@ -55,14 +63,37 @@ export const startSampling = (vm: ManagedVm): void => {
           .finally(() => {
             sampling = null;
           });
-      // Align all VMs to the same instant, so that the agent wakes up once and reads the network counters once.
-      await clock.sleep(
-        SAMPLE_EVERY_MS * 1.5 - ((clock.monotonic() + SAMPLE_EVERY_MS / 2) % SAMPLE_EVERY_MS),
-        activeRun.tracking.signal,
-      );
+      await clock.sleep(getAlignedDelayMs(clock.monotonic(), SAMPLE_EVERY_MS), activeRun.tracking.signal);
     }
   };
   void loop().catch(() => undefined);
+  void watchDisks(vm, activeRun).catch(() => undefined);
+};
+
+/** Keeps `activeRun.stall` current. Rejects when the process exits or the agent stops. */
+const watchDisks = async (vm: ManagedVm, activeRun: ActiveRun): Promise<never> => {
+  const { clock, onStatusChange } = vm.context;
+  let waits: DiskWait[] = [];
+  for (;;) {
+    const isWaiting = waits.some(({ sinceMs, atMs }) => sinceMs !== null && sinceMs < atMs);
+    const delayMs = isWaiting ? WAITING_DISK_POLL_MS : getAlignedDelayMs(clock.monotonic(), DISK_POLL_MS);
+    await clock.sleep(delayMs, activeRun.tracking.signal);
+    const { qmp, run } = activeRun;
+    const disks = { slots: getAttachedDisks(run.spec).map(({ slot }) => slot), cpus: run.spec.cpus };
+    // The status of an instant restore already reports a guest that waits for its backup.
+    const isWatched = qmp !== null && vm.record.state === 'running' && !vm.restore.mayBlockQemu(vm.record.spec);
+    const activities = isWatched ? await readDiskActivity(qmp, disks).catch(() => []) : [];
+    const atMs = clock.monotonic();
+    waits = activities.map((activity) => {
+      const previous = waits.find(({ slot }) => slot === activity.slot);
+      return trackDiskWait(previous, { ...activity, atMs }, findDisk(vm.record.spec, activity.slot)?.limits);
+    });
+    const slots = waits.filter(isStalled).map(({ slot }) => slot);
+    if (slots.join() === (activeRun.stall?.slots ?? []).join()) continue;
+    const since = activeRun.stall?.since ?? new Date(clock.now() - STALLED_AFTER_MS).toISOString();
+    activeRun.stall = slots.length === 0 ? undefined : { since, slots };
+    onStatusChange();
+  }
 };
 
 /** Sets `isBooting` for a new process until the wait that its settings ask for is over. */

@@ -14,6 +14,7 @@ const HEALTH = {
   healthy: 'healthy: all data has three copies',
   rebalancing: 'rebalancing: Ceph is moving data, which keeps its three copies',
   degraded: 'degraded: VMs work, but another failure may stop them',
+  stalled: 'stalled: VMs or hosts are waiting for the storage',
   unavailable: 'unavailable: VMs may be unable to read or write',
   unknown: 'unknown: Ceph does not report the state of the data',
 } as const satisfies Record<NonNullable<StorageStatus['health']>, string>;

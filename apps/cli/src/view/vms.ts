@@ -232,7 +232,7 @@ export const formatVm = (vm: Vm, nowMs: number): string => {
     ],
     ['To fix', status.failure?.hint ?? null],
     ['Node', `${status.node}${status.pid === null ? '' : ` (QEMU PID ${status.pid})`}`],
-    ['Guest agent', status.state === 'running' ? formatGuestAgent(status) : null],
+    ['Guest agent', ['running', 'stalled'].includes(status.state) ? formatGuestAgent(status) : null],
     ['SSH', status.ssh?.command ?? null],
     [
       'High availability',

@@ -36,10 +36,10 @@ export const StorageStatusSchema = z.object({
   pool: z.string().nullable().describe('The name of the storage pool.'),
   network: z.string().nullable().describe('The separate storage network, or null.'),
   health: z
-    .enum(['healthy', 'rebalancing', 'degraded', 'unavailable', 'unknown'])
+    .enum(['healthy', 'rebalancing', 'degraded', 'stalled', 'unavailable', 'unknown'])
     .nullable()
     .describe(
-      'While `rebalancing`, all data has three copies. While `degraded`, VMs work, but another failure may stop them. Null unless Ceph exists.',
+      'While `rebalancing`, all data has three copies. While `degraded`, VMs work, but another failure may stop them. While `stalled`, VMs wait for their disks or a host cannot reach the pool. Null unless Ceph exists.',
     ),
   problems: z.array(z.object({ severity: z.enum(['warning', 'critical']), message: z.string(), remedy: z.string() })),
   capacity: StorageCapacitySchema.extend({

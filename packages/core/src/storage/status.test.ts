@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { evaluatePublished } from '../health/evaluate';
 import { type CephState, RELEASED_RATIOS } from './ceph';
 import { exampleCephState, exampleOsd } from './example-state';
-import { describeCeph, findStorageProblems, markStale, NO_STORAGE_PROBLEMS } from './status';
+import { describeCeph, findStorageProblems, markStale, markStalled, NO_STORAGE_PROBLEMS } from './status';
 
 const GIB = 2 ** 30;
 const HOSTS = ['n1', 'n2', 'n3'];
@@ -146,3 +146,17 @@ it("passes on Ceph's other checks, and reports a pool with too few copies", () =
   const changed = exampleCephState({ pool: pool && { ...pool, minCopies: 1 } });
   expect(summarize(changed)).toEqual(['degraded', 'CEPH_WARNING critical']);
 });
+
+it.each([
+  ['healthy', [], [], 'healthy'],
+  ['healthy', ['web'], [], 'stalled'],
+  ['degraded', [], ['n1'], 'stalled'],
+  ['unknown', ['web'], ['n1'], 'stalled'],
+  ['unknown', [], ['n1'], 'unknown'],
+  ['unavailable', ['web'], [], 'unavailable'],
+] as const)(
+  'rates %s storage with the stalled VMs %j and the disconnected nodes %j as %s',
+  (health, vms, nodes, expected) => {
+    expect(markStalled({ health, problems: [] }, { vms, nodes }).health).toBe(expected);
+  },
+);

@@ -2,6 +2,7 @@
 
 import type { ReplicatedStorageFacts } from '../health/checks/replicated-storage';
 import { evaluatePublished } from '../health/evaluate';
+import { pluralize } from '../text/format';
 import { compareNatural } from '../text/natural-order';
 import { computeCapacity, sumByHost } from './capacity';
 import { type CephState, COPIES, DEFAULT_RATIOS, MONITOR_COUNT, type Osd } from './ceph';
@@ -89,6 +90,22 @@ export const markStale = (status: StorageStatus): StorageStatus => {
   if (status.health === null) return { ...status, isStale: true };
   const health = status.health === 'unavailable' ? status.health : 'unknown';
   return { ...status, health, problems: [STALE, ...status.problems], isStale: true };
+};
+
+/** Overrides Ceph's opinion of itself with what its clients see: stalled `vms`, and `nodes` that have lost the pool. */
+export const markStalled = <Status extends Pick<StorageStatus, 'health' | 'problems'>>(
+  status: Status,
+  { vms, nodes }: Readonly<Record<'vms' | 'nodes', readonly string[]>>,
+): Status => {
+  // If Ceph does not respond at all, it is no news that the nodes cannot reach it.
+  if (status.health === 'unavailable' || vms.length + (status.health === 'unknown' ? 0 : nodes.length) === 0)
+    return status;
+  const sentences = [
+    ...(vms.length > 0 ? [`${pluralize(vms.length, 'VM')} cannot read or write.`] : []),
+    ...(nodes.length > 0 ? [`The pool is unreachable from ${nodes.join(', ')}.`] : []),
+  ];
+  const problem = { severity: 'critical', message: sentences.join(' '), remedy: 'Run "quorate status" for the cause.' };
+  return { ...status, health: 'stalled', problems: [problem, ...status.problems] };
 };
 
 /** Returns the facts of all checks of replicated storage. The list of a check that passes is empty. */

@@ -339,18 +339,20 @@ export const PROCESS_STATES = [
 ] as const;
 export type ProcessState = (typeof PROCESS_STATES)[number];
 /**
- * A VM's state in the API. `creating` means that a job is creating, cloning, restoring or importing a new VM, which its
+ * A VM's state in the API. `stalled` is a process in the state `running` whose report has a `stall`.
+ * `creating` means that a job is creating, cloning, restoring or importing a new VM, which its
  * node does not have yet. `unknown` means that the VM's node has not reported the VM, which may be running. `missing`
  * means that every node has responded and that no node has the VM.
  */
-export const VmStateSchema = z.enum([...PROCESS_STATES, 'creating', 'unknown', 'missing']);
+export const VmStateSchema = z.enum([...PROCESS_STATES, 'stalled', 'creating', 'unknown', 'missing']);
 export type VmState = z.infer<typeof VmStateSchema>;
 
 /** Returns true if the state comes from a report of the VM's node. */
-export const isProcessState = (state: VmState): state is ProcessState => PROCESS_STATES.some((name) => name === state);
+export const isProcessState = (state: VmState): state is ProcessState | 'stalled' =>
+  state === 'stalled' || PROCESS_STATES.some((name) => name === state);
 
 /** Returns true if a VM in this state has a QEMU process, which holds its disks open. */
-export const hasProcess = (state: ProcessState): boolean =>
+export const hasProcess = (state: ProcessState | 'stalled'): boolean =>
   state !== 'stopped' && state !== 'powered-off' && state !== 'crashed';
 
 /**
@@ -405,6 +407,8 @@ export const VmStatusSchema = z.object({
   isHostFault: z.boolean().optional(),
   /** Present while an HA process runs that is killed if its host cannot reach a quorum. */
   isSelfFencing: z.boolean().optional(),
+  /** Present while the guest is stalled. `since` is the start of its wait, and `slots` are the disks that it waits for. */
+  stall: z.object({ since: BoundedTextSchema, slots: z.array(z.number().int()).max(MAX_DISKS) }).optional(),
   /** True if the spec has changed since the process started. The changes take effect after a stop and a start. */
   isRestartNeeded: z.boolean(),
   /** Present while `isRestartNeeded` is true. */

@@ -1,9 +1,11 @@
 /** The QMP commands for run states, devices and disks. `migration.ts` has those for migrations. */
+
+import { diskDeviceId } from '@quorate/qemu/hardware/devices';
 import { unmodeled } from '../../node/unmodeled';
 import { QemuError } from './images';
 import { type Commands, VERSION } from './monitor';
 import { RbdDisk } from './rbd-disk';
-import { type Device, isRbdNode, type NodeOptions, type Vm } from './vm';
+import { BOOT_DISK, type Device, isRbdNode, type NodeOptions, type Vm } from './vm';
 
 type NamedNode = { readonly 'node-name': string };
 type SnapshotAction = { readonly type: string; readonly data: { readonly device: string; readonly name: string } };
@@ -17,6 +19,13 @@ const PROPERTIES: Readonly<Record<string, unknown>> = {
 
 /** The commands that change nothing that a simulation could observe. */
 const WITHOUT_EFFECT = ['announce-self', 'block_set_io_throttle', 'qom-set'];
+
+const NO_REQUESTS = {
+  ...{ rd_bytes: 0, wr_bytes: 0, rd_operations: 0, wr_operations: 0, flush_operations: 0 },
+  ...{ rd_total_time_ns: 0, wr_total_time_ns: 0, flush_total_time_ns: 0 },
+};
+
+const toVirtioPath = ({ id }: Device): string => `/machine/peripheral/${id}/virtio-backend`;
 
 const rejectAsUnmodeled = (call: string): never => {
   throw new QemuError(unmodeled(call).message);
@@ -79,7 +88,19 @@ export const createDiskCommands = (vm: Vm): Commands => {
           : [],
       ),
     'query-named-block-nodes': () => [...vm.nodes.keys()].map(describeNode),
-    'query-blockstats': () => [],
+    'query-blockstats': () =>
+      [...vm.devices].flatMap((device) => {
+        const stats = { ...NO_REQUESTS, ...(device.drive === BOOT_DISK && vm.stats) };
+        return device.drive
+          ? { qdev: device.driver === 'virtio-blk-pci' ? toVirtioPath(device) : device.id, stats }
+          : [];
+      }),
+    'x-query-virtio-queue-status': ({ path }: { path: string }) => {
+      const device = [...vm.devices].find((candidate) => toVirtioPath(candidate) === path);
+      if (device === undefined) throw new QemuError(`Path ${path} is not a VirtIODevice`);
+      const isWaiting = vm.pendingWrite !== undefined || vm.nodes.get(BOOT_DISK)?.isHung === true;
+      return { inuse: Number(device.id === diskDeviceId(0) && isWaiting) };
+    },
     'query-block-jobs': () => [],
     'query-jobs': () => [...jobs].map((id) => ({ id, status: 'concluded' })),
     'job-dismiss': ({ id }: { id: string }) => void jobs.delete(id),

@@ -28,7 +28,7 @@ export type NodeOptions = FileOptions & {
 };
 
 const WRITE_EVERY_MS = 2_000;
-const BOOT_DISK = 'disk0';
+export const BOOT_DISK = 'disk0';
 
 export const isRbdNode = ({ file }: NodeOptions): boolean => typeof file === 'object' && file.driver === 'rbd';
 
@@ -49,6 +49,8 @@ export class Vm {
   consoleLog: string | null = null;
   /** The guest's write that waits for Ceph. QEMU completes it before it reports a pause or migrates the guest. */
   pendingWrite: Promise<void> | undefined;
+  /** The guest's completed writes to Ceph, as `query-blockstats` counts them. */
+  readonly stats = { wr_operations: 0, wr_total_time_ns: 0 };
   readonly #paths = new Map<string, string>();
   #writer: NodeJS.Timeout | undefined;
 
@@ -146,10 +148,13 @@ export class Vm {
         violate(`a write of an old process of VM ${guest.name} has reached its disk`);
       this.memory = guest.commit(disk, this.memory);
     };
+    const startedAtMs = performance.now();
     await disk.submit(commit).catch(() => {
       this.emit('BLOCK_IO_ERROR', { 'node-name': BOOT_DISK, operation: 'write', action: 'stop', nospace: false });
       if (this.state === 'running') this.halt('io-error');
     });
+    this.stats.wr_operations += 1;
+    this.stats.wr_total_time_ns += (performance.now() - startedAtMs) * 1e6;
     this.pendingWrite = undefined;
   }
 

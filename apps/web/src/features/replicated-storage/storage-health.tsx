@@ -22,6 +22,7 @@ const HEALTH_STYLES = {
   healthy: { tone: 'ok', label: 'Healthy', meaning: 'All data has three copies.' },
   rebalancing: { tone: 'info', label: 'Rebalancing', meaning: 'All data has three copies, and some are being moved.' },
   degraded: { tone: 'warning', label: 'Degraded', meaning: 'VMs work, but another failure may stop them.' },
+  stalled: { tone: 'critical', label: 'Stalled', meaning: 'VMs or hosts are waiting for the storage.' },
   unavailable: { tone: 'critical', label: 'Unavailable', meaning: 'VMs cannot read or write some of their data.' },
   unknown: { tone: 'neutral', label: 'Unknown', meaning: 'The state of Ceph could not be read.' },
 } as const satisfies Record<NonNullable<StorageStatus['health']>, HealthStyle>;

@@ -47,6 +47,12 @@ export const VM_STATE_DISPLAY: Readonly<Record<VmState, StateDisplay>> = {
     tone: 'critical',
     meaning: 'The VM is paused because of a disk I/O error. Fix the storage, then resume the VM.',
   },
+  stalled: {
+    label: 'stalled',
+    tone: 'critical',
+    meaning:
+      'The guest has been waiting for its disks for at least ten seconds. It continues when the storage responds.',
+  },
   unresponsive: {
     label: 'unresponsive',
     tone: 'warning',
@@ -111,10 +117,10 @@ const STATE_CHECKS: Partial<Record<VmOperation, (vm: Vm) => string | null>> = {
     return isOff(vm) ? null : 'The VM has already been started.';
   },
   stop: (vm) => (isOff(vm) ? 'The VM is not running.' : null),
-  shutdown: requireState(['running'], 'The VM is not running.'),
-  reboot: requireState(['running'], 'The VM is not running.'),
-  reset: requireState(['running', 'paused', 'panicked'], 'The VM is not running.'),
-  pause: requireState(['running'], 'The VM is not running.'),
+  shutdown: requireState(['running', 'stalled'], 'The VM is not running.'),
+  reboot: requireState(['running', 'stalled'], 'The VM is not running.'),
+  reset: requireState(['running', 'stalled', 'paused', 'panicked'], 'The VM is not running.'),
+  pause: requireState(['running', 'stalled'], 'The VM is not running.'),
   resume: requireState(['paused', 'out-of-space', 'io-error'], 'The VM is not paused.'),
   move: (vm) => (isOff(vm) ? null : 'Shut down the VM before moving it to another project.'),
   saveImage: (vm) => (isOff(vm) ? null : 'Shut down the VM before saving it as an image.'),

@@ -7,9 +7,12 @@ import {
   describeCeph,
   describeProblems,
   markStale,
+  markStalled,
   NO_STORAGE_PROBLEMS,
 } from '@quorate/core/storage/status';
 import type { ClusterHost } from '../../nodes/host-service/cluster-hosts';
+import { listStalledVms } from '../../resources/definitions/stalled-vms';
+import { createVmsStore } from '../../resources/definitions/vm';
 import { isTrusted, listNodes, type StorageDeps } from './deps';
 import type { Observation } from './observe';
 import { findLostPool, findStoragePool, getLostFsid } from './pool';
@@ -50,12 +53,23 @@ export const describeStorage = async (
   signal: AbortSignal,
 ): Promise<StorageStatus> => {
   const described = await describeState(deps, observation, signal);
-  const status = observation?.isStale ? markStale(described) : described;
+  const status = await withWaitingClients(deps, observation?.isStale ? markStale(described) : described, signal);
   const [loss] = status.state === 'detached' || !deps.gate.isOpen() ? [] : await findLoss(deps, observation, signal);
   if (loss === undefined) return status;
   const problems = [...describeProblems({ ...NO_STORAGE_PROBLEMS, STORAGE_LOST: [loss] }), ...status.problems];
   if (status.state !== 'disabled') return { ...status, problems };
   return { ...status, state: 'lost', pool: loss.pool, network: observation?.record.network ?? null, problems };
+};
+
+const withWaitingClients = async (deps: StorageDeps, status: StorageStatus, signal: AbortSignal) => {
+  const { pool, state } = status;
+  if (state !== 'enabled' || pool === null) return status;
+  const [hosts, vms] = await Promise.all([listNodes(deps, signal), createVmsStore(deps.resources).read(signal)]);
+  const alive = hosts.filter(({ node }) => node?.isAlive);
+  return markStalled(status, {
+    vms: listStalledVms(vms, { pool, nodes: alive.map(({ name }) => name) }).map(({ name }) => name),
+    nodes: alive.filter((host) => isTrusted(host) && host.node?.lostPools?.includes(pool)).map(({ name }) => name),
+  });
 };
 
 const describeState = async (

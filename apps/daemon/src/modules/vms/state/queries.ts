@@ -21,6 +21,7 @@ import { findPosition } from '../../../platform/resources/indexed-copy';
 import { ALL_PROJECTS, type ProjectFilter } from '../../../platform/rpc/project-scope';
 import { getQuota, getUsedAmounts, trackUsedAmounts } from '../../resources/admission/vm-quota';
 import { imageResource } from '../../resources/definitions/pool';
+import { listStalledPools } from '../../resources/definitions/stalled-vms';
 import type { VmRecord, VmReport, VmResource } from '../../resources/definitions/vm';
 import { getVmBackupIndex, readLatestBackups } from '../../resources/definitions/vm-backup-index';
 import { getOpenChange, toConvergedCondition } from './change-state';
@@ -29,7 +30,7 @@ import { describeVm, toDiskStatus } from './describe';
 import { getSortedPage } from './sort-vms';
 import { describeSpread } from './spread';
 import { describeSshAccess } from './ssh-forward';
-import { CREATING_CONDITION, isMissing, MISSING_CONDITION, toReadyCondition } from './status';
+import { CREATING_CONDITION, isMissing, MISSING_CONDITION, toReadyCondition, toReportedState } from './status';
 import { findVm, getPendingJob, isJobActive, throwVmNotFound } from './tasks';
 
 /** How long a request waits for new usage samples. A node that responds later is shown with its previous samples. */
@@ -115,7 +116,7 @@ const getGuestAddresses = (deps: StatusSources, vm: VmResource, mac: string): st
 /** Returns the last reported state of a cached VM, or the state that explains why there is no report. */
 export const getVmState = (deps: StatusSources, vm: VmResource): VmState => {
   const report = getReport(deps, vm);
-  if (report !== null) return report.state;
+  if (report !== null) return toReportedState(report);
   const status = deps.store.cache.status(vm.name);
   if (isMissing(status)) return 'missing';
   const { task, node, restartsMs } = vm.value;
@@ -164,14 +165,15 @@ const toStatusFields = (deps: VmsDeps, vm: VmResource) => {
   const silence = getSilence(deps, node);
   const atMs = report === null ? null : (silence?.sinceMs ?? reportedAtMs);
   const state = getVmState(deps, vm);
-  const unreportedDetails: Partial<Record<VmState, string>> = {
+  const details: Partial<Record<VmState, string>> = {
+    stalled: `waiting for storage pool ${listStalledPools(vm.value.spec, report).join(', ')}`,
     unknown: silence === null ? `node ${node} has not reported this VM` : `node ${node} is not responding`,
     missing: 'no node has this VM',
   };
   return {
     state,
-    since: report?.since ?? null,
-    detail: report?.detail ?? unreportedDetails[state] ?? null,
+    since: (state === 'stalled' ? report?.stall : report)?.since ?? null,
+    detail: report?.detail ?? details[state] ?? null,
     pid: report?.pid ?? null,
     isRestartNeeded: report?.isRestartNeeded ?? false,
     running: report?.running,

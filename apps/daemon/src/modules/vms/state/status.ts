@@ -42,20 +42,26 @@ const READY_REASONS = {
   crashed: ['Crashed', 'The QEMU process exited unexpectedly.'],
   starting: ['Starting', 'The VM is starting.'],
   running: ['Running', 'The VM is running.'],
+  stalled: ['Stalled', 'The guest is waiting for its disks.'],
   paused: ['Paused', 'The VM is paused.'],
   'out-of-space': ['OutOfSpace', 'The VM was paused because its storage pool is full.'],
   'io-error': ['IoError', 'The VM was paused because of a disk error.'],
   panicked: ['Panicked', 'The guest kernel has panicked.'],
   migrating: ['Migrating', 'The VM is being migrated.'],
   unresponsive: ['Unresponsive', 'The QEMU process does not respond.'],
-} as const satisfies Record<ProcessState, readonly [reason: string, message: string]>;
+} as const satisfies Record<ProcessState | 'stalled', readonly [reason: string, message: string]>;
+
+/** Only users see `stalled`. Decisions read the report's own state, so they treat a stalled VM as running. */
+export const toReportedState = ({ state, stall }: Pick<VmReport, 'state' | 'stall'>): ProcessState | 'stalled' =>
+  state === 'running' && stall !== undefined ? 'stalled' : state;
 
 /** Returns the `Ready` condition for a report. `report` is null if the VM's node has not reported the VM. */
-export const toReadyCondition = (report: Pick<VmReport, 'state'> | null): Omit<Condition, 'since'> => {
+export const toReadyCondition = (report: Pick<VmReport, 'state' | 'stall'> | null): Omit<Condition, 'since'> => {
   if (report === null)
     return { type: 'Ready', status: 'unknown', reason: 'NotReported', message: 'The node has not reported this VM.' };
-  const [reason, message] = READY_REASONS[report.state];
-  return { type: 'Ready', status: report.state === 'running' ? 'true' : 'false', reason, message };
+  const state = toReportedState(report);
+  const [reason, message] = READY_REASONS[state];
+  return { type: 'Ready', status: state === 'running' ? 'true' : 'false', reason, message };
 };
 
 /** The `Ready` condition of a VM in the state `creating`. It is not stored. */
