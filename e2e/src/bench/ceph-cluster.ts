@@ -6,6 +6,7 @@ import path from 'node:path';
 import { createInterface } from 'node:readline';
 import { HOST_CALLS, type HostCallInput, type HostCallName, type HostCallOutput } from '@quorate/core/api/host-service';
 import { CEPH_POOL } from '@quorate/core/storage/ceph';
+import { createRadosClient } from '@quorate/host/rados/client';
 import { type Command, parseOutput, runCommands } from '@quorate/host/service/ceph/commands';
 import { getConfigPath } from '@quorate/host/service/ceph/local';
 import { type ProcessCephHost, startProcessCephHost } from '@quorate/host/service/ceph/process-host';
@@ -101,7 +102,7 @@ const describeHost = (service: ProcessCephHost, place: { name: string; address: 
 };
 type Host = ReturnType<typeof describeHost>;
 
-const setUp = async (hosts: readonly Host[]) => {
+const setUp = async (hosts: readonly Host[], signal: AbortSignal) => {
   const first = hosts[0] as Host;
   const fsid = randomUUID();
   const peers = hosts.map(({ address }) => address);
@@ -116,7 +117,8 @@ const setUp = async (hosts: readonly Host[]) => {
   for (const { call } of hosts) await call('configureCeph', { fsid, peers, monitors: peers });
   await first.call('changeCeph', { fsid, change: { kind: 'createPool' } });
 
-  const files = { dir: path.join(first.dir, 'ceph') };
+  const conf = getConfigPath({ dir: path.join(first.dir, 'ceph') });
+  const admin = { client: createRadosClient(conf, signal) };
   const isHealthy = async (): Promise<boolean> => {
     const { monitors, osds, data } = await first.call('readCeph', { fsid });
     const isClean = data !== null && data.clean > 0 && data.clean === data.placementGroups;
@@ -124,11 +126,11 @@ const setUp = async (hosts: readonly Host[]) => {
   };
   return {
     hosts,
-    run: (commands: readonly Command[]) => runCommands(files, ...commands),
+    run: (commands: readonly Command[]) => runCommands(admin, ...commands),
     query: async <T>(command: Command, schema: z.ZodType<T>) =>
-      parseOutput(schema, (await runCommands(files, command))[0]),
+      parseOutput(schema, (await runCommands(admin, command))[0]),
     waitUntilHealthy: () => waitFor(isHealthy, { ...CEPH_WAIT, description: 'Ceph to have three copies' }),
-    withWriters: <T>(measure: Parameters<typeof withWriters<T>>[1]) => withWriters(getConfigPath(files), measure),
+    withWriters: <T>(measure: Parameters<typeof withWriters<T>>[1]) => withWriters(conf, measure),
   };
 };
 export type CephCluster = Awaited<ReturnType<typeof setUp>>;
@@ -137,6 +139,7 @@ export type CephCluster = Awaited<ReturnType<typeof setUp>>;
 export const withCephCluster = async <T>(root: string, measure: (cluster: CephCluster) => Promise<T>): Promise<T> => {
   const remove = () => rm(root, { recursive: true, force: true });
   const hosts: Host[] = [];
+  const closing = new AbortController();
   let result: T;
   await remove();
   try {
@@ -144,10 +147,11 @@ export const withCephCluster = async <T>(root: string, measure: (cluster: CephCl
       const place = { name, address: `127.68.0.${index + 1}`, dir: path.join(root, name) };
       hosts.push(describeHost(await startProcessCephHost({ ...place, diskCount: 1, diskBytes: 2 ** 32 }), place));
     }
-    const cluster = await setUp(hosts);
+    const cluster = await setUp(hosts, closing.signal);
     await cluster.waitUntilHealthy();
     result = await measure(cluster);
   } finally {
+    closing.abort();
     await Promise.all(hosts.map((host) => host.close()));
   }
   await remove();

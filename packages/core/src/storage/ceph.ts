@@ -41,6 +41,8 @@ const OsdSchema = z.object({
   sizeBytes: z.number(),
   /** Null if the OSD is down, or if no manager runs. */
   usedBytes: z.number().nullable(),
+  /** The mean time of the disk's commits in the last seconds, or 0 if it had none. Null like `usedBytes`. */
+  latencyMs: z.number().nullable().default(null),
   /** Such as "18.2.7". Null if the OSD has never run. */
   version: HostTextSchema.nullable(),
 });

@@ -6,7 +6,7 @@ const GIB = 2 ** 30;
 export const exampleOsd = (id: number, host: string, changes: Partial<Osd> = {}): Osd => ({
   ...{ id, uuid: `00000000-0000-4000-8000-${String(id).padStart(12, '0')}`, host, diskId: `disk-${id}` },
   ...{ address: `10.0.0.${11 + id}`, hasStarted: true, isUp: true, isIn: true, isRemoving: false },
-  ...{ sizeBytes: 1_000 * GIB, usedBytes: 100 * GIB, version: '20.2.4' },
+  ...{ sizeBytes: 1_000 * GIB, usedBytes: 100 * GIB, latencyMs: 1, version: '20.2.4' },
   ...changes,
 });
 

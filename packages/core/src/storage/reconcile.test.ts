@@ -10,7 +10,15 @@ const FOUR = [...THREE, 'n4'];
 const getAddress = (host: string) => `10.0.0.${host.slice(1)}`;
 const createOsd = (host: string, fields: Partial<Osd> = {}): Osd => ({
   ...{ id: 0, uuid: `osd-of-${host}`, host, diskId: 'disk', hasStarted: true, isUp: true, isIn: true },
-  ...{ address: getAddress(host), isRemoving: false, sizeBytes: 100 * GIB, usedBytes: 0, version: '18.2.7', ...fields },
+  ...{
+    address: getAddress(host),
+    isRemoving: false,
+    sizeBytes: 100 * GIB,
+    usedBytes: 0,
+    latencyMs: 0,
+    version: '18.2.7',
+    ...fields,
+  },
 });
 
 type Cluster = { hosts?: string[]; monitors?: string[]; down?: string[]; removing?: string[]; storedGib?: number };

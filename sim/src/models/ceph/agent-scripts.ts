@@ -1,17 +1,18 @@
-/** The agent's two Python programs, which are in `rados-client.ts` and `heartbeat.ts`. */
+/** Quorate's two Python programs, which are the RADOS client and the agent's `heartbeat.ts`. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { createInterface } from 'node:readline';
 import { NO_DEADLINE_MS } from '@quorate/agent/claim-files';
 import { HEARTBEAT_TIMEOUT_MS } from '@quorate/agent/pools/rbd/heartbeat';
-import type { RadosRequest } from '@quorate/agent/pools/rbd/rados-client';
 import { sinceBootMs } from '@quorate/agent/watchdog';
 import { CONFIRM_EVERY_MS, CONFIRMATION_MS } from '@quorate/core/vms/arbiter';
+import type { RadosRequest, RawCommandRequest } from '@quorate/host/rados/client';
 import type { Host } from '../../kernel/host';
+import { canConnect } from '../../kernel/network';
 import type { Process, Program } from '../../kernel/process';
 import { cancel, schedule, sleep, world } from '../../kernel/world';
 import { note } from '../../timeline';
-import { type Command, runCommand } from './commands';
+import { type Command, isRead, runCommand } from './commands';
 import { connect, isFailure, poll } from './connect';
 import { CephError, type Client, type Pool } from './pool';
 
@@ -31,12 +32,22 @@ const applyToObject = (pool: Pool, request: Extract<RadosRequest, { name: string
   return void pool.change(name, { keys: request.op === 'add_key' ? [...others, request.key] : others });
 };
 
-const serve = async (client: Client, request: RadosRequest): Promise<unknown> => {
+const serveRawCommand = async ({ pool: { ceph }, process: { host } }: Client, request: RawCommandRequest) => {
+  const command = request.command as Command;
+  const reachesManager = () => ceph.manager && canConnect(host, ceph.manager.host, 'storage');
+  const reachesMonitor = () => ceph.listReachable(host, { isRead: isRead(command) }).length > 0;
+  await poll(Number.POSITIVE_INFINITY, request.toManager ? reachesManager : reachesMonitor);
+  const { code, output } = runCommand(ceph, command);
+  return { code, output: btoa(output), message: '' };
+};
+
+const serve = async (client: Client, request: RadosRequest | RawCommandRequest): Promise<unknown> => {
   const { pool, process } = client;
+  if (request.op === 'raw_command') return serveRawCommand(client, request);
   if ('name' in request) return pool.request(client, request.name, () => applyToObject(pool, request));
-  const isRead = request.op === 'command';
-  if (!isRead) await sleep(world.random.between(...COMMIT_MS));
-  await poll(Number.POSITIVE_INFINITY, () => pool.ceph.listReachable(process.host, { isRead })[0]);
+  const isQuery = request.op === 'command';
+  if (!isQuery) await sleep(world.random.between(...COMMIT_MS));
+  await poll(Number.POSITIVE_INFINITY, () => pool.ceph.listReachable(process.host, { isRead: isQuery })[0]);
   if (request.op === 'command') return JSON.parse(runCommand(pool.ceph, request.command as unknown as Command).output);
   return void pool.blocklist.set(request.address, world.nowMs + request.seconds * 1_000);
 };

@@ -7,7 +7,7 @@ import { CEPH_VERSION, type CephCluster, DISK_BYTES, MAX_GROUPS, MIN_SIZE, type 
 /** The arguments of all commands. Each command has only some of them. */
 export type Command = Readonly<Record<'prefix' | 'key' | 'val' | 'uuid' | 'name' | 'pool' | 'flags', string>> &
   Readonly<Record<'id' | 'weight' | 'ratio' | 'pg_num', number>> &
-  Readonly<Record<'ids' | 'who', readonly string[]>> & { readonly toManager?: true };
+  Readonly<Record<'ids' | 'who', readonly string[]>>;
 
 /** Returns the output, a negative error number, or nothing. */
 type Handler = (ceph: CephCluster, command: Command) => object | number | undefined;
@@ -80,6 +80,7 @@ const READS: Readonly<Record<string, Handler>> = {
   'config-key dump': ({ keys }, { key }) => Object.fromEntries([...keys].filter(([name]) => name.startsWith(key))),
   status: (ceph) => ({
     health: { checks: {} },
+    mgrmap: { available: ceph.managers.size > 0 },
     pgmap: {
       num_pgs: ceph.report.length,
       pgs_by_state: [...new Set(ceph.report.map(({ state }) => state))].map((name) => ({
@@ -100,8 +101,9 @@ const READS: Readonly<Record<string, Handler>> = {
       kb_used: (copies.filter((group) => group.includes(osd)).length * GROUP_BYTES) / 1_024,
     })),
   }),
-  // Peering takes no time.
-  'pg ls': () => ({}),
+  'osd perf': ({ osds }) => ({
+    osdstats: { osd_perf_infos: osds.map(({ id }) => ({ id, perf_stats: { commit_latency_ms: 1 } })) },
+  }),
   'osd ok-to-stop': ({ report }, { ids }) => {
     const stays = ({ id }: Osd): boolean => !ids.includes(`${id}`);
     const isSafe = report.every(({ acting }) => acting.every(stays) || acting.filter(stays).length >= MIN_SIZE);

@@ -1,6 +1,6 @@
 /** How the models of Ceph's clients reach the monitors. */
 import { readFile } from 'node:fs/promises';
-import { CONNECT_TIMEOUT_SECONDS } from '@quorate/agent/pools/rbd/connections';
+import { CONNECT_TIMEOUT_SECONDS } from '@quorate/host/rados/client';
 import { sleep, world } from '../../kernel/world';
 import { type CephCluster, cephClusters } from './cluster';
 import { CephError, type Client, getPool } from './pool';

@@ -1,7 +1,6 @@
 /** Ceph's daemons and clients, as far as Quorate uses them. */
 import { randomUUID } from 'node:crypto';
 import { readFile, writeFile } from 'node:fs/promises';
-import { text } from 'node:stream/consumers';
 import { CEPH_DIR } from '@quorate/host/service/disks/osd-disks';
 import { requireEntry } from '../../kernel/files';
 import type { Host } from '../../kernel/host';
@@ -10,40 +9,22 @@ import { unmodeled } from '../../node/unmodeled';
 import { violate } from '../../timeline';
 import { runHeartbeat, runRadosClient } from './agent-scripts';
 import { CephCluster, cephClusters, type Monitor } from './cluster';
-import { type Command, isRead, KEY, runCommand } from './commands';
-import { connect, isFailure, poll, readSetting } from './connect';
+import { KEY } from './commands';
+import { isFailure, readSetting } from './connect';
 import { runRbd } from './rbd';
 
 type MonitorMap = { readonly fsid: string; readonly epoch: number; readonly monitors: readonly Monitor[] };
 /** A monitor's database: its identity, and the map with which it was created. */
 type Store = { readonly monitor: Monitor; readonly map: MonitorMap };
 
-const TIMED_OUT = -110;
-
 const getOption = ({ argv }: Process, name: string): string => argv[argv.indexOf(name) + 1] ?? '';
 const readJson = async <T>(path: string): Promise<T> => JSON.parse(await readFile(path, 'utf8'));
 const findOwnCluster = async (self: Process) => cephClusters.get(await readSetting(getOption(self, '--conf'), 'fsid'));
 
-/** The script with which the host service sends commands through Ceph's Python binding. */
-const runCommandScript: Program = async (self) => {
-  const [, , , script = '', conf = '', timeoutSeconds] = self.argv;
-  if (!script.includes('rados.Rados(')) throw unmodeled('python3');
-  const commands: Command[] = JSON.parse(await text(self.stdin));
-  const { ceph } = (await connect(conf)).pool;
-  for (const command of commands) {
-    const responds = () =>
-      command.toManager ? ceph.manager : ceph.listReachable(self.host, { isRead: isRead(command) })[0];
-    const isSent = await poll(Number(timeoutSeconds) * 1_000, responds);
-    const { code, output } = isSent ? runCommand(ceph, command) : { code: TIMED_OUT, output: '' };
-    self.stdout.write(`${JSON.stringify({ code, output: btoa(output), message: '' })}\n`);
-    if (!isSent) break;
-  }
-  return 0;
-};
-
 const runPython: Program = (self) => {
   if (self.argv[4] === 'quorate-rados') return runRadosClient(self);
-  return self.argv[4] === 'quorate-heartbeat' ? runHeartbeat(self) : runCommandScript(self);
+  if (self.argv[4] === 'quorate-heartbeat') return runHeartbeat(self);
+  throw unmodeled('python3');
 };
 
 const runMonmaptool: Program = async (self) => {

@@ -1,7 +1,7 @@
 /** Gives the host service's Ceph code three spare disks, and runs its daemons as services. It has no packet filter. */
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Disk } from '@quorate/core/hosts/disks';
-import type { CephRuntime } from '@quorate/host/service/ceph/local';
+import type { CephPlatform } from '@quorate/host/service/ceph/local';
 import { changedError } from '@quorate/host/service/disks/erase';
 import { CEPH_DIR, readOsdLabel } from '@quorate/host/service/disks/osd-disks';
 import { Service } from '../../cluster/service';
@@ -30,7 +30,7 @@ const describeDisk = async (id: string): Promise<Disk> => {
 /** Describes the spare disks of the current host. */
 export const listDisks = (): Promise<Disk[]> => Promise.all(DISK_IDS.map(describeDisk));
 
-export const createCephRuntime = (host: Host, { services }: Systemd, apt: Apt): CephRuntime => {
+export const createCephRuntime = (host: Host, { services }: Systemd, apt: Apt): CephPlatform => {
   // A device discards what is written to it. Its content is only the label that the model of `ceph-osd` sets.
   const devices = new Map(
     DISK_IDS.map((id) => [`/dev/${id}`, Object.assign(host.installFile(`/dev/${id}`, ''), { kind: 'device' })]),

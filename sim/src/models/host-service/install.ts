@@ -6,7 +6,7 @@ import { mkdir } from 'node:fs/promises';
 import { exampleHostReport } from '@quorate/core/api/example-host-report';
 import { HOST_CALLS } from '@quorate/core/api/host-service';
 import { HOST_SERVICE_DIRS } from '@quorate/core/config/host-schema';
-import type { CephRuntime } from '@quorate/host/service/ceph/local';
+import type { CephPlatform } from '@quorate/host/service/ceph/local';
 import { createCeph } from '@quorate/host/service/ceph/service';
 import { serveHostCalls } from '@quorate/host/service/socket';
 import { createSystem } from '@quorate/host/service/system';
@@ -45,7 +45,7 @@ export const getOperatingSystem = (server: Server): OperatingSystem => {
   return found;
 };
 
-const serve = async (self: Process, runtime: CephRuntime): Promise<void> => {
+const serve = async (self: Process, runtime: CephPlatform): Promise<void> => {
   const signal = listenForStop(self);
   const { run: runDir, state: stateDir } = HOST_SERVICE_DIRS;
   const context = { runDir, stateDir, run: exec, logger: createTimelineLogger(), signal };

@@ -1,13 +1,13 @@
-/** Runs the program `rbd` and the requests of `rados-client.ts` for one pool, and converts failures to clear errors. */
+/** Runs the program `rbd` and the requests of the RADOS client for one pool, and converts failures to clear errors. */
 import { constants } from 'node:os';
 import { basename, dirname } from 'node:path';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { PoolLocation } from '@quorate/core/vms/vm';
+import { CONNECT_TIMEOUT_SECONDS, NO_RESPONSE, type RadosRequest } from '@quorate/host/rados/client';
 import { type ExecOptions, exec } from '@quorate/kit/exec';
 import { toJsonPath } from '@quorate/qemu/disk-location';
 import { z } from 'zod';
-import { type CephLogin, CONNECT_TIMEOUT_SECONDS } from './connections';
-import { NO_RESPONSE, type RadosRequest } from './rados-client';
+import type { CephLogin } from './connections';
 
 /** With `allowsMissing`, a command on an image that does not exist succeeds with empty output. */
 type RunOptions = Pick<ExecOptions, 'signal' | 'timeoutMs'> & { readonly allowsMissing?: boolean };

@@ -9,17 +9,15 @@ import { dirname, join } from 'node:path';
 import { AppError, errorChain } from '@quorate/core/errors/app-error';
 import { type CephConnection, cephConnectionRequest } from '@quorate/core/storage/rbd';
 import type { PoolLocation } from '@quorate/core/vms/vm';
+import { CONNECT_TIMEOUT_SECONDS, createRadosClient, type RadosClient } from '@quorate/host/rados/client';
 import { withTimeout } from '@quorate/kit/abort';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { randomHex } from '@quorate/kit/ids';
 import type { AgentContext } from '../../context';
-import { createRadosClient, type RadosClient } from './rados-client';
 
 /** `conf` is the path of the configuration file. */
 export type CephLogin = { readonly conf: string; readonly user: string; readonly client: RadosClient };
 
-/** How long a Ceph client tries to reach a monitor. Ceph's default is five minutes. */
-export const CONNECT_TIMEOUT_SECONDS = 8;
 const REQUEST_TIMEOUT_MS = 2_000;
 /** After a failed request, the stored settings are used for this long, so that not every operation waits. */
 const RETRY_DELAY_MS = 15_000;
@@ -27,10 +25,7 @@ const RETRY_DELAY_MS = 15_000;
 export const getConfigPath = (agentDir: string, { name }: PoolLocation): string =>
   join(agentDir, 'ceph', `${name}.conf`);
 
-/**
- * Returns true if the file has changed. After a long outage, TCP's backoff would keep a connection silent for up to two
- * more minutes, so the idle timeout replaces it. The pings keep a working connection to a monitor below that timeout.
- */
+/** Returns true if the file has changed. QEMU gets the same timeouts as the RADOS client, which explains them. */
 const writeConfig = async (path: string, { monitors, user, secret }: CephConnection): Promise<boolean> => {
   const text = `[client.${user}]
 mon_host = ${monitors.join(',')}

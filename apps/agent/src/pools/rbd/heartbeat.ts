@@ -5,6 +5,7 @@
 import { mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Arbiter, CONFIRM_EVERY_MS, CONFIRMATION_MS } from '@quorate/core/vms/arbiter';
+import { PYTHON, RADOS_SCRIPT } from '@quorate/host/rados/script';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { isProcessAlive, processStartTime } from '@quorate/kit/process-info';
 import type { Launcher } from '@quorate/qemu/launcher';
@@ -16,7 +17,6 @@ import { getHeartbeatDir, getHeartbeatName, getHeartbeatPath } from '../../heart
 import type { Heartbeats } from '../driver';
 import type { CephTools } from './ceph-tools';
 import { getConfigPath } from './connections';
-import { PYTHON, RADOS_SCRIPT } from './rados-script';
 
 const ContentSchema = z.object({ overhangMs: z.number().nullable(), revokedRuns: z.array(z.string()) });
 

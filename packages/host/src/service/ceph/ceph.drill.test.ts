@@ -107,6 +107,9 @@ describe.skipIf(!hasCeph)('a Ceph of three hosts', { timeout: 400_000 }, () => {
     expect(state.pool).toMatchObject({ copies: 3, minCopies: 2, isFull: false });
     expect(state.monitors.filter(({ isInQuorum }) => isInQuorum)).toHaveLength(3);
     expect(state.osds).toMatchObject(['a', 'b', 'c'].map((host) => ({ host, diskId: 'disk-1', isUp: true })));
+    expect(state.osds).toMatchObject(
+      state.osds.map(() => ({ latencyMs: expect.any(Number), version: expect.any(String) })),
+    );
     expect(await call(0, 'checkCephStop', { fsid, host: 'c' })).toEqual({ isSafe: true });
     expect(await readFile(join(root, '0/mon.log'), 'utf8')).not.toContain('Cache kv ratio');
     await expectData();

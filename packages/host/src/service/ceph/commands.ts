@@ -1,10 +1,10 @@
-/** Sends commands to Ceph's monitors and its manager as the administrator. */
+/** Sends commands to Ceph's monitors and its manager as the administrator, over one long-lived connection. */
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { systemClock } from '@quorate/kit/clock';
-import { exec } from '@quorate/kit/exec';
 import { z } from 'zod';
-import { PROGRAM_ENV, run } from '../disks/programs';
-import { type CephRuntime, getConfigPath } from './local';
+import { CONNECT_TIMEOUT_SECONDS, NO_RESPONSE } from '../../rados/client';
+import { run } from '../disks/programs';
+import type { CephRuntime } from './local';
 
 /** A command in the form of Ceph's command descriptions, such as `{ prefix: 'osd out', ids: ['1'] }`. */
 export type Command = { readonly prefix: string; readonly toManager?: true; readonly [argument: string]: unknown };
@@ -13,68 +13,50 @@ export type Command = { readonly prefix: string; readonly toManager?: true; read
 const ResultSchema = z.object({ code: z.number(), output: z.string(), message: z.string() });
 export type CommandResult = { readonly code: number; readonly output: Buffer; readonly message: string };
 
-const TIMED_OUT = -110;
-const TIMEOUT_MS = 18_000;
-
-/**
- * Uses Ceph's own Python binding, on which the program `ceph` is built. That program would need a new process and a new
- * connection for each command. The script stops after a timeout, because the remaining commands would wait as well.
- * Ceph rejects a weight without a decimal point, which JavaScript omits from a whole number.
- */
-const SCRIPT = `
-import base64, json, os, sys, rados
-timeouts = {'client_mount_timeout': '8', 'rados_mon_op_timeout': sys.argv[2]}
-cluster = rados.Rados(conffile=sys.argv[1], conf=timeouts)
-cluster.connect()
-for command in json.load(sys.stdin):
-    send = cluster.mgr_command if command.pop('toManager', False) else cluster.mon_command
-    if 'weight' in command: command['weight'] = float(command['weight'])
-    code, output, message = send(json.dumps({'format': 'json', **command}), b'')
-    print(json.dumps({'code': code, 'output': base64.b64encode(output).decode(), 'message': message}), flush=True)
-    if code == ${TIMED_OUT}: break
-os._exit(0)
-`;
+/** How long a monitor has for a command, which covers an election. */
+const TIMEOUT_SECONDS = 15;
+/** A new connection also has to start Python. */
+const CONNECT_TIMEOUT_MS = (CONNECT_TIMEOUT_SECONDS + 4) * 1_000;
+const TIMED_OUT: CommandResult = { code: -110, output: Buffer.alloc(0), message: '' };
 
 const unavailableError = (reason: string): AppError =>
   new AppError('STORAGE_UNAVAILABLE', { message: `Ceph does not respond: ${reason.slice(0, 300)}` });
 
 /**
- * Sends the commands in order, over one connection, and returns one result for each. A failed command does not stop the
- * later ones. After a timeout, all remaining commands count as timed out.
+ * Sends the commands in order, and returns one result for each. A failed command does not stop the later ones. After a
+ * timeout, all remaining commands count as timed out, and the next call gets a new connection.
  *
  * @throws AppError `STORAGE_UNAVAILABLE` if the first command gets no response.
  */
 export const sendCommands = async (
-  runtime: Pick<CephRuntime, 'dir'>,
+  { client }: Pick<CephRuntime, 'client'>,
   commands: readonly Command[],
-  { timeoutSeconds = 15 } = {},
+  { timeoutSeconds = TIMEOUT_SECONDS } = {},
 ): Promise<CommandResult[]> => {
-  const args = ['-I', '-c', SCRIPT, getConfigPath(runtime), `${timeoutSeconds}`];
-  const timeoutMs = TIMEOUT_MS + timeoutSeconds * 1_000;
-  const options = { env: PROGRAM_ENV, input: JSON.stringify(commands), timeoutMs, maxBytes: 2 ** 25 };
-  const { code, stdout, stderr } = await exec('/usr/bin/python3', args, options).catch((error: unknown) =>
-    Promise.reject(isAppError(error, 'TIMEOUT') ? unavailableError('the request has timed out') : error),
-  );
-  if (code !== 0) throw unavailableError(stderr.trim().split('\n').at(-1) ?? '');
-  const results = stdout.match(/.+/g)?.map((line) => ResultSchema.parse(JSON.parse(line))) ?? [];
-  if (results[0]?.code === TIMED_OUT) throw unavailableError(`"${commands[0]?.prefix}" has timed out`);
-  return commands.map((_, index) => {
-    const result = results[index] ?? { code: TIMED_OUT, output: '', message: '' };
-    return { ...result, output: Buffer.from(result.output, 'base64') };
-  });
+  const results: CommandResult[] = [];
+  for (const { toManager = false, ...command } of commands) {
+    const timeoutMs = timeoutSeconds * 1_000 + (client.isConnected() ? 0 : CONNECT_TIMEOUT_MS);
+    const { result, error } = await client.send({ op: 'raw_command', command, toManager }, timeoutMs);
+    if (error !== undefined && results.length > 0) break;
+    if (error === NO_RESPONSE) throw unavailableError(`"${command.prefix}" has timed out`);
+    if (error !== undefined) throw unavailableError(error.trim().split('\n').at(-1) ?? '');
+    const { code, output, message } = ResultSchema.parse(result);
+    results.push({ code, output: Buffer.from(output, 'base64'), message });
+  }
+  return commands.map((_, index) => results[index] ?? TIMED_OUT);
 };
 
 /** Returns the output of a command. Throws `STORAGE_UNAVAILABLE` after a timeout, or else `HOST_COMMAND_FAILED`. */
 export const requireSuccess = ({ prefix }: Command, result: CommandResult | undefined): Buffer => {
   if (result?.code === 0) return result.output;
-  if (result === undefined || result.code === TIMED_OUT) throw unavailableError(`"${prefix}" has timed out`);
+  if (result === undefined || result.code === TIMED_OUT.code) throw unavailableError(`"${prefix}" has timed out`);
   const reason = result.message.slice(0, 300) || `error ${-result.code}`;
   throw new AppError('HOST_COMMAND_FAILED', { message: `Ceph rejected "${prefix}": ${reason}` });
 };
 
 /** Sends commands that are independent of each other, and returns their outputs. Throws like `requireSuccess`. */
 export const runCommands = async (
-  runtime: Pick<CephRuntime, 'dir'>,
+  runtime: Pick<CephRuntime, 'client'>,
   ...commands: readonly Command[]
 ): Promise<Buffer[]> => {
   const results = await sendCommands(runtime, commands);

@@ -8,6 +8,7 @@ import { CEPH_MONITOR_PORT, type CephPreflight, MoveStateSchema } from '@quorate
 import { MONITOR_MEMORY_BYTES } from '@quorate/core/storage/memory';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { z } from 'zod';
+import type { RadosClient } from '../../rados/client';
 
 // @stored host/ceph/member.json
 export const MemberSchema = z.object({
@@ -33,7 +34,7 @@ export type Daemon = { readonly name: string; readonly command: readonly string[
 export type OsdDisk = { readonly path: string; readonly sizeBytes: number };
 
 /** Runs Ceph's daemons as systemd units on an installed host, or as child processes in the lab. */
-export type CephRuntime = {
+export type CephPlatform = {
   readonly dir: string;
   /** Further lines for the section `global` of ceph.conf. */
   readonly settings: readonly string[];
@@ -59,26 +60,29 @@ export type CephRuntime = {
   ) => Promise<void>;
 };
 
+/** `client` is the administrator's connection to the cluster. */
+export type CephRuntime = CephPlatform & { readonly client: RadosClient };
+
 export const getConfigPath = ({ dir }: Pick<CephRuntime, 'dir'>): string => join(dir, 'ceph.conf');
-export const getAdminKeyringPath = ({ dir }: CephRuntime): string => join(dir, 'admin.keyring');
-export const getMemberPath = ({ dir }: CephRuntime): string => join(dir, 'member.json');
+export const getAdminKeyringPath = ({ dir }: CephPlatform): string => join(dir, 'admin.keyring');
+export const getMemberPath = ({ dir }: CephPlatform): string => join(dir, 'member.json');
 export const toMonitorAddress = (address: string): string => `[v2:${address}:${CEPH_MONITOR_PORT}]`;
 /** The prefix keeps a host from taking the name of another CRUSH bucket, such as `default`. */
 export const BUCKET_PREFIX = 'host-';
 export const renderKeyring = (entity: string, key: string): string => `[${entity}]\n\tkey = ${key}\n`;
 
 /** Returns the options that all of Ceph's daemons get, also when they create their data. */
-export const getDaemonOptions = (runtime: CephRuntime, id: string): string[] => [
+export const getDaemonOptions = (runtime: CephPlatform, id: string): string[] => [
   ...['--conf', getConfigPath(runtime), '--id', id],
   ...(runtime.user === null ? [] : ['--setuser', runtime.user, '--setgroup', runtime.user]),
 ];
 
-export const describeDaemon = (runtime: CephRuntime, kind: 'mon' | 'mgr', { name }: Member): Daemon => ({
+export const describeDaemon = (runtime: CephPlatform, kind: 'mon' | 'mgr', { name }: Member): Daemon => ({
   name: kind,
   command: [`ceph-${kind}`, '--foreground', ...getDaemonOptions(runtime, name)],
 });
 
-export const describeOsd = (runtime: CephRuntime, { uuid, id }: Member['osds'][number]): Daemon => {
+export const describeOsd = (runtime: CephPlatform, { uuid, id }: Member['osds'][number]): Daemon => {
   const name = `osd-${uuid}`;
   const options = [...getDaemonOptions(runtime, `${id}`), '--osd-data', join(runtime.dir, name)];
   return { name, uuid, command: ['ceph-osd', '--foreground', ...options] };
@@ -131,7 +135,7 @@ const renderConfig = (runtime: CephRuntime, { fsid, name, address, monitors }: M
   ].join('\n');
 
 /** Returns null if the host is not a member. */
-export const readMember = async (runtime: CephRuntime): Promise<Member | null> => {
+export const readMember = async (runtime: CephPlatform): Promise<Member | null> => {
   const text = await readFileIfExists(getMemberPath(runtime));
   return text === null ? null : MemberSchema.parse(JSON.parse(text));
 };
@@ -160,7 +164,7 @@ export const writeIfChanged = async (path: string, text: string): Promise<boolea
 /** Stores the member's record after the configuration that is derived from it, and returns the record. */
 export const saveMember = async (runtime: CephRuntime, member: Member): Promise<Member> => {
   await mkdir(runtime.dir, { recursive: true, mode: 0o755 });
-  await writeIfChanged(getConfigPath(runtime), renderConfig(runtime, member));
+  if (await writeIfChanged(getConfigPath(runtime), renderConfig(runtime, member))) runtime.client.disconnect();
   await writeIfChanged(getMemberPath(runtime), `${JSON.stringify(member)}\n`);
   return member;
 };

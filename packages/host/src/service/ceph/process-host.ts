@@ -16,7 +16,7 @@ import { changedError } from '../disks/erase';
 import { readOsdLabel } from '../disks/osd-disks';
 import { PROGRAM_ENV, run } from '../disks/programs';
 import { serveHostCalls } from '../socket';
-import { type CephRuntime, type Daemon, describeDaemon, describeOsd, readMember } from './local';
+import { type CephPlatform, type Daemon, describeDaemon, describeOsd, readMember } from './local';
 import { createCeph } from './service';
 
 type Options = {
@@ -124,7 +124,7 @@ const createRuntime = ({ dir, address, hasOnlyAddress }: Options, diskIds: reado
     if (!diskIds.includes(id)) throw new AppError('NOT_FOUND', { message: `the host has no disk with the ID ${id}` });
     return { ...(await describeFile(dir, id)), path: join(dir, id) };
   };
-  const runtime: CephRuntime = {
+  const runtime: CephPlatform = {
     ...supervisor,
     enable: async (daemon) => {
       if (!hasOnlyAddress || (await readMember(runtime))?.address === address) await supervisor.enable(daemon);

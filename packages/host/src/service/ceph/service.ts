@@ -7,13 +7,16 @@ import { removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { createMutex, shareNextRun } from '@quorate/kit/mutex';
 import { freeBytes, measureFsync, nearestDirectory } from '../../disk';
 import { listConnections } from '../../open-connections';
+import { createRadosClient } from '../../rados/client';
 import type { HostHandlers } from '../context';
 import { run } from '../disks/programs';
 import { applyChange, isSafeToStop, readConnection } from './changes';
 import {
+  type CephPlatform,
   type CephRuntime,
   findMember,
   getAdminKeyringPath,
+  getConfigPath,
   getMemberPath,
   type Member,
   readMember,
@@ -24,16 +27,17 @@ import {
 import { addMonitor, deleteMonitor, deleteRemovedMonitor, foundCluster } from './monitor';
 import { isStranded, moveMember, readStoredMap } from './move';
 import { createOsd, deleteRemovedOsds } from './osds';
-import { readState, requireNoQuorum } from './state';
+import { createStateReader, requireNoQuorum } from './state';
 
-export const createCeph = (runtime: CephRuntime, signal: AbortSignal) => {
+export const createCeph = (platform: CephPlatform, signal: AbortSignal) => {
+  const runtime: CephRuntime = { ...platform, client: createRadosClient(getConfigPath(platform), signal) };
   const ownChanges = createMutex();
   // The removal of another host's disk must not wait while this host creates a daemon.
   const clusterChanges = createMutex();
   const change = <T>(fsid: string, work: (member: Member) => Promise<T>): Promise<T> =>
     ownChanges(async () => work(await requireMember(runtime, fsid)), signal);
   const read = <T>(fsid: string, work: () => Promise<T>): Promise<T> => requireMember(runtime, fsid).then(work);
-  const readSharedState = shareNextRun(() => readState(runtime));
+  const readSharedState = shareNextRun(createStateReader(runtime));
   const observe = async (): Promise<CephMembership | null> => describeMembership(runtime, await readMember(runtime));
   const done = () => ({});
 
@@ -144,6 +148,7 @@ const abandon = async (runtime: CephRuntime, member: Member): Promise<void> => {
 };
 
 const leave = async (runtime: CephRuntime): Promise<void> => {
+  runtime.client.disconnect();
   await runtime.filter(null);
   await removeFile(getMemberPath(runtime));
   await rm(runtime.dir, { recursive: true, force: true });

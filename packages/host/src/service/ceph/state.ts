@@ -2,8 +2,9 @@
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { BypassSchema, CEPH_POOL, type CephState, type Osd } from '@quorate/core/storage/ceph';
 import { tryParseJson } from '@quorate/core/text/json';
+import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { z } from 'zod';
-import { type Command, parseOutput, requireSuccess, runCommands, sendCommands } from './commands';
+import { type Command, type CommandResult, parseOutput, requireSuccess, runCommands, sendCommands } from './commands';
 import { BUCKET_PREFIX, type CephRuntime } from './local';
 
 /** Quorate's own entries in the monitors' key-value store. Both end with the UUID of an OSD. */
@@ -51,6 +52,7 @@ const DownTimesSchema = z.object({ osd_xinfo: z.array(z.object({ osd: z.number()
 const CheckSchema = z.object({ severity: z.string(), summary: z.object({ message: z.string() }) });
 const StatusSchema = z.object({
   health: z.object({ checks: z.record(z.string(), CheckSchema) }),
+  mgrmap: z.object({ available: z.boolean() }),
   pgmap: z.object({
     num_pgs: z.number(),
     pgs_by_state: z.array(z.object({ state_name: z.string(), count: z.number() })),
@@ -62,16 +64,32 @@ const StatusSchema = z.object({
 });
 const MetadataSchema = z.array(z.object({ id: z.number(), ceph_version_short: z.string().optional() }));
 const OsdUsageSchema = z.object({ nodes: z.array(z.object({ id: z.number(), kb: z.number(), kb_used: z.number() })) });
+const OsdLatencySchema = z.object({
+  osdstats: z.object({
+    osd_perf_infos: z.array(z.object({ id: z.number(), perf_stats: z.object({ commit_latency_ms: z.number() }) })),
+  }),
+});
 const PoolUsageSchema = z.object({
   pools: z.array(z.object({ name: z.string(), stats: z.object({ stored: z.number(), bytes_used: z.number() }) })),
 });
 
 const GroupListSchema = z.object({ pg_stats: z.array(z.object({ last_change: z.string() })).default([]) });
 
+/** A placement group passes through these states for a moment whenever one of its disks changes. */
+const PEERING_STATES = ['peering', 'activating'];
+
 const QUORUM: Command = { prefix: 'quorum_status' };
 const OSD_MAP: Command = { prefix: 'osd dump' };
 const KEYS: Command = { prefix: 'config-key dump', key: 'quorate/' };
-const MONITOR_COMMANDS = [QUORUM, OSD_MAP, KEYS, { prefix: 'status' }, { prefix: 'osd metadata' }, { prefix: 'df' }];
+const OSD_USAGE: Command = { prefix: 'osd df', toManager: true };
+const OSD_LATENCY: Command = { prefix: 'osd perf', toManager: true };
+const PEERING_GROUPS: Command = { prefix: 'pg ls', states: PEERING_STATES, toManager: true };
+
+/** A monitor that is silent for longer than an election takes is given up, and the next read connects to another. */
+const READ_TIMEOUT_SECONDS = 5;
+/** A read waits this long for the manager, which keeps the connection for longer so that it is not replaced in each read. */
+const MANAGER_WAIT_MS = 2_000;
+const MANAGER_TIMEOUT_SECONDS = 15;
 
 const toMonitors = (output: Buffer | undefined): CephState['monitors'] => {
   const { monmap, quorum_names: quorum } = parseOutput(QuorumSchema, output);
@@ -84,22 +102,24 @@ const toMonitors = (output: Buffer | undefined): CephState['monitors'] => {
 
 const toOsds = (map: z.infer<typeof OsdMapSchema>, keysOutput: Buffer | undefined) => {
   const keys = parseOutput(z.record(z.string(), z.string()), keysOutput);
-  return map.osds.map(({ osd, ...flags }): Omit<Osd, 'usedBytes' | 'version'> & { isDestroyed: boolean } => {
-    const isDestroyed = flags.state.includes('destroyed');
-    const uuid = (isDestroyed ? keys[`${DESTROYED_KEY_PREFIX}${osd}`] : undefined) ?? flags.uuid;
-    const stored = keys[`${DISK_KEY_PREFIX}${uuid}`];
-    return {
-      id: osd,
-      uuid,
-      ...(stored ? StoredDiskSchema.parse(JSON.parse(stored)) : { host: null, diskId: null, sizeBytes: 0 }),
-      address: /^(?!0\.)(\d+\.\d+\.\d+\.\d+):/.exec(flags.public_addr)?.[1] ?? null,
-      hasStarted: flags.up_from > 0 || isDestroyed,
-      isDestroyed,
-      isUp: flags.up === 1,
-      isIn: flags.in === 1,
-      isRemoving: `${REMOVAL_KEY_PREFIX}${uuid}` in keys,
-    };
-  });
+  return map.osds.map(
+    ({ osd, ...flags }): Omit<Osd, 'usedBytes' | 'latencyMs' | 'version'> & { isDestroyed: boolean } => {
+      const isDestroyed = flags.state.includes('destroyed');
+      const uuid = (isDestroyed ? keys[`${DESTROYED_KEY_PREFIX}${osd}`] : undefined) ?? flags.uuid;
+      const stored = keys[`${DISK_KEY_PREFIX}${uuid}`];
+      return {
+        id: osd,
+        uuid,
+        ...(stored ? StoredDiskSchema.parse(JSON.parse(stored)) : { host: null, diskId: null, sizeBytes: 0 }),
+        address: /^(?!0\.)(\d+\.\d+\.\d+\.\d+):/.exec(flags.public_addr)?.[1] ?? null,
+        hasStarted: flags.up_from > 0 || isDestroyed,
+        isDestroyed,
+        isUp: flags.up === 1,
+        isIn: flags.in === 1,
+        isRemoving: `${REMOVAL_KEY_PREFIX}${uuid}` in keys,
+      };
+    },
+  );
 };
 
 const toBypass = (keysOutput: Buffer | undefined): CephState['bypass'] => {
@@ -154,8 +174,6 @@ export const summarizeData = (map: z.infer<typeof StatusSchema>['pgmap'], copies
   };
 };
 
-/** A placement group passes through these states for a moment whenever one of its disks changes. */
-const PEERING_STATES = ['peering', 'activating'];
 const MAX_PEERING_MS = 30_000;
 
 /**
@@ -173,27 +191,64 @@ export const isOnlyPeering = (
     state.split('+').some((part) => ['active', ...PEERING_STATES].includes(part)),
   ) && peering.pg_stats.every(({ last_change: time }) => nowMs - Date.parse(time) < MAX_PEERING_MS);
 
-/** Implements `readCeph`. Throws the errors of `runCommands`. */
-export const readState = async (runtime: CephRuntime): Promise<CephState> => {
-  // The monitors keep serving a failed manager's last values. Only a response of the manager shows that they are current.
-  const commands: Command[] = [
-    ...MONITOR_COMMANDS,
-    { prefix: 'osd df', toManager: true },
-    { prefix: 'pg ls', states: PEERING_STATES, toManager: true },
-  ];
-  const results = await sendCommands(runtime, commands, { timeoutSeconds: 5 });
-  const [quorum, osdMap, keys, statusOutput, metadata, poolUsage] = MONITOR_COMMANDS.map((command, index) =>
-    requireSuccess(command, results[index]),
-  );
-  const [managerResult, peering] = results.slice(MONITOR_COMMANDS.length);
-  const usage = managerResult?.code === 0 ? parseOutput(OsdUsageSchema, managerResult.output).nodes : null;
-  const map = parseOutput(OsdMapSchema, osdMap);
-  const status = parseOutput(StatusSchema, statusOutput);
-  const versions = parseOutput(MetadataSchema, metadata);
+/** Sends commands that read, and returns their outputs. Throws like `runCommands`, but sooner. */
+const readOutputs = async (runtime: CephRuntime, ...commands: readonly Command[]): Promise<Buffer[]> => {
+  const results = await sendCommands(runtime, commands, { timeoutSeconds: READ_TIMEOUT_SECONDS });
+  return commands.map((command, index) => requireSuccess(command, results[index]));
+};
+
+type Outputs = {
+  readonly map: z.infer<typeof OsdMapSchema>;
+  readonly status: z.infer<typeof StatusSchema>;
+  readonly versions: z.infer<typeof MetadataSchema>;
+  /** The results of `OSD_USAGE`, `OSD_LATENCY` and `PEERING_GROUPS`, as far as the manager has returned them. */
+  readonly manager: readonly CommandResult[];
+} & Readonly<Record<'quorum' | 'keys' | 'poolUsage', Buffer | undefined>>;
+
+/** Creates the function that implements `readCeph`. Its calls must not overlap. It throws the errors of `runCommands`. */
+export const createStateReader = (runtime: CephRuntime) => {
+  let metadata: { readonly starts: string; readonly versions: Outputs['versions'] } | undefined;
+  let managerRequest: Promise<CommandResult[]> | null = null;
+  /** The version of an OSD changes only when the OSD starts. */
+  const readVersions = async ({ osds }: Outputs['map']): Promise<Outputs['versions']> => {
+    const starts = osds.map(({ uuid, up_from: epoch }) => `${uuid} ${epoch}`).join();
+    if (metadata?.starts === starts) return metadata.versions;
+    const [output] = await readOutputs(runtime, { prefix: 'osd metadata' });
+    metadata = { starts, versions: parseOutput(MetadataSchema, output) };
+    return metadata.versions;
+  };
+  /** The monitors keep serving a failed manager's last values. Only a response of the manager shows that they are current. */
+  const askManager = async ({ health, mgrmap }: Outputs['status']): Promise<CommandResult[]> => {
+    if (!mgrmap.available) return [];
+    const commands = [OSD_USAGE, OSD_LATENCY, ...('PG_AVAILABILITY' in health.checks ? [PEERING_GROUPS] : [])];
+    managerRequest ??= sendCommands(runtime, commands, { timeoutSeconds: MANAGER_TIMEOUT_SECONDS }).finally(() => {
+      managerRequest = null;
+    });
+    return raceAbort(managerRequest, withTimeout(undefined, MANAGER_WAIT_MS)).catch(() => []);
+  };
+  return async (): Promise<CephState> => {
+    const commands = [QUORUM, OSD_MAP, KEYS, { prefix: 'status' }, { prefix: 'df' }];
+    const [quorum, osdMap, keys, statusOutput, poolUsage] = await readOutputs(runtime, ...commands);
+    const map = parseOutput(OsdMapSchema, osdMap);
+    const status = parseOutput(StatusSchema, statusOutput);
+    const versions = await readVersions(map);
+    return toState({ quorum, map, keys, status, poolUsage, versions, manager: await askManager(status) });
+  };
+};
+
+const toState = ({ quorum, map, keys, status, poolUsage, versions, manager }: Outputs): CephState => {
+  const [osdUsage, osdLatency, peering] = manager;
+  const usage = osdUsage?.code === 0 ? parseOutput(OsdUsageSchema, osdUsage.output).nodes : null;
+  const latencies = osdLatency?.code === 0 ? parseOutput(OsdLatencySchema, osdLatency.output).osdstats : null;
   const osds = toOsds(map, keys).map(({ isDestroyed: _, ...osd }) => {
     const used = osd.isUp ? usage?.find(({ id, kb }) => id === osd.id && kb > 0) : undefined;
-    const version = versions.find(({ id }) => id === osd.id)?.ceph_version_short ?? null;
-    return { ...osd, usedBytes: used ? used.kb_used * 1_024 : null, version };
+    const latency = osd.isUp ? latencies?.osd_perf_infos.find(({ id }) => id === osd.id) : undefined;
+    return {
+      ...osd,
+      usedBytes: used ? used.kb_used * 1_024 : null,
+      latencyMs: latency?.perf_stats.commit_latency_ms ?? null,
+      version: versions.find(({ id }) => id === osd.id)?.ceph_version_short ?? null,
+    };
   });
   const pool = map.pools.find((entry) => entry.pool_name === CEPH_POOL && 'rbd' in entry.application_metadata);
   const stats = usage && parseOutput(PoolUsageSchema, poolUsage).pools.find(({ name }) => name === CEPH_POOL)?.stats;

@@ -13,7 +13,7 @@ import { CEPH_DIR } from '../disks/osd-disks';
 import { hasProgram, run } from '../disks/programs';
 import type { Disks } from '../disks/service';
 import { CEPH_PACKAGES } from '../updates';
-import { type CephRuntime, type Daemon, type FilterRules, writeIfChanged } from './local';
+import { type CephPlatform, type Daemon, type FilterRules, writeIfChanged } from './local';
 
 const UNIT_DIR = '/etc/systemd/system';
 /** The units of VMs are ordered after this target, so they stop first. */
@@ -121,7 +121,7 @@ const readVersion = async (): Promise<string | null> => {
   return /^\s*(?:Installed|Candidate): (?:\d+:)?(\d+\.\d+\.\d+)/m.exec(policy)?.[1] ?? null;
 };
 
-const inspect = async (listLinks: () => Promise<readonly HostLink[]>): ReturnType<CephRuntime['inspect']> => {
+const inspect = async (listLinks: () => Promise<readonly HostLink[]>): ReturnType<CephPlatform['inspect']> => {
   const status = await run('dpkg-query', ['--status', ...CEPH_PACKAGES]).catch(() => '');
   const clock = await run('timedatectl', ['show', '--property=NTPSynchronized', '--value']).catch(() => null);
   return {
@@ -151,7 +151,7 @@ const removeUnit = async (unit: string): Promise<void> => {
 };
 
 /** The filter is loaded even if it is unchanged, because another firewall can have flushed it. */
-const filter: CephRuntime['filter'] = async (member) => {
+const filter: CephPlatform['filter'] = async (member) => {
   if (member === null) {
     await removeFile(FIREWALL_DROP_IN_FILE);
     await removeUnit(TARGET);
@@ -166,7 +166,7 @@ const filter: CephRuntime['filter'] = async (member) => {
 
 type Deps = Pick<Disks, 'eraseDisk'> & { readonly listLinks: () => Promise<readonly HostLink[]> };
 
-export const createSystemdRuntime = ({ eraseDisk, listLinks }: Deps): CephRuntime => {
+export const createSystemdRuntime = ({ eraseDisk, listLinks }: Deps): CephPlatform => {
   const toOsdDisk = ({ kname, size }: { kname: string; size: number | null }) => ({
     path: kname,
     sizeBytes: size ?? 0,

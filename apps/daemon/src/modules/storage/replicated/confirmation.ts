@@ -1,6 +1,6 @@
 import type { ReplicatedStorageFacts } from '@quorate/core/health/checks/replicated-storage';
 
-/** Longer than the peering after a disk was added, and shorter than the interval of the health checks. */
+/** Longer than the peering after a disk was added. */
 const CONFIRM_MS = 15_000;
 
 /**

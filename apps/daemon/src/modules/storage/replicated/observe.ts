@@ -5,7 +5,10 @@ import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { listNodes, notEnabledError, readRecord, type StorageDeps } from './deps';
 import type { StorageRecord } from './store';
 
-type Cluster = Pick<StorageRecord, 'fsid' | 'hosts'>;
+type Cluster = Pick<StorageRecord, 'fsid' | 'hosts'> & {
+  /** When each host last failed to deliver the whole state in time, on the monotonic clock. `readCeph` updates it. */
+  readonly failedAtMs?: Map<string, number>;
+};
 /** Ceph's state, and the host that has reported it. Later calls go to that host. */
 export type Ceph = { readonly fsid: string; readonly source: string; readonly state: CephState };
 type Reading = {
@@ -24,12 +27,21 @@ const READ_TIMEOUT_MS = 30_000;
 const SHARE_MS = 2_000;
 const KEEP_MS = 90_000;
 
-/** Asks the recorded hosts, starting with this replica's own. Throws only the errors of etcd reads. */
-export const readCeph = async (deps: StorageDeps, { fsid, hosts }: Cluster, signal: AbortSignal): Promise<Reading> => {
+/**
+ * Asks the recorded hosts, starting with this replica's own. A host that has failed, or has not reached Ceph's manager,
+ * goes to the end of the order. Throws only the errors of etcd reads.
+ */
+export const readCeph = async (deps: StorageDeps, cluster: Cluster, signal: AbortSignal): Promise<Reading> => {
+  const { fsid, hosts, failedAtMs = new Map<string, number>() } = cluster;
   const self = deps.self().name;
   const sources = (await listNodes(deps, signal))
     .filter(({ name }) => hosts.includes(name))
-    .toSorted((a, b) => Number(b.name === self) - Number(a.name === self) || Number(b.isOnline) - Number(a.isOnline));
+    .toSorted(
+      (a, b) =>
+        Number(b.isOnline || b.name === self) - Number(a.isOnline || a.name === self) ||
+        (failedAtMs.get(a.name) ?? 0) - (failedAtMs.get(b.name) ?? 0) ||
+        Number(b.name === self) - Number(a.name === self),
+    );
   const done = new AbortController();
   const attemptSignal = AbortSignal.any([withTimeout(signal, READ_TIMEOUT_MS), done.signal]);
   const attempts: Promise<Ceph>[] = [];
@@ -53,6 +65,8 @@ export const readCeph = async (deps: StorageDeps, { fsid, hosts }: Cluster, sign
   const ceph = await Promise.any(attempts).catch(() => null);
   done.abort();
   signal.throwIfAborted();
+  for (const { name } of sources.slice(0, attempts.length))
+    if (name !== ceph?.source || ceph.state.data === null) failedAtMs.set(name, deps.clock.monotonic());
   return { ceph, isAbsent: absentCount === sources.length };
 };
 
@@ -75,12 +89,15 @@ export const createObserver = (deps: StorageDeps) => {
   const { clock } = deps;
   let last: { readonly reading: Reading; readonly fsid: string; readonly atMs: number } | null = null;
   let shared: { readonly reading: Promise<Reading>; readonly cluster: string; untilMs: number } | null = null;
+  const failedAtMs = new Map<string, number>();
+  const read = ({ fsid, hosts }: StorageRecord, signal: AbortSignal) =>
+    readCeph(deps, { fsid, hosts, failedAtMs }, signal);
   const share = (record: StorageRecord): Promise<Reading> => {
     // Behind a closed gate, every call fails. That result must not outlive the suspension.
-    if (!deps.gate.isOpen()) return readCeph(deps, record, deps.signal);
+    if (!deps.gate.isOpen()) return read(record, deps.signal);
     const cluster = [record.fsid, ...record.hosts].join(' ');
     if (shared?.cluster === cluster && clock.monotonic() < shared.untilMs) return shared.reading;
-    const current = { cluster, reading: readCeph(deps, record, deps.signal), untilMs: Number.POSITIVE_INFINITY };
+    const current = { cluster, reading: read(record, deps.signal), untilMs: Number.POSITIVE_INFINITY };
     shared = current;
     current.reading.then(
       (reading) => {
@@ -95,12 +112,12 @@ export const createObserver = (deps: StorageDeps) => {
   };
   const getLast = () => (last !== null && clock.monotonic() - last.atMs < KEEP_MS ? last : null);
   const observeWith =
-    (read: (record: StorageRecord, signal: AbortSignal) => Promise<Reading>) =>
+    (getReading: (record: StorageRecord, signal: AbortSignal) => Promise<Reading>) =>
     async (signal: AbortSignal): Promise<Observation | null> => {
       const record = (await readRecord(deps, signal))?.value;
-      return record === undefined ? null : { record, ...(await read(record, signal)) };
+      return record === undefined ? null : { record, ...(await getReading(record, signal)) };
     };
-  const readFresh = observeWith((record, signal) => readCeph(deps, record, signal));
+  const readFresh = observeWith(read);
   return {
     readFresh,
     /** Shares a read that is in progress or at most two seconds old. */

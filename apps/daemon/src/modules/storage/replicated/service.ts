@@ -37,6 +37,10 @@ import type { StorageReader } from './store';
 type Mutation = AuditedMutationContext;
 
 const TICK_MS = 20_000;
+/** How often Ceph is read. The leader acts on the result, and the other replicas only report it. */
+const READ_EVERY_MS = { leader: 5_000, follower: 8_000 };
+/** A shorter silence is usually an election of the monitors, or a replica that is still connecting to the hosts. */
+const SILENCE_MS = 15_000;
 const STATUS_WAIT_MS = 8_000;
 
 /** Starts the loops. `read` and `checkStop` are for other features. */
@@ -98,17 +102,17 @@ const startLoops = (deps: StorageDeps, observer: CephObserver) => {
   const { gate, logger, publishProblems } = deps;
   let hasRecord = false;
   let isObserving = false;
-  let failures = 0;
+  let silentSinceMs: number | null = null;
   const isConfirmed = createConfirmation();
   const publish = async (signal: AbortSignal): Promise<void> => {
     await deps.untilServing(signal);
     const isOpen = gate.isOpen();
+    const startedAtMs = deps.clock.monotonic();
     const observation = await observer.readRecent(signal);
     hasRecord = observation !== null;
     isObserving = observation !== null && !observation.isAbsent && isOpen;
-    failures = isObserving && observation?.ceph === null ? failures + 1 : 0;
-    // A single failure is usually a replica that is still connecting to the hosts, so the next tick decides.
-    if (failures === 1) return;
+    silentSinceMs = isObserving && observation?.ceph === null ? (silentSinceMs ?? startedAtMs) : null;
+    if (silentSinceMs !== null && deps.clock.monotonic() - silentSinceMs < SILENCE_MS) return;
     const poolProblems = isOpen ? await findPoolProblems(deps, observation, signal) : {};
     // A running set-up passes through states that would raise alerts.
     const isSilent =
@@ -122,7 +126,8 @@ const startLoops = (deps: StorageDeps, observer: CephObserver) => {
   // Ceph changes without a write to etcd, so the loops can skip ticks only while there is no record.
   const idleMarker = () => (hasRecord ? null : deps.observer.idleMarker());
   const options = { everyMs: TICK_MS, idleMarker, signal: deps.signal, logger };
-  const health = runLoop({ ...options, name: 'storage-health', run: publish });
+  const getReadIntervalMs = () => (hasRecord ? READ_EVERY_MS[isLeader(deps) ? 'leader' : 'follower'] : TICK_MS);
+  const health = runLoop({ ...options, name: 'storage-health', everyMs: getReadIntervalMs, run: publish });
   const changes = runLoop({
     ...options,
     name: 'storage-changes',

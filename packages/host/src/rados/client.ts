@@ -1,9 +1,12 @@
-/** The agent's long-lived connection to one Ceph cluster: a Python child process that exchanges lines of JSON. */
+/**
+ * A long-lived connection to one Ceph cluster: a Python child process that exchanges lines of JSON. The agent has one for
+ * each RBD pool, and the host service has one for its commands.
+ */
 
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { execLines } from '@quorate/kit/exec-lines';
 import { z } from 'zod';
-import { PYTHON, RADOS_SCRIPT } from './rados-script';
+import { PYTHON, RADOS_SCRIPT } from './script';
 
 /** `name` is that of an object or an image. Versions are decimal strings. */
 export type RadosRequest =
@@ -14,23 +17,37 @@ export type RadosRequest =
   | { readonly op: 'list_keys' | 'add_key' | 'remove_key'; readonly name: string; readonly key: string }
   | { readonly op: 'list_watchers'; readonly name: string }
   | { readonly op: 'break_lock'; readonly name: string; readonly address: string };
+/** Returns `code`, `output` in Base64 and `message`, also if Ceph rejects the command. It needs no pool. */
+export type RawCommandRequest = { readonly op: 'raw_command'; readonly command: object; readonly toManager: boolean };
 /** `path` is a Ceph pool, optionally with a namespace. */
-type PoolRequest = RadosRequest & { readonly path: string };
+type Request = (RadosRequest & { readonly path: string }) | RawCommandRequest;
 
 /** `error` is the message of Ceph or Python. It can contain the key. */
 const ResponseSchema = z.object({ id: z.number(), result: z.unknown().optional(), error: z.string().optional() });
 type Response = Omit<z.infer<typeof ResponseSchema>, 'id'>;
 
+/** How long a Ceph client tries to reach a monitor. Ceph's default is five minutes. */
+export const CONNECT_TIMEOUT_SECONDS = 8;
 /** The `error` of a request that has timed out. */
 export const NO_RESPONSE = 'Ceph did not respond in time';
 
 /**
  * Each request has its own thread. The reply to a blocklist command is no barrier, so the script waits for the new OSD
  * map. Its later requests carry that map's epoch, which an OSD fetches before it serves them. An image that is opened
- * for reading gets no watcher.
+ * for reading gets no watcher. Ceph rejects a weight without a decimal point, which JavaScript omits from a whole number.
+ *
+ * A monitor whose disk hangs still authenticates clients, and then leaves them waiting. If the first attempt to connect
+ * is slow, the script therefore also tries each monitor separately. After a long outage, TCP's backoff would keep a
+ * connection silent for up to two more minutes, so the idle timeout replaces it. The pings keep a working connection to a
+ * monitor below that timeout.
  */
 const SCRIPT = `${RADOS_SCRIPT}
-import rbd
+import base64, contextlib, queue, rbd
+def raw_command(_, command, toManager):
+    if 'weight' in command: command['weight'] = float(command['weight'])
+    send = cluster.mgr_command if toManager else cluster.mon_command
+    code, output, message = send(json.dumps({'format': 'json', **command}), b'')
+    return {'code': code, 'output': base64.b64encode(output).decode(), 'message': message}
 def command(pool, command):
     code, output, message = cluster.mon_command(json.dumps({'format': 'json', **command}), b'')
     if code: raise OSError(-code, f'{os.strerror(-code)}: {message}')
@@ -65,44 +82,69 @@ def break_lock(pool, name, address):
             for client, cookie, owner in (image.list_lockers() or {}).get('lockers', []):
                 if owner == address: image.break_lock(client, cookie)
     except rbd.ImageNotFound: pass
-def serve(id, op, path, **arguments):
+def serve(id, op, path=None, **arguments):
     try:
-        with open_pool(cluster, path) as pool: response = {'result': globals()[op](pool, **arguments)}
+        with open_pool(cluster, path) if path else contextlib.nullcontext() as pool:
+            response = {'result': globals()[op](pool, **arguments)}
     except Exception as error: response = {'error': str(error)}
     with printing: print(json.dumps({'id': id, **response}), flush=True)
-cluster = connect(sys.argv[2], rbd_blocklist_on_break_lock='false', rbd_cache='false')
+def attempt(**settings):
+    try:
+        connection = connect(
+            sys.argv[2], client_mount_timeout='${CONNECT_TIMEOUT_SECONDS}', ms_connection_idle_timeout='10',
+            mon_client_ping_interval='1', rbd_blocklist_on_break_lock='false', rbd_cache='false', **settings)
+    except Exception as error:
+        if not settings: outcomes.put(error)
+        return
+    if first.acquire(False): outcomes.put(connection)
+    else: connection.shutdown()
+def start(target, **arguments): threading.Thread(target=target, kwargs=arguments, daemon=True).start()
+outcomes = queue.Queue()
+first = threading.Lock()
+start(attempt)
+try: cluster = outcomes.get(timeout=2)
+except queue.Empty:
+    with open(sys.argv[2]) as file: monitors = re.search('mon_host = (.*)', file.read())[1].split(',')
+    for monitor in monitors if len(monitors) > 1 else []: start(attempt, mon_host_override=monitor)
+    cluster = outcomes.get()
+if isinstance(cluster, Exception):
+    print(cluster, file=sys.stderr, flush=True)
+    os._exit(1)
 printing = threading.Lock()
-for line in sys.stdin: threading.Thread(target=serve, kwargs=json.loads(line), daemon=True).start()
+for line in sys.stdin: start(serve, **json.loads(line))
 os._exit(0)
 `;
 
-const startProcess = (conf: string, agentSignal: AbortSignal) => {
+const startProcess = (conf: string, closing: AbortSignal) => {
   const pending = new Map<number, (response: Response) => void>();
   let nextId = 0;
   let isRetired = false;
+  let hasResponded = false;
   const stopIfUnused = (): void => void (isRetired && pending.size === 0 && child.kill());
   const retire = (): void => {
     isRetired = true;
     stopIfUnused();
   };
-  agentSignal.addEventListener('abort', retire, { once: true });
+  closing.addEventListener('abort', retire, { once: true });
   const child = execLines(PYTHON, ['-I', '-c', SCRIPT, 'quorate-rados', conf], {
     env: {},
     onLine: (line) => {
       const response = ResponseSchema.parse(JSON.parse(line));
+      hasResponded = true;
       pending.get(response.id)?.(response);
     },
     onExit: (stderr) => {
       isRetired = true;
-      agentSignal.removeEventListener('abort', retire);
+      closing.removeEventListener('abort', retire);
       for (const respond of pending.values()) respond({ error: stderr ?? "No module named 'rados'" });
     },
   });
   return {
     isRetired: () => isRetired,
+    isConnected: () => hasResponded && !isRetired,
     /** Stops the process as soon as no request waits for it. */
     retire,
-    send: (request: PoolRequest, signal: AbortSignal): Promise<Response> => {
+    send: (request: Request, signal: AbortSignal): Promise<Response> => {
       const id = nextId++;
       const responded = new Promise<Response>((resolve) => pending.set(id, resolve));
       child.writeLine(JSON.stringify({ id, ...request }));
@@ -124,10 +166,12 @@ const startProcess = (conf: string, agentSignal: AbortSignal) => {
 export const createRadosClient = (conf: string, signal: AbortSignal) => {
   let current: ReturnType<typeof startProcess> | undefined;
   return {
+    /** Returns false if the next request may have to wait for a new connection. */
+    isConnected: (): boolean => current?.isConnected() === true,
     /** Closes the connection after the requests that are in progress. */
     disconnect: (): void => current?.retire(),
     /** A change that has failed or timed out can still take effect later. Throws only the reason of `signal`. */
-    send: async (request: PoolRequest, timeoutMs: number): Promise<Response> => {
+    send: async (request: Request, timeoutMs: number): Promise<Response> => {
       signal.throwIfAborted();
       if (current === undefined || current.isRetired()) current = startProcess(conf, signal);
       const { send, retire } = current;

@@ -1,5 +1,5 @@
 /**
- * What the agent's two Python programs for Ceph share. They use Ceph's own binding, which `ceph-common` installs,
+ * What Quorate's two Python programs for Ceph share. They use Ceph's own binding, which `ceph-common` installs,
  * because Ceph's tools need a new process and a new connection for each request.
  */
 
@@ -9,7 +9,7 @@ export const PYTHON = '/usr/bin/python3';
 /**
  * Defines these functions. `path` is a Ceph pool, optionally with a namespace. A missing object has the version 0.
  *
- * - `connect(conf, **settings)` logs in with a file that `connections.ts` has written.
+ * - `connect(conf, **settings)` logs in as the user whose section starts the file, or else as the administrator.
  * - `open_pool(cluster, path)` returns a handle, which only one thread may use.
  * - `read_object(pool, name)` returns the version and the text.
  * - `write_object(pool, name, version, text)` returns false, and changes nothing, if the object has another version.
@@ -18,8 +18,8 @@ export const PYTHON = '/usr/bin/python3';
 export const RADOS_SCRIPT = `
 import errno, json, os, re, sys, threading, time, rados
 def connect(conf, **settings):
-    with open(conf) as file: user = re.match(r'.client[.](.+)]', file.read())[1]
-    cluster = rados.Rados(rados_id=user, conffile=conf, conf={'err_to_stderr': 'true', **settings})
+    with open(conf) as file: section = re.match(r'.client[.](.+)]', file.read())
+    cluster = rados.Rados(rados_id=section[1] if section else 'admin', conffile=conf, conf={'err_to_stderr': 'true', **settings})
     cluster.connect()
     return cluster
 def open_pool(cluster, path):
