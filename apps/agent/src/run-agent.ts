@@ -21,6 +21,7 @@ import type { AgentContext } from './context';
 import { createDialer, type Membership } from './dialer';
 import { createDispatcher } from './dispatcher';
 import { registerEvacuation } from './evacuation';
+import { startLinkProbes } from './link-probes/service';
 import { serveLocalSocket } from './local-socket';
 import { getForwardingFacts } from './networks/forward-ports';
 import { startServices } from './services';
@@ -80,6 +81,7 @@ export const startAgent = async (
   );
   await serveLocalSocket(context, dispatch);
   const getStorageFacts = await watchStorageMemory(context, hostServiceDir);
+  const linkFacts = startLinkProbes({ ...context, callReplica });
   let everyMs = config.heartbeat;
   let isShuttingDown = false;
   const sendHeartbeat = async (loopSignal: AbortSignal): Promise<void> => {
@@ -88,6 +90,7 @@ export const startAgent = async (
       ...hostFacts,
       ...services.getFacts(),
       ...getStorageFacts(),
+      ...linkFacts.get(),
       addresses,
       isShuttingDown,
       ...(await getForwardingFacts(config)),
@@ -105,7 +108,7 @@ export const startAgent = async (
     everyMs: () => everyMs,
     jitter: 0,
     backoff: { baseMs: 500, maxMs: everyMs },
-    wake: changes(),
+    wake: [changes(), linkFacts.watch(signal)],
     clock,
     logger,
     signal,

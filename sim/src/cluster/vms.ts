@@ -4,6 +4,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { Volume } from '../kernel/volume';
 import { schedule, world } from '../kernel/world';
 import type { RunningMember } from '../models/etcd/member';
+import { installPing } from '../models/ping';
 import { findGuest, type Guest, guests } from '../models/qemu/guests';
 import { installQemu, QEMU_SYSTEM, watchdogDeadlines } from '../models/qemu/programs';
 import { MINUTE, SECOND, until } from '../scenario';
@@ -28,6 +29,7 @@ const preparedClusters = new WeakSet<Cluster>();
 /** Makes a host a node. Pass this in `ClusterOptions.install`. */
 export const installVms = (server: Server): void => {
   installQemu(server);
+  installPing(server);
   server.mount(SHARED_PATH, sharedVolume);
   server.configure({ node: { enabled: true } });
 };

@@ -1,7 +1,7 @@
 // Implements `quorate node`, which manages the hosts that run VMs.
 
 import { type Node, nodeKind, RemoveNodeOutputSchema, SetNodeTrustInputSchema } from '@quorate/core/api/nodes';
-import { describeNodeDiskIo, getUsableMemoryBytes } from '@quorate/core/nodes/node';
+import { describeLinkFault, describeNodeDiskIo, getUsableMemoryBytes } from '@quorate/core/nodes/node';
 import { REVOKE_EXPORT_NOTICE } from '@quorate/core/text/pool-access';
 import type { Session } from '../session';
 import { count, formatBytes, formatTimestamp } from '../view/format';
@@ -98,6 +98,7 @@ const formatNode = (node: Node, nowMs: number): string => {
     ['Quorate version', status.quorateVersion],
     ['Storage pools', status.pools.join(', ')],
     ['Lost pools', (status.isAlive && status.lostPools?.join(', ')) || null],
+    ['Failing pings', (status.isAlive && status.linkFaults?.map(describeLinkFault).join('; ')) || null],
     ['Networks', status.networks.join(', ')],
     ['Network mode', status.network?.mode ?? null],
     ['Network lacks', status.network?.missing.join(', ') || null],

@@ -5,7 +5,7 @@
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { agentRequest, nodeCall } from './link';
-import { NodeFactsSchema } from './node';
+import { LinkFaultSchema, NodeFactsSchema } from './node';
 
 /** The path of the join request. The replica listener serves this path and the following ones. */
 export const NODE_JOIN_PATH = '/v1/node/join';
@@ -65,6 +65,10 @@ export const nodeCalls = {
   free: nodeCall('node.free', z.object({}), z.object({ diskBytes: z.number(), memoryBytes: z.number() })),
 };
 
+/** A host that a node pings. `address` is an IP address or a host name, or null if the replica does not know it. */
+const ProbeTargetSchema = LinkFaultSchema.omit({ fault: true }).extend({ address: z.string().nullable() });
+export type ProbeTarget = z.infer<typeof ProbeTargetSchema>;
+
 /**
  * The requests that an agent sends about the node itself. The response to a heartbeat gives the delay until the next
  * one.
@@ -74,6 +78,12 @@ export const nodeRequests = {
     'node.heartbeat',
     z.object({ facts: NodeFactsSchema }),
     z.object({ everyMs: z.number().min(1_000).max(60_000) }),
+  ),
+  /** `isProbed` is true if the other nodes ping this one. */
+  probeTargets: agentRequest(
+    'node.probe-targets',
+    z.object({}),
+    z.object({ targets: z.array(ProbeTargetSchema), isProbed: z.boolean() }),
   ),
   /** Requests a new certificate for the node's existing key. */
   renew: agentRequest('node.renew', z.object({}), NodeCertificateSchema),

@@ -95,6 +95,11 @@ export const describeNodeDiskIo = (facts: Pick<NodeFacts, 'ioThreadFailure' | 'i
     return failure === null ? name : `no ${name}, because ${failure}`;
   });
 
+const FAULT_PHRASES = { down: 'no replies', loss: 'packet loss', 'large-frames': 'large frames are dropped' };
+
+export const describeLinkFault = ({ host, network, fault }: LinkFault): string =>
+  `${host} on the ${network} network (${FAULT_PHRASES[fault]})`;
+
 /** Returns the bytes of a node's memory that are not reserved for Ceph. */
 export const getUsableMemoryBytes = ({
   memoryBytes,

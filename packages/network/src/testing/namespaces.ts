@@ -14,6 +14,12 @@ export type TestNamespace = {
   readonly createChild: () => Promise<TestNamespace>;
 };
 
+type RootNamespace = TestNamespace & {
+  /** The prefix of a command that uses only the namespace's network. `stop` does not kill such a command. */
+  readonly enterNetwork: readonly string[];
+  readonly stop: () => Promise<void>;
+};
+
 const IS_ROOT = process.getuid?.() === 0;
 /** Without SHLVL, bash runs the user's ~/.bashrc if its input is a socket, which can take seconds. */
 const ENV = { PATH: `${process.env['PATH']}:/usr/sbin:/sbin`, LC_ALL: 'C', SHLVL: '1' };
@@ -33,7 +39,7 @@ export const findSkipReason = (): string | null => {
  * Creates the outermost namespace. It is also a PID namespace, so every process in it, including detached processes, is
  * killed by `stop` or when the test process exits.
  */
-export const createRootNamespace = async (): Promise<TestNamespace & { readonly stop: () => Promise<void> }> => {
+export const createRootNamespace = async (): Promise<RootNamespace> => {
   // The shell stays the first process, and reaps orphans.
   const init = spawn('unshare', [...UNSHARE, 'sh', '-ec', 'ip link set lo up; echo ready; cat; true'], SPAWN_OPTIONS);
   const exited = once(init, 'exit');
@@ -75,7 +81,7 @@ export const createRootNamespace = async (): Promise<TestNamespace & { readonly 
     init.stdin.end();
     await exited;
   };
-  return { ...open(1), stop };
+  return { ...open(1), enterNetwork: ['nsenter', '--target', `${init.pid}`, ...user, '--net'], stop };
 };
 
 /**

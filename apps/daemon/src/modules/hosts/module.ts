@@ -10,6 +10,7 @@ import { startDeviceHealth } from './devices/health';
 import { withReservations } from './devices/reservations';
 import { createDevicesServices } from './devices/service';
 import { startInventory } from './inventory/service';
+import { serveProbeTargets } from './network/probe-targets';
 import { createHostNetworksService } from './network/service';
 import { type NodeOperationsContext, type NodeOperationsDeps, startNodeOperations } from './nodes/service';
 import type { OperationsContext, OperationsDeps } from './operations/deps';
@@ -54,6 +55,7 @@ export const startHostsModule = (context: HostsContext, deps: HostsDeps) => {
   const disksDeps = { calls, listHosts, pools, publishProblems, readRecords, refresh };
   const { disks, storage, storageGuards } = startDiskServices(context, { ...disksDeps, links });
   startDeviceHealth(context, disksDeps);
+  serveProbeTargets(context, { ...deps.nodes, pools });
   const nodes = startNodeOperations(context, deps, storageGuards);
   const { ha } = vms.services;
   const shared = { calls, ha, inventory, listHosts, nodes: nodes.api, publishProblems, storageGuards };

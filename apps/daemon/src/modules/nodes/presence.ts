@@ -38,8 +38,17 @@ type PresenceDeps = {
 const RETRY_DELAY_MS = 1_000;
 /** The minimum interval between writes of a node's changed facts. */
 const FACTS_WRITE_INTERVAL_MS = 60_000;
-/** The interval if a storage pool was lost or has returned, or the host shuts down, which placement must learn soon. */
-const LOST_POOLS_WRITE_INTERVAL_MS = 5_000;
+/** The interval for the facts on which the cluster must act soon. */
+const URGENT_WRITE_INTERVAL_MS = 5_000;
+const URGENT_FACTS = [
+  'haUnsafePools',
+  'isShuttingDown',
+  'linkFaults',
+  'lostPools',
+  'nfsServers',
+  'probedHosts',
+  'storageMemoryBytes',
+] as const satisfies (keyof NodeFacts)[];
 /** The interval when there is nothing to do. A change of the records wakes the loop. */
 const IDLE_DELAY_MS = 3_600_000;
 
@@ -130,9 +139,12 @@ const createHeartbeatHandler = (context: PresenceContext, { store, getKnown }: H
     const record = knownNodes?.records.get(name)?.value;
     const lease = knownNodes?.leases.get(name);
     if (!record?.isAlive || lease === undefined) return false;
+    const intervalMs = getWriteIntervalMs(record.facts, facts);
+    // An urgent change does not delay the next ordinary one.
+    const key = `${name}/${intervalMs}`;
     if (
       areFactsUnchanged(record.facts, facts) ||
-      clock.monotonic() < (changedAtMs.get(name) ?? -FACTS_WRITE_INTERVAL_MS) + getWriteIntervalMs(record.facts, facts)
+      clock.monotonic() < (changedAtMs.get(key) ?? -intervalMs) + intervalMs
     ) {
       // The lease is replaced after a change of `node.heartbeat`.
       const ttlSeconds = await store.keepAlive(lease, runSignal);
@@ -140,7 +152,7 @@ const createHeartbeatHandler = (context: PresenceContext, { store, getKnown }: H
       return ttlSeconds === desired || (ttlSeconds > desired && requestedTtls.get(name) === desired);
     }
     // The first result of a slow probe must not delay the next change. The record keeps each fact, so this is bounded.
-    if (!areFactsUnchanged({ ...facts, ...record.facts }, facts)) changedAtMs.set(name, clock.monotonic());
+    if (!areFactsUnchanged({ ...facts, ...record.facts }, facts)) changedAtMs.set(key, clock.monotonic());
     return false;
   };
 
@@ -208,10 +220,6 @@ const areFactsUnchanged = (recorded: NodeFacts, reported: NodeFacts): boolean =>
   Object.entries(reported).every(([key, value]) => isDeepStrictEqual(recorded[key as keyof NodeFacts], value));
 
 const getWriteIntervalMs = (recorded: NodeFacts, reported: NodeFacts): number =>
-  recorded.storageMemoryBytes === (reported.storageMemoryBytes ?? recorded.storageMemoryBytes) &&
-  recorded.isShuttingDown === reported.isShuttingDown &&
-  isDeepStrictEqual(recorded.lostPools, reported.lostPools) &&
-  isDeepStrictEqual(recorded.nfsServers, reported.nfsServers) &&
-  isDeepStrictEqual(recorded.haUnsafePools, reported.haUnsafePools)
+  URGENT_FACTS.every((key) => isDeepStrictEqual(recorded[key], reported[key] ?? recorded[key]))
     ? FACTS_WRITE_INTERVAL_MS
-    : LOST_POOLS_WRITE_INTERVAL_MS;
+    : URGENT_WRITE_INTERVAL_MS;

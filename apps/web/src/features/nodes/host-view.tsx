@@ -2,7 +2,7 @@
 
 import type { Node } from '@quorate/core/api/nodes';
 import type { Member } from '@quorate/core/cluster/member';
-import { describeNodeDiskIo } from '@quorate/core/nodes/node';
+import { describeLinkFault, describeNodeDiskIo } from '@quorate/core/nodes/node';
 import { SearchX } from 'lucide-react';
 import { useSearchParams } from 'next/navigation';
 import type { ReactNode } from 'react';
@@ -145,6 +145,9 @@ const NodeFacts = ({ node: { metadata, status } }: { readonly node: Node }) => {
           </span>
         ))}
       </Fact>
+      {status.isAlive && status.linkFaults !== undefined && status.linkFaults.length > 0 && (
+        <Fact name="Failing pings">{status.linkFaults.map(describeLinkFault).join('; ')}</Fact>
+      )}
       <Fact name="Networking">
         <Networking {...status} />
       </Fact>

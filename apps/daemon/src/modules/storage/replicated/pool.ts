@@ -11,7 +11,7 @@ import { isTrusted, listNodes, type StorageDeps } from './deps';
 import type { Ceph, Observation } from './observe';
 
 /** Finds the pool by its Ceph cluster, whatever its name is. */
-export const findStoragePool = async ({ pools }: StorageDeps, fsid: string, signal: AbortSignal) =>
+export const findStoragePool = async ({ pools }: Pick<StorageDeps, 'pools'>, fsid: string, signal: AbortSignal) =>
   (await pools.known(signal)).find(({ ceph, place }) => ceph?.fsid === fsid && place.path === CEPH_POOL);
 
 /** Returns the ID of the Ceph cluster if its set-up had finished and all recorded hosts have since lost its files. */

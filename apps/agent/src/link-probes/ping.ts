@@ -1,0 +1,51 @@
+/**
+ * Runs iputils' `ping` as a long-lived process. It prints nothing until SIGQUIT asks for its totals, so a packet does
+ * not wake the agent.
+ */
+import { isIPv6 } from 'node:net';
+import { execLines } from '@quorate/kit/exec-lines';
+
+/** The packets of one interval. A late reply counts as `lost` at most once, however often replies are late. */
+export type PingCounts = { readonly sent: number; readonly received: number; readonly lost: number };
+
+type PingOptions = {
+  readonly searchPath: string;
+  readonly intervalMs: number;
+  /** The size of the IP packets, which are never fragmented. */
+  readonly packetBytes: number;
+  /** Called if `ping` cannot start or exits, for example because there is no route to the address. */
+  readonly onExit: (stderr: string | null) => void;
+};
+
+/** Starts to ping an IP address. `read` returns the packets between the latest totals and those of the previous read. */
+export const startPing = (address: string, { searchPath, intervalMs, packetBytes, onExit }: PingOptions) => {
+  const payloadBytes = packetBytes - (isIPv6(address) ? 48 : 28);
+  const options = ['-nq', '-M', 'do', '-i', `${intervalMs / 1_000}`, '-s', `${payloadBytes}`];
+  let phase: 'starting' | 'started' | 'ready' = 'starting';
+  let totals = { sent: 0, received: 0 };
+  let previous: PingCounts = { ...totals, lost: 0 };
+  const child = execLines('setpriv', ['--pdeathsig', 'KILL', '--', 'ping', ...options, address], {
+    env: { PATH: searchPath, LC_ALL: 'C' },
+    onLine: () => {
+      if (phase === 'starting') phase = 'started';
+    },
+    onErrorLine: (line) => {
+      const match = /(\d+)\/(\d+) packets/.exec(line);
+      if (match !== null) totals = { received: Number(match[1]), sent: Number(match[2]) };
+    },
+    onExit,
+  });
+  return {
+    requestTotals: (): void => {
+      // SIGQUIT kills `ping` until it has installed its handler, which it does just after it prints its first line.
+      if (phase === 'ready') child.kill('SIGQUIT');
+      if (phase === 'started') phase = 'ready';
+    },
+    read: (): PingCounts => {
+      const { sent, received, lost } = previous;
+      previous = { ...totals, lost: Math.max(lost, totals.sent - totals.received) };
+      return { sent: previous.sent - sent, received: previous.received - received, lost: previous.lost - lost };
+    },
+    stop: (): void => child.kill(),
+  };
+};

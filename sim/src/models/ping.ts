@@ -1,0 +1,27 @@
+/** iputils' `ping -nq -M do -i SECONDS -s BYTES ADDRESS`. Its packets are drawn only when SIGQUIT asks for the totals. */
+import { type Host, hosts } from '../kernel/host';
+import { isDropped, MAX_SMALL_PACKET_BYTES } from '../kernel/network';
+import { type Program, runForever } from '../kernel/process';
+import { world } from '../kernel/world';
+
+const runPing: Program = (self) => {
+  const getOption = (name: string): number => Number(self.argv[self.argv.indexOf(name) + 1]);
+  const address = self.argv.at(-1);
+  const totals = { sent: 0, received: 0 };
+  self.signalHandlers.set('SIGQUIT', () => {
+    const target = [...hosts.values()].find((host) => [host.address, host.storageAddress].includes(address ?? ''));
+    const network = target?.address === address ? 'management' : 'storage';
+    const packet = { network, isLarge: getOption('-s') > MAX_SMALL_PACKET_BYTES } as const;
+    for (; self.startedAtMs + totals.sent * getOption('-i') * 1_000 <= world.nowMs; totals.sent += 1)
+      if (target && !isDropped(self.host, target, packet) && !isDropped(target, self.host, packet))
+        totals.received += 1;
+    self.stderr.write(`\r${totals.received}/${totals.sent} packets\n`);
+  });
+  self.stdout.write(`PING ${address}\n`);
+  return runForever();
+};
+
+export const installPing = (host: Host): void => {
+  host.installProgram('/usr/bin/ping', runPing);
+  for (const name of ['eth0', 'eth1']) host.installFile(`/sys/class/net/${name}/mtu`, '1500\n');
+};
