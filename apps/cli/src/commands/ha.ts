@@ -51,7 +51,7 @@ const formatStatus = ({ state, holds, nodes }: HaStatus, { terminal }: Session):
     [
       { title: 'NODE', cell: ({ name }) => name },
       { title: 'REACHABLE', cell: describeHaReachability },
-      { title: 'SELF-FENCING', cell: (node) => HA_NODE_STATE_TEXTS[node.state] },
+      { title: 'FENCING', cell: (node) => HA_NODE_STATE_TEXTS[node.state] },
     ],
     nodes,
     terminal,

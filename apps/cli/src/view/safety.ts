@@ -76,5 +76,5 @@ const getFix = ({ name, reason }: StrandedVm, hasSharedPool: boolean): string =>
   const enableHa = `quorate vm set ${name} --ha`;
   if (reason === 'ha-disabled') return enableHa;
   const migrate = `quorate vm migrate ${name} --pool POOL, then ${enableHa}`;
-  return hasSharedPool ? migrate : `quorate pool create --shared, then ${migrate}`;
+  return hasSharedPool ? migrate : `quorate storage enable (or pool create --shared), then ${migrate}`;
 };

@@ -56,7 +56,7 @@ export const toSafetyVerdict = (
 ): SafetyVerdict => {
   if (quorum.isIsolated) {
     const details = [
-      'The other replicas may still have a quorum, and then restart the HA VMs of this host.',
+      'The other hosts may be restarting the HA VMs of this host.',
       ...NO_QUORUM_DETAILS,
     ];
     return { level: 'critical', headline: 'This host cannot reach the other replicas', details };

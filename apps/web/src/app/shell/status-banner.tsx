@@ -55,7 +55,7 @@ export const QuorumBanner = ({ status }: { readonly status: ClusterStatus }) => 
   return (
     <StatusMessage topic="outage" tone="critical" role="alert" title={title}>
       <p>
-        {isAlone && 'The other replicas may still have a quorum, so try the dashboard of one of them first. '}
+        {isAlone && 'Try the dashboard of another replica first. '}
         {reachable} of {formatPlural(voters, 'voter')} {reachable === 1 ? 'is' : 'are'} reachable, and quorum requires{' '}
         {needed}. Data shown by {status.servedBy.name} may be out of date.{' '}
         {down.length > 0 &&

@@ -107,13 +107,13 @@ export const HaPanel = () => {
       )}
       {status.state !== 'armed' && (
         <DataTable
-          label="Self-fencing of the nodes"
+          label="Fencing of the nodes"
           rows={status.nodes}
           getRowId={({ name }) => name}
           columns={[
             { header: 'Node', cell: ({ name }) => name, sortValue: ({ name }) => name },
             {
-              header: 'Self-fencing',
+              header: 'Fencing',
               cell: ({ state }) => HA_NODE_STATE_TEXTS[state],
               sortValue: ({ state }) => state,
             },

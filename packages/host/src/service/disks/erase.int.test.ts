@@ -54,6 +54,16 @@ describe.skipIf(process.getuid?.() !== 0 || !existsSync('/dev/loop-control'))('e
     rmSync(dir, { recursive: true });
   });
 
+  it('names the known holder of a disk that is opened exclusively', async () => {
+    const device = createDisk();
+    const [disk] = await listBlockDisks([device]);
+    const use = { kind: 'pool', message: 'belongs to the replicated storage' } as const;
+    const holder = openSync(device, constants.O_EXCL);
+    const result = disk && (await claimDisk(disk, [], { otherUses: new Map([[device, use]]) }));
+    closeSync(holder);
+    expect(result).toEqual(use);
+  });
+
   it('removes its signatures once, and keeps others from claiming it in the meantime', async () => {
     const device = createDisk('restic/repository/config');
     const selection = await select(device);

@@ -55,19 +55,21 @@ export const claimDisk = async (
 ): Promise<ClaimedDisk | DiskUse> => {
   const listedUse = findListedUse(disk);
   if (listedUse !== null) return listedUse;
+  const [otherUse = null] = getDevicePaths(disk).flatMap((path) => otherUses.get(path) ?? []);
   let claim: FileHandle | undefined;
   try {
     // The kernel rejects O_EXCL while the disk or a partition is in use, also in another mount namespace.
     claim = await open(disk.kname, constants.O_RDONLY | constants.O_EXCL);
     const signatures = await readSignatures(getDevicePaths(disk));
-    const [otherUse = null] = getDevicePaths(disk).flatMap((path) => otherUses.get(path) ?? []);
     const use = (await findSignatureUse(disk, signatures, { owned, destroy })) ?? otherUse;
     if (use === null) return { disk, claim, signatures, fingerprint: await readFingerprint(disk, signatures) };
     await claim.close();
     return use;
   } catch (error) {
     await claim?.close();
-    return toUnreadableUse(error);
+    const use = toUnreadableUse(error);
+    // The kernel does not say who holds the disk.
+    return use.kind === 'open' ? (otherUse ?? use) : use;
   }
 };
 
