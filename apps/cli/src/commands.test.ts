@@ -72,9 +72,9 @@ describe('quorate status', () => {
     await serve({ ...sources, safety: fakeSafety(() => sources) });
     const { status, out } = await quorate(['status']);
     expect(status).toBe(0);
-    expect(out).toMatch(/^4 VMs are not protected\n/);
+    expect(out).toMatch(/^1 VM is not running normally\n/);
     expect(out).toContain('Not running normally: logs (out of space).');
-    expect(out).toMatch(/quorate-0 .*1 VM stays down\. 1 VM restarts\n/);
+    expect(out).toMatch(/quorate-0 .*1 VM stays down\. 1 VM restarts\. 2 VMs have disks only here\n/);
     expect(out).toMatch(/quorate vm set web1 --ha[\s\S]*db1: no backup[\s\S]*quorum: 3 of 3 voters reachable/);
   });
 

@@ -11,7 +11,7 @@ import { test } from './testing/page-fixtures';
 test.describe('the overview of a cluster with unprotected VMs', () => {
   test('names the gaps and the load of each host, and links to the fixes', async ({ page }) => {
     await resetAndGoTo(page, '/');
-    await expect(createDashboardPage(page).verdict).toContainText(/\d VMs are not protected/);
+    await expect(createDashboardPage(page).verdict).toContainText(/\d VMs? (is|are) not|is down/);
     const host = page.getByRole('list', { name: 'Hosts at risk' }).getByRole('listitem', { name: 'quorate-0' });
     await expect(host).toContainText(/Quorum is kept.*1 VM stays down.*1 VM restarts.*web1: HA is disabled/);
     await expect(host.getByRole('progressbar', { name: 'CPU of quorate-0' })).toBeVisible();

@@ -2,10 +2,22 @@ import type { SafetyReport } from '@quorate/core/api/safety';
 import { expect, it } from 'vitest';
 import { formatSafety } from './safety';
 
-it('points to replicated storage for a VM that would hang without it', () => {
+it('points to replicated storage for a VM that would hang without it, and names the data of one host', () => {
   const staysDown = [{ name: 'web1', reason: 'no-storage', detail: null }];
-  const hosts = [{ name: 'n1', isNode: true, quorum: 'kept', restartCount: 0, downCount: 1, staysDown }];
+  const hosts = [
+    {
+      name: 'n1',
+      isNode: true,
+      quorum: 'kept',
+      restartCount: 0,
+      downCount: 1,
+      staysDown,
+      soleDisks: { count: 0, vms: [] },
+      soleBackups: { count: 2, vms: ['db'] },
+    },
+  ];
   const report = { vms: { withoutFailover: 1 }, hosts, backupGaps: [], setup: null } as unknown as SafetyReport;
-  const [, stranded] = formatSafety(report, [], { hasColor: false, columns: null });
+  const [, stranded, soleData] = formatSafety(report, [], { hasColor: false, columns: null });
   expect(stranded).toMatch(/web1, if n1 fails: .*\n +to fix: check quorate storage status\n/);
+  expect(soleData).toContain('n1: the only backups of db and 1 more\n');
 });

@@ -6,6 +6,7 @@ import {
   BACKUP_GAPS,
   DOWN_REASONS,
   listFailureEffects,
+  listSoleData,
   type SafetyVerdict,
   toHostUsage,
 } from '@quorate/core/safety/describe-safety';
@@ -15,13 +16,20 @@ import { type Column, type DisplayOptions, formatTable } from './table';
 
 const MAX_HOSTS = 20;
 const MAX_VMS = 10;
-const VERDICT_STYLES = { critical: 'red', warning: 'yellow', unknown: 'yellow', empty: 'bold', ok: 'bold' } as const;
+const VERDICT_STYLES = {
+  critical: 'red',
+  warning: 'yellow',
+  advice: 'bold',
+  unknown: 'yellow',
+  empty: 'bold',
+  ok: 'bold',
+} as const;
 
 /** Formats the headline, and each detail on its own line. */
 export const formatVerdict = ({ level, headline, details }: SafetyVerdict, terminal: DisplayOptions): string =>
   `${[colorize(terminal, VERDICT_STYLES[level], headline), ...details].join('\n')}\n`;
 
-/** Returns three sections, which may be empty: the hosts, the VMs that would stay down and the VMs without a backup. */
+/** Returns the sections, which may be empty: hosts, VMs that would stay down, data on only one host, and backup gaps. */
 export const formatSafety = (
   { vms, hosts, backupGaps, setup }: SafetyReport,
   loads: HostLoadOutput['hosts'],
@@ -36,6 +44,7 @@ export const formatSafety = (
     {
       title: 'IF IT FAILS',
       cell: (host) =>
+        (host.isDown ? 'Down now. ' : '') +
         listFailureEffects(host)
           .map(({ text }) => text)
           .join('. '),
@@ -43,19 +52,26 @@ export const formatSafety = (
   ];
   const hostTable = hosts.length === 0 ? '' : formatTable(columns, hosts.slice(0, MAX_HOSTS), terminal);
   const stranded = hosts.flatMap(({ name: host, staysDown }) =>
-    staysDown.map((vm) => {
-      // Without its storage, a VM also hangs if it runs on another host.
-      const subject = vm.reason === 'no-storage' ? `${vm.name}, if ${host} fails` : `${vm.name} on ${host}`;
-      return `${subject}: ${sanitizeLine(vm.detail ?? DOWN_REASONS[vm.reason])}\n    to fix: ${getFix(vm, setup?.hasSharedPool === true)}`;
-    }),
+    staysDown
+      .filter(({ reason }) => reason !== 'not-needed')
+      .map((vm) => {
+        // Without its storage, a VM also hangs if it runs on another host.
+        const subject = vm.reason === 'no-storage' ? `${vm.name}, if ${host} fails` : `${vm.name} on ${host}`;
+        return `${subject}: ${sanitizeLine(vm.detail ?? DOWN_REASONS[vm.reason])}\n    to fix: ${getFix(vm, setup?.hasSharedPool === true)}`;
+      }),
   );
+  const soleData = hosts.flatMap((host) => listSoleData(host).map((data) => `${host.name}: ${data}`));
   const unprotected = backupGaps.map(({ name, gap }) => `${name}: ${gap && BACKUP_GAPS[gap]}`);
   const backupFix = '  to fix: quorate vm backup create NAME, or quorate vm backup policy create\n';
   return [
     hostTable + (hosts.length > MAX_HOSTS ? `and ${hosts.length - MAX_HOSTS} more hosts (see -o json)\n` : ''),
     formatList('VMs that stay down if their host fails', stranded, vms.withoutFailover),
+    formatList('Data that is lost with its host', soleData, soleData.length),
     formatList('VMs without a recent verified backup', unprotected, vms.withoutBackup) +
       (unprotected.length > 0 ? backupFix : ''),
+    stranded.length + unprotected.length > 0
+      ? 'To accept a gap, run "quorate vm set NAME --no-needs-ha" or "--no-needs-backup".\n'
+      : '',
   ];
 };
 

@@ -4,7 +4,7 @@
 
 import type { HostFailure, StrandedVm } from '@quorate/core/api/safety';
 import { toQuorumMember } from '@quorate/core/cluster/quorum';
-import { DOWN_REASONS, listFailureEffects } from '@quorate/core/safety/describe-safety';
+import { DOWN_REASONS, listFailureEffects, listSoleData } from '@quorate/core/safety/describe-safety';
 import { useSafety } from '../lib/compute-queries';
 import { capitalize, formatCount } from '../lib/format';
 import { useProject } from '../lib/project-context';
@@ -34,6 +34,7 @@ export const getFailoverFix = ({ name, reason }: StrandedVm, hasSharedPool: bool
   if (reason === 'no-storage') return { label: 'View storage', href: '/storage' };
   if (reason === 'ha-suspended') return { label: 'View the suspension', href: '/hosts' };
   if (reason === 'no-target') return { label: 'Review placement', href: vmPagePath(name, 'placement') };
+  if (reason === 'not-needed') return { label: 'Show VM', href: vmPagePath(name) };
   if (reason === 'ha-disabled') return { label: 'Enable HA', href: vmPagePath(name) };
   return hasSharedPool
     ? { label: 'Migrate to a shared pool', href: vmPagePath(name) }
@@ -50,12 +51,22 @@ export const FailureEffects = ({ host }: { readonly host: HostFailure }) => {
           {text}
         </StatusLabel>
       ))}
-      {host.quorum === 'lost' && (
+      {host.quorum === 'lost' && !host.isDown && (
         <PageLink href={fix.href} className={LINK_CLASSES}>
           {fix.label}
         </PageLink>
       )}
     </div>
+  );
+};
+
+/** Names the disks and the backups that exist only on this host. */
+export const SoleData = ({ host }: { readonly host: HostFailure }) => {
+  const data = listSoleData(host);
+  return (
+    data.length > 0 && (
+      <p className="text-xs leading-6 wrap-anywhere text-soft">Lost with this host: {data.join(', and ')}.</p>
+    )
   );
 };
 
@@ -77,6 +88,7 @@ export const HostFailurePanel = ({ name }: { readonly name: string }) => {
         {hasQuorum && <ReadFailure error={query.error} subject="The effect of a failure" />}
         {report !== null && host === undefined && <p className="text-soft">This host is not a replica or a node.</p>}
         {host && <FailureEffects host={host} />}
+        {host && <SoleData host={host} />}
       </div>
       {host && host.downCount + host.restartCount > 0 && (
         <AffectedVms host={host} hasSharedPool={report?.setup?.hasSharedPool === true} />
@@ -97,7 +109,7 @@ const AffectedVms = ({ host, hasSharedPool }: { readonly host: HostFailure; read
         return (
           <li key={vm.name} aria-label={vm.name} className={ROW_CLASSES}>
             <VmLink name={vm.name} />
-            <StatusLabel tone="warning">Stays down</StatusLabel>
+            <StatusLabel tone={host.isDown ? 'warning' : 'neutral'}>Stays down</StatusLabel>
             <span className="min-w-0 grow wrap-anywhere text-soft">
               {capitalize(vm.detail ?? DOWN_REASONS[vm.reason])}
             </span>

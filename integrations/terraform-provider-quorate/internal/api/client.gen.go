@@ -655,6 +655,8 @@ type VmSpec struct {
 	Iso             *string `json:"iso,omitempty"`
 	Isolated        *bool   `json:"isolated,omitempty"`
 	Memory          string  `json:"memory"`
+	NeedsBackup     *bool   `json:"needsBackup,omitempty"`
+	NeedsHa         *bool   `json:"needsHa,omitempty"`
 	Nics            []struct {
 		Address          *string   `json:"address,omitempty"`
 		AllowedAddresses *[]string `json:"allowedAddresses,omitempty"`
@@ -712,6 +714,8 @@ type VmSpecRequest struct {
 	Iso                *string            `json:"iso,omitempty"`
 	Isolated           *bool              `json:"isolated,omitempty"`
 	Memory             *string            `json:"memory,omitempty"`
+	NeedsBackup        *bool              `json:"needsBackup,omitempty"`
+	NeedsHa            *bool              `json:"needsHa,omitempty"`
 	Nics               *[]NicRequest      `json:"nics,omitempty"`
 	Node               *string            `json:"node,omitempty"`
 	OnPanic            *string            `json:"onPanic,omitempty"`
@@ -744,6 +748,8 @@ type VmSpecUpdate struct {
 	Iso                nullable.Nullable[string] `json:"iso,omitempty"`
 	Isolated           *bool                     `json:"isolated,omitempty"`
 	Memory             *string                   `json:"memory,omitempty"`
+	NeedsBackup        *bool                     `json:"needsBackup,omitempty"`
+	NeedsHa            *bool                     `json:"needsHa,omitempty"`
 	Nics               *[]NicUpdate              `json:"nics,omitempty"`
 	OnPanic            *string                   `json:"onPanic,omitempty"`
 	Placement          *PlacementRequest         `json:"placement,omitempty"`
@@ -786,8 +792,9 @@ type VmStatus struct {
 		IsSourceOff bool      `json:"isSourceOff"`
 		Notes       *[]string `json:"notes,omitempty"`
 	} `json:"imported,omitempty"`
-	IsRestartNeeded bool `json:"isRestartNeeded"`
-	IsStale         bool `json:"isStale"`
+	IsRestartNeeded bool  `json:"isRestartNeeded"`
+	IsSelfFencing   *bool `json:"isSelfFencing,omitempty"`
+	IsStale         bool  `json:"isStale"`
 	LastMigration   *struct {
 		DurationMs  float64                    `json:"durationMs"`
 		FinishedAt  string                     `json:"finishedAt"`
@@ -821,6 +828,8 @@ type VmStatus struct {
 		HardwareVersion    *int64    `json:"hardwareVersion,omitempty"`
 		Isolated           *bool     `json:"isolated,omitempty"`
 		MemoryBytes        float64   `json:"memoryBytes"`
+		NeedsBackup        *bool     `json:"needsBackup,omitempty"`
+		NeedsHa            *bool     `json:"needsHa,omitempty"`
 		OnPanic            *string   `json:"onPanic,omitempty"`
 		Profile            *string   `json:"profile,omitempty"`
 		SecureBoot         *bool     `json:"secureBoot,omitempty"`
@@ -861,6 +870,8 @@ type VmStatus struct {
 				Firmware           *string   `json:"firmware,omitempty"`
 				HardwareVersion    *int64    `json:"hardwareVersion,omitempty"`
 				Isolated           *bool     `json:"isolated,omitempty"`
+				NeedsBackup        *bool     `json:"needsBackup,omitempty"`
+				NeedsHa            *bool     `json:"needsHa,omitempty"`
 				OnPanic            *string   `json:"onPanic,omitempty"`
 				Profile            *string   `json:"profile,omitempty"`
 				SecureBoot         *bool     `json:"secureBoot,omitempty"`

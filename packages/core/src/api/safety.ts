@@ -10,9 +10,9 @@ export const SafetyInputSchema = z.object({
 export type SafetyInput = z.output<typeof SafetyInputSchema>;
 
 const DownReasonSchema = z
-  .enum(['ha-disabled', 'local-disks', 'no-target', 'no-quorum', 'no-storage', 'ha-suspended'])
+  .enum(['ha-disabled', 'local-disks', 'no-target', 'no-quorum', 'no-storage', 'ha-suspended', 'not-needed'])
   .describe(
-    '`local-disks` means that HA is disabled and requires a shared pool. `no-target` means that no other node can run the HA VM. `no-storage` means that replicated storage stops, which also affects VMs on other hosts.',
+    '`local-disks` means that HA is disabled and requires a shared pool. `no-target` means that no other node can run the HA VM. `no-storage` means that replicated storage stops, which also affects VMs on other hosts. `not-needed` means that the VM is marked as needing no HA.',
   );
 export type DownReason = z.infer<typeof DownReasonSchema>;
 
@@ -28,6 +28,8 @@ const OutageReasonSchema = z
   .describe("The VM's state, unless its host is down, HA has restarted it repeatedly, or HA has given up on it.");
 export type OutageReason = z.infer<typeof OutageReasonSchema>;
 
+const VmNamesSchema = z.object({ count: z.number().int(), vms: z.array(z.string()).describe('The first names.') });
+
 const HostFailureSchema = z.object({
   name: z.string(),
   isDown: z.boolean().describe('True if the host is not responding now.'),
@@ -40,6 +42,8 @@ const HostFailureSchema = z.object({
   downCount: z.number().int(),
   staysDown: z.array(StrandedVmSchema).describe('The first of the VMs that stay down.'),
   fencedCount: z.number().int().describe('The HA VMs on other hosts that stop because the quorum is lost.'),
+  soleDisks: VmNamesSchema.describe('The VMs, running or not, with a disk that exists only on this host.'),
+  soleBackups: VmNamesSchema.describe('The VMs whose backups all exist only on this host.'),
 });
 export type HostFailure = z.infer<typeof HostFailureSchema>;
 
@@ -57,8 +61,8 @@ export const SafetyReportSchema = z.object({
   vms: z.object({
     total: z.number().int(),
     running: z.number().int().describe('The VMs that should be running.'),
-    withoutFailover: z.number().int().describe('The running VMs that stay down if their host fails.'),
-    withoutBackup: z.number().int().describe('The VMs without a recent verified backup.'),
+    withoutFailover: z.number().int().describe('The running VMs that need HA and stay down if their host fails.'),
+    withoutBackup: z.number().int().describe('The VMs that need a recent verified backup and have none.'),
     withOutage: z.number().int().describe('The VMs that are not running normally now, unless stopped on purpose.'),
     unprotected: z.number().int().describe('The VMs that have an outage, or lack a failover or a backup.'),
   }),

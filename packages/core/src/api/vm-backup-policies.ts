@@ -104,6 +104,11 @@ export const VmCoverageSchema = z.object({
     .describe(
       "Null if a backup of the last 8 days has passed its boot test. Otherwise, what the VM lacks. `same-location` means that each recent backup would be lost with the host or the pool of one of the VM's disks, and does not count.",
     ),
+  isExempt: z
+    .boolean()
+    .optional()
+    .describe('True if the VM is marked as needing no backup. Totals and filters omit it.'),
+  onlyOn: z.string().optional().describe('The host that stores all usable backups of the VM, if there is such a host.'),
   policies: z.array(z.string()).describe('The policies that select the VM and are not paused.'),
   schedules: z.array(z.string()).describe("The VM's schedules of the kind `vm.backup` that are not paused."),
 });

@@ -6,10 +6,10 @@ import { reportQuorum, toQuorumMember } from '../cluster/quorum';
 import type { HealthCheck } from '../health/health-check';
 import { assessSafety, type PredictedVm, type SafetyScope } from './assess-safety';
 import { findBackupGap } from './backup-gap';
-import { listFailureEffects, toSafetyVerdict } from './describe-safety';
+import { listFailureEffects, listSoleData, toSafetyVerdict } from './describe-safety';
 import { findOutage } from './outage';
 
-type TestVm = PredictedVm & Pick<VmCoverage, 'gap'>;
+type TestVm = PredictedVm & Pick<VmCoverage, 'gap' | 'isExempt' | 'onlyOn'>;
 
 const voter = (name: string, fields: Partial<Member> = {}) =>
   ({ id: name, name, role: 'voter', phase: 'ready', isLeader: false, ...fields }) as Member;
@@ -36,7 +36,15 @@ const assess = (vms: readonly TestVm[], scope: Partial<SafetyScope> = {}, member
       nodes: [...new Set(['a', 'b', ...vms.map(({ node }) => node)])].map((name) => ({ name, isAlive: true })),
       hasSharedPool: true,
       vms,
-      coverage: vms.map(({ name, gap }) => ({ name, gap, lastBackupAt: null, policies: [], schedules: [] })),
+      coverage: vms.map(({ name, gap, isExempt, onlyOn }) => ({
+        name,
+        gap,
+        isExempt,
+        onlyOn,
+        lastBackupAt: null,
+        policies: [],
+        schedules: [],
+      })),
     },
     { includesProject: () => true, isRestricted: false, ...scope },
   );
@@ -44,6 +52,7 @@ const assess = (vms: readonly TestVm[], scope: Partial<SafetyScope> = {}, member
 const toStatus = (members = THREE_VOTERS, ...severities: HealthCheck['severity'][]) => ({
   quorum: reportQuorum(members.map(toQuorumMember)),
   healthChecks: severities.map((severity) => ({ severity })) as ClusterStatus['healthChecks'],
+  incidents: [],
 });
 
 describe('assessSafety', () => {
@@ -76,6 +85,24 @@ describe('assessSafety', () => {
         { name: 'plain', reason: 'ha-disabled' },
       ],
     });
+  });
+
+  it('names the disks and the backups that exist only on a host, also those of stopped VMs', () => {
+    const local = vm('db', { ha: false, hasSharedDisks: false, isRunning: false, onlyOn: 'b' });
+    const { hosts } = assess([local, vm('web', { onlyOn: 'a' }), vm('safe')]);
+    expect(hosts.map(listSoleData)).toEqual([
+      ['the disks of db', 'the only backups of web'],
+      ['the only backups of db'],
+      [],
+    ]);
+  });
+
+  it('counts no gap that a VM is exempt from, but still predicts that it stays down', () => {
+    const report = assess([vm('scratch', { ha: false, needsHa: false, gap: 'missing', isExempt: true })]);
+    expect(toSafetyVerdict(toStatus(), report).level).toBe('ok');
+    expect(report).toMatchObject({ backupGaps: [], setup: { isRestartable: false, isBackedUp: false } });
+    expect(report.hosts[0]?.staysDown).toMatchObject([{ name: 'scratch', reason: 'not-needed' }]);
+    expect(assess([vm('db', { needsHa: false, gap: 'missing' })]).vms.unprotected).toBe(1);
   });
 
   it('restarts no HA VM, and stops those of other hosts, if the failure loses the quorum', () => {
@@ -129,10 +156,12 @@ describe('toSafetyVerdict', () => {
 
   it.each([
     ['ok', 'All VMs are protected', toStatus(THREE_VOTERS, 'info'), safe],
-    ['warning', '1 VM is not protected', toStatus(), assess([vm('web', { ha: false })])],
-    ['warning', '1 VM is not protected', toStatus(), assess([vm('web', { isRunning: false, gap: 'outdated' })])],
+    ['advice', '1 VM is not protected', toStatus(), assess([vm('web', { ha: false })])],
+    ['advice', '1 VM is not protected', toStatus(), assess([vm('web', { isRunning: false, gap: 'outdated' })])],
     ['critical', '2 problems need attention', toStatus(THREE_VOTERS, 'warning', 'critical'), safe],
-    ['warning', 'One host failure can stop the cluster', toStatus(alone), assess([], {}, alone)],
+    ['advice', '1 VM is not protected', toStatus(), assess([vm('web', { outage: 'paused' })])],
+    ['warning', '1 VM is not running normally', toStatus(), assess([vm('web', { outage: 'stalled' })])],
+    ['advice', 'One host failure can stop the cluster', toStatus(alone), assess([], {}, alone)],
     ['unknown', 'VM protection is unknown', toStatus(), null],
     ['empty', 'No VMs yet', toStatus(), assess([])],
     ['critical', 'The cluster has no quorum', toStatus(lost), safe],
@@ -148,12 +177,10 @@ describe('toSafetyVerdict', () => {
 
   it.each([true, false])('names the VMs with an outage, without any health check (member: %s)', (isRestricted) => {
     const vms = [vm('db', { node: 'b', outage: 'host-down' }), vm('web', { outage: 'out-of-space' }), vm('safe')];
-    // A member's report contains no hosts.
-    const failover = isRestricted ? [] : ['1 HA VM of b is being restarted elsewhere.'];
     expect(toSafetyVerdict(toStatus(), assess(vms, { isRestricted }))).toEqual({
       level: 'warning',
-      headline: '2 VMs are not protected',
-      details: ['Not running normally: db (its host is not responding), web (out of space).', ...failover],
+      headline: '2 VMs are not running normally',
+      details: ['Not running normally: db (its host is not responding), web (out of space).'],
     });
   });
 
@@ -162,23 +189,13 @@ describe('toSafetyVerdict', () => {
     expect(details).toContainEqual(expect.stringContaining('Store backups in an object store, on another node'));
   });
 
-  it('distinguishes the failover in progress from a further failure', () => {
-    const members = [voter('a'), voter('b'), voter('c', { phase: 'unreachable' })];
-    const describeWith = (outage: TestVm['outage']) =>
-      toSafetyVerdict(toStatus(members), assess([vm('web', { node: 'c', outage })], {}, members)).details;
-    expect(describeWith('host-down')).toContain('1 HA VM of c is being restarted elsewhere.');
-    expect(describeWith('host-down')).toContain('1 of 1 VM would stay down after another host failure.');
-    // Only the replica is down, so the VM keeps running.
-    expect(describeWith(null).join(' ')).not.toContain('being restarted');
-    const { details } = toSafetyVerdict(toStatus(), assess([vm('web', { ha: false })]));
-    expect(details).toEqual(['1 of 1 running VM would stay down after a host failure.']);
-  });
-
-  it('puts a dead host before all other problems', () => {
-    const status = toStatus(THREE_VOTERS, 'warning');
-    status.healthChecks.push({ code: 'HOST_DOWN', severity: 'critical' } as HealthCheck);
-    const verdict = toSafetyVerdict(status, assess([vm('web', { ha: false })]));
-    expect(verdict).toMatchObject({ level: 'critical', headline: '1 host is down' });
+  it('puts the incidents before everything else', () => {
+    const incidents = [{ severity: 'warning' }, { severity: 'critical' }] as ClusterStatus['incidents'];
+    const verdict = toSafetyVerdict(
+      { ...toStatus(THREE_VOTERS, 'warning'), incidents },
+      assess([vm('web', { ha: false })]),
+    );
+    expect(verdict).toEqual({ level: 'critical', headline: '2 open incidents', details: [] });
   });
 
   it('warns about a host that is down, even if it has no VMs and the quorum is safe', () => {
@@ -186,16 +203,17 @@ describe('toSafetyVerdict', () => {
     expect(toSafetyVerdict(toStatus(members), assess([vm('web')], {}, members))).toEqual({
       level: 'warning',
       headline: '1 host is down',
-      details: ['Not responding: e.'],
+      details: [],
     });
   });
 });
 
 describe('listFailureEffects', () => {
-  it('does not claim that a host that is down has affected no VM', () => {
+  it('predicts nothing for a host that is down, and does not claim that it has affected no VM', () => {
     const { hosts } = assess([], {}, [voter('a'), voter('b'), voter('c', { phase: 'unreachable' })]);
-    const texts = hosts.map((host) => listFailureEffects(host).at(-1)?.text);
-    expect(texts).toEqual(['Runs no VMs now', 'No VM is affected', 'No VM is affected']);
+    const texts = hosts.map((host) => listFailureEffects(host).map(({ text }) => text));
+    const other = ['Quorum would be lost', 'No VM is affected'];
+    expect(texts).toEqual([['Runs no VMs now'], other, other]);
   });
 });
 

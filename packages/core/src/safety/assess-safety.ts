@@ -13,6 +13,8 @@ export type PredictedVm = {
   /** True if the VM should be running. */
   readonly isRunning: boolean;
   readonly ha: boolean;
+  /** Default: true. */
+  readonly needsHa?: boolean | undefined;
   readonly hasSharedDisks: boolean;
   /** The hosts whose failure would make the VM's replicated storage unavailable. */
   readonly criticalHosts?: readonly string[] | undefined;
@@ -63,23 +65,27 @@ export const assessSafety = (facts: SafetyFacts, scope: SafetyScope): SafetyRepo
   const staysDown = (vm: PredictedVm): boolean =>
     vm.isRunning && (canLoseQuorum || Boolean(vm.criticalHosts?.length) || toStrandedVm(vm, false) !== null);
   const backedUp = new Set(facts.coverage.filter(({ gap }) => gap === null).map(({ name }) => name));
+  const lacksFailover = (vm: PredictedVm): boolean => vm.needsHa !== false && staysDown(vm);
+  const exempt = new Set(facts.coverage.filter(({ isExempt }) => isExempt).map(({ name }) => name));
+  const lacksBackup = ({ name }: { readonly name: string }): boolean => !backedUp.has(name) && !exempt.has(name);
   const vms = facts.vms.filter(({ project }) => scope.includesProject(project));
   const running = vms.filter(({ isRunning }) => isRunning);
   const names = new Set(vms.map(({ name }) => name));
+  const coverage = facts.coverage.filter(({ name }) => names.has(name));
   const outages = vms.flatMap(({ name, node, outage }) => (outage === null ? [] : [{ name, node, reason: outage }]));
   return {
     vms: {
       total: vms.length,
       running: running.length,
-      withoutFailover: vms.filter(staysDown).length,
-      withoutBackup: vms.filter(({ name }) => !backedUp.has(name)).length,
+      withoutFailover: vms.filter(lacksFailover).length,
+      withoutBackup: vms.filter(lacksBackup).length,
       withOutage: outages.length,
-      unprotected: vms.filter((vm) => vm.outage !== null || staysDown(vm) || !backedUp.has(vm.name)).length,
+      unprotected: vms.filter((vm) => vm.outage !== null || lacksFailover(vm) || lacksBackup(vm)).length,
     },
     outages: outages.slice(0, MAX_OUTAGES),
-    hosts: scope.isRestricted ? [] : describeFailures(hosts, running, scope.host),
-    backupGaps: facts.coverage
-      .filter(({ name, gap }) => gap !== null && names.has(name))
+    hosts: scope.isRestricted ? [] : describeFailures(hosts, { vms, coverage }, scope.host),
+    backupGaps: coverage
+      .filter(lacksBackup)
       .sort((a, b) => GAP_ORDER.indexOf(a.gap ?? '') - GAP_ORDER.indexOf(b.gap ?? ''))
       .slice(0, MAX_BACKUP_GAPS),
     setup: scope.isRestricted
@@ -110,22 +116,36 @@ const listHosts = ({ status, nodes }: SafetyFacts): Host[] => {
   return [...hosts.values()];
 };
 
-const toStrandedVm = ({ name, ha, hasSharedDisks, failover }: PredictedVm, losesQuorum: boolean): StrandedVm | null => {
+const toStrandedVm = (vm: PredictedVm, losesQuorum: boolean): StrandedVm | null => {
+  const { name, ha, needsHa = true, hasSharedDisks, failover } = vm;
+  if (!ha && !needsHa) return { name, reason: 'not-needed', detail: null };
   if (!ha) return { name, reason: hasSharedDisks ? 'ha-disabled' : 'local-disks', detail: null };
   if (failover?.kind === 'suspended') return { name, reason: 'ha-suspended', detail: null };
   if (losesQuorum) return { name, reason: 'no-quorum', detail: null };
   return failover?.kind === 'restart' ? null : { name, reason: 'no-target', detail: failover?.problem ?? null };
 };
 
-const describeFailures = (hosts: readonly Host[], running: readonly PredictedVm[], only?: string): HostFailure[] => {
-  const vmsByHost = new Map(hosts.map(({ name }) => [name, [] as PredictedVm[]]));
-  for (const vm of running) vmsByHost.get(vm.node)?.push(vm);
+const groupBy = <Item>(items: readonly Item[], getHost: (item: Item) => string | undefined) => {
+  const groups = new Map(items.map((item) => [getHost(item), [] as Item[]]));
+  for (const item of items) groups.get(getHost(item))?.push(item);
+  return (host: string): Item[] => groups.get(host) ?? [];
+};
+
+const describeFailures = (
+  hosts: readonly Host[],
+  facts: Pick<SafetyFacts, 'vms' | 'coverage'>,
+  only?: string,
+): HostFailure[] => {
+  const running = facts.vms.filter(({ isRunning }) => isRunning);
+  const listHosted = groupBy(running, ({ node }) => node);
+  const listSoleDisks = groupBy(facts.vms, ({ node, hasSharedDisks }) => (hasSharedDisks ? undefined : node));
+  const listSoleBackups = groupBy(facts.coverage, ({ onlyOn }) => onlyOn);
   const isArmed = ({ ha, isArbitrated, failover }: PredictedVm) =>
     ha && !isArbitrated && !(failover?.kind === 'suspended' && failover.isDisarmed);
   const haCount = running.filter(isArmed).length;
   const atRisk = running.filter(({ criticalHosts }) => criticalHosts?.length);
-  const describe = (host: Host): HostFailure => {
-    const hosted = vmsByHost.get(host.name) ?? [];
+  const describe = (host: Host) => {
+    const hosted = listHosted(host.name);
     const hanging = new Set(atRisk.filter(({ criticalHosts }) => criticalHosts?.includes(host.name)));
     const vms = hosted.filter((vm) => !hanging.has(vm));
     const losesQuorum = host.quorum === 'lost';
@@ -148,11 +168,22 @@ const describeFailures = (hosts: readonly Host[], running: readonly PredictedVm[
     .sort(compareRisk)
     .map((host, index) => {
       const count = index < MAX_DETAILED_HOSTS ? limit : 0;
-      return { ...host, restarts: host.restarts.slice(0, count), staysDown: host.staysDown.slice(0, count) };
+      const toNames = (vms: readonly { name: string }[]) => ({
+        count: vms.length,
+        vms: vms.slice(0, count).map(({ name }) => name),
+      });
+      return {
+        ...host,
+        restarts: host.restarts.slice(0, count),
+        staysDown: host.staysDown.slice(0, count),
+        soleDisks: toNames(listSoleDisks(host.name)),
+        soleBackups: toNames(listSoleBackups(host.name)),
+      };
     });
 };
 
-const compareRisk = (a: HostFailure, b: HostFailure): number =>
+type Risk = Host & Pick<HostFailure, 'downCount'>;
+const compareRisk = (a: Risk, b: Risk): number =>
   Number(b.isDown) - Number(a.isDown) ||
   Number(b.quorum === 'lost') - Number(a.quorum === 'lost') ||
   b.downCount - a.downCount ||

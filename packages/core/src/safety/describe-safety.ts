@@ -5,8 +5,8 @@ import type { VmCoverage } from '../api/vm-backup-policies';
 import { RECENT_BACKUP_DAYS } from './backup-gap';
 
 export type SafetyVerdict = {
-  /** `ok` requires that there are VMs, that all of them are protected, and that no problem is known. */
-  readonly level: 'critical' | 'warning' | 'unknown' | 'empty' | 'ok';
+  /** `advice` means that everything works now, but is not fully protected. `ok` also requires that there are VMs. */
+  readonly level: 'critical' | 'warning' | 'advice' | 'unknown' | 'empty' | 'ok';
   readonly headline: string;
   /** Whole sentences. */
   readonly details: readonly string[];
@@ -19,6 +19,7 @@ export const DOWN_REASONS = {
   'no-quorum': 'HA requires quorum',
   'no-storage': 'replicated storage would be unavailable',
   'ha-suspended': 'HA is suspended',
+  'not-needed': 'marked as needing no HA',
 } as const satisfies Record<DownReason, string>;
 
 export const BACKUP_GAPS = {
@@ -40,6 +41,8 @@ const OUTAGE_REASONS: Partial<Record<OutageReason, string>> = {
   'io-error': 'I/O error',
   unknown: 'state unknown',
 };
+/** A user has caused these states, or they end automatically. */
+const HARMLESS_OUTAGES: readonly OutageReason[] = ['paused', 'starting'];
 const MAX_NAMES = 5;
 const NO_QUORUM_DETAILS = [
   'Without quorum, HA VMs are powered off unless their disks are in Ceph. Other VMs keep running.',
@@ -51,65 +54,64 @@ const count = (number: number, singular: string, plural: string): string =>
 
 /** Returns the overall result. `report` is null while the report is unavailable. */
 export const toSafetyVerdict = (
-  { quorum, healthChecks }: Pick<ClusterStatus, 'quorum' | 'healthChecks'>,
+  { quorum, healthChecks, incidents }: Pick<ClusterStatus, 'quorum' | 'healthChecks' | 'incidents'>,
   report: SafetyReport | null,
 ): SafetyVerdict => {
   if (quorum.isIsolated) {
-    const details = [
-      'The other hosts may be restarting the HA VMs of this host.',
-      ...NO_QUORUM_DETAILS,
-    ];
+    const details = ['The other hosts may be restarting the HA VMs of this host.', ...NO_QUORUM_DETAILS];
     return { level: 'critical', headline: 'This host cannot reach the other replicas', details };
   }
   if (!quorum.hasQuorum)
     return { level: 'critical', headline: 'The cluster has no quorum', details: NO_QUORUM_DETAILS };
-  const problems = healthChecks.filter(({ severity }) => severity !== 'info');
-  const isCritical = problems.some(({ severity }) => severity === 'critical');
-  const unprotected = report?.vms.unprotected ?? 0;
-  const downHosts = (report?.hosts ?? []).flatMap(({ name, isDown }) => (isDown ? [name] : []));
-  const isFragile = quorum.toleranceNow === 0;
+  if (incidents.length > 0)
+    return {
+      level: getWorst(incidents),
+      headline: count(incidents.length, 'open incident', 'open incidents'),
+      details: [],
+    };
   const nextVoter = quorum.reachable < quorum.voters ? 'one more voter' : 'a voter';
   const details = [
-    ...(downHosts.length > 0 ? [`Not responding: ${formatNames(downHosts, downHosts.length)}.`] : []),
     ...(report === null ? ['The protection of the VMs is unknown.'] : describeGaps(report)),
-    ...(isFragile ? [`The cluster loses quorum if ${nextVoter} fails.`] : []),
+    ...(quorum.toleranceNow === 0 ? [`The cluster loses quorum if ${nextVoter} fails.`] : []),
   ];
-  const issues = [
-    ...(problems.length > 0 ? [count(problems.length, 'problem needs attention', 'problems need attention')] : []),
-    ...(unprotected > 0 ? [count(unprotected, 'VM is not protected', 'VMs are not protected')] : []),
-  ];
-  const deadHosts = problems.filter(({ code }) => code === 'HOST_DOWN').length;
-  if (deadHosts > 0)
-    return { level: 'critical', headline: count(deadHosts, 'host is down', 'hosts are down'), details };
-  if (issues.length > 0)
-    return { level: isCritical ? 'critical' : 'warning', headline: issues.join(', and '), details };
-  if (downHosts.length > 0)
-    return { level: 'warning', headline: count(downHosts.length, 'host is down', 'hosts are down'), details };
-  if (isFragile) return { level: 'warning', headline: 'One host failure can stop the cluster', details };
+  // A check fails for a moment before its incident opens, and project members get neither.
+  const problems = healthChecks.filter(({ severity }) => severity !== 'info');
+  if (problems.length > 0)
+    return {
+      level: getWorst(problems),
+      headline: count(problems.length, 'problem needs attention', 'problems need attention'),
+      details,
+    };
+  const downHosts = report?.hosts.filter(({ isDown }) => isDown).length ?? 0;
+  if (downHosts > 0) return { level: 'warning', headline: count(downHosts, 'host is down', 'hosts are down'), details };
+  if (report?.outages.some(({ reason }) => !HARMLESS_OUTAGES.includes(reason)))
+    return {
+      level: 'warning',
+      headline: `${count(report.vms.withOutage, 'VM is', 'VMs are')} not running normally`,
+      details,
+    };
+  const unprotected = report?.vms.unprotected ?? 0;
+  if (unprotected > 0)
+    return { level: 'advice', headline: count(unprotected, 'VM is not protected', 'VMs are not protected'), details };
+  if (quorum.toleranceNow === 0) return { level: 'advice', headline: 'One host failure can stop the cluster', details };
   if (report === null) return { level: 'unknown', headline: 'VM protection is unknown', details: [] };
   if (report.vms.total === 0) return { level: 'empty', headline: 'No VMs yet', details: ['No problems were found.'] };
-  const protection = 'Every running VM restarts if its host fails, and every VM has a recent verified backup.';
+  const protection = 'Every VM has the high availability and the recent verified backup that it needs.';
   return { level: 'ok', headline: 'All VMs are protected', details: [protection] };
 };
 
-const formatNames = (names: readonly string[], total: number): string =>
-  names.slice(0, MAX_NAMES).join(', ') + (total > MAX_NAMES ? ` and ${count(total - MAX_NAMES, 'more', 'more')}` : '');
+const getWorst = (items: readonly { readonly severity: string }[]) =>
+  items.some(({ severity }) => severity === 'critical') ? 'critical' : 'warning';
+
+const formatNames = (names: readonly string[], total: number, limit = MAX_NAMES): string =>
+  names.slice(0, limit).join(', ') + (total > limit ? ` and ${count(total - limit, 'more', 'more')}` : '');
 
 const describeGaps = ({ vms, outages, hosts, backupGaps }: SafetyReport): string[] => {
   const { total, running, withOutage, withoutFailover, withoutBackup } = vms;
   const sentences: string[] = [];
   const names = outages.map(({ name, reason }) => `${name} (${OUTAGE_REASONS[reason] ?? reason.replaceAll('-', ' ')})`);
   if (withOutage > 0) sentences.push(`Not running normally: ${formatNames(names, withOutage)}.`);
-  // A host also counts as down if only its replica is. Its VMs then keep running and have no outage.
-  const silentNodes = new Set(outages.flatMap(({ node, reason }) => (reason === 'host-down' ? [node] : [])));
-  const restarting = hosts.filter(({ name, restartCount }) => silentNodes.has(name) && restartCount > 0);
-  if (restarting.length > 0) {
-    const restartCount = restarting.reduce((sum, host) => sum + host.restartCount, 0);
-    const sources = restarting.map(({ name }) => name);
-    const subject = `${count(restartCount, 'HA VM', 'HA VMs')} of ${formatNames(sources, sources.length)}`;
-    sentences.push(`${subject} ${restartCount === 1 ? 'is' : 'are'} being restarted elsewhere.`);
-  }
-  const failure = silentNodes.size > 0 || hosts.some(({ isDown }) => isDown) ? 'another' : 'a';
+  const failure = hosts.some(({ isDown }) => isDown) ? 'another' : 'a';
   const noun = withOutage > 0 ? 'VM' : 'running VM';
   if (withoutFailover > 0)
     sentences.push(
@@ -123,28 +125,39 @@ const describeGaps = ({ vms, outages, hosts, backupGaps }: SafetyReport): string
   return sentences;
 };
 
-export type FailureEffect = { readonly level: 'critical' | 'warning' | 'ok' | 'neutral'; readonly text: string };
+/** A prediction is never a warning. Only the effects of a host that is down now are. */
+export type FailureEffect = { readonly level: 'warning' | 'ok' | 'neutral'; readonly text: string };
 
 /** Summarizes the failure of a host in short phrases, such as "Quorum is kept" and "2 VMs stay down". */
 export const listFailureEffects = (host: HostFailure): FailureEffect[] => {
-  const { quorum, downCount, restartCount, fencedCount } = host;
+  const { isDown, quorum, downCount, restartCount, fencedCount, soleDisks, soleBackups } = host;
   const effects: FailureEffect[] = [];
-  if (quorum === 'lost') effects.push({ level: 'critical', text: 'Quorum would be lost' });
-  if (quorum === 'kept') effects.push({ level: 'ok', text: 'Quorum is kept' });
-  if (downCount > 0) effects.push({ level: 'warning', text: count(downCount, 'VM stays down', 'VMs stay down') });
-  if (fencedCount > 0)
-    effects.push({
-      level: 'critical',
-      text: count(fencedCount, 'HA VM on another host stops', 'HA VMs on other hosts stop'),
-    });
+  const add = (level: FailureEffect['level'], number: number, [singular, plural]: readonly [string, string]): void => {
+    if (number > 0) effects.push({ level: isDown ? 'warning' : level, text: count(number, singular, plural) });
+  };
+  if (!isDown && quorum === 'lost') effects.push({ level: 'neutral', text: 'Quorum would be lost' });
+  if (!isDown && quorum === 'kept') effects.push({ level: 'ok', text: 'Quorum is kept' });
+  add('neutral', downCount, ['VM stays down', 'VMs stay down']);
+  add('neutral', fencedCount, ['HA VM on another host stops', 'HA VMs on other hosts stop']);
   // The VMs that are still on a host that is down have not been restarted yet.
-  if (restartCount > 0)
-    effects.push({ level: host.isDown ? 'warning' : 'ok', text: count(restartCount, 'VM restarts', 'VMs restart') });
+  add('ok', restartCount, ['VM restarts', 'VMs restart']);
+  add('neutral', soleDisks.count, ['VM has disks only here', 'VMs have disks only here']);
+  add('neutral', soleBackups.count, ['VM has backups only here', 'VMs have backups only here']);
   // A host that is down may have had VMs that have already failed over.
-  if (downCount + restartCount + fencedCount === 0)
-    effects.push({ level: 'neutral', text: host.isDown ? 'Runs no VMs now' : 'No VM is affected' });
+  if (downCount + restartCount + fencedCount + soleDisks.count + soleBackups.count === 0)
+    effects.push({ level: 'neutral', text: isDown ? 'Runs no VMs now' : 'No VM is affected' });
   return effects;
 };
+
+/** Names the data that is lost if the host never returns, such as "the disks of db" and "the only backups of web". */
+export const listSoleData = ({ soleDisks, soleBackups }: HostFailure): string[] => [
+  ...(soleDisks.vms.length > 0
+    ? [`the disks of ${formatNames(soleDisks.vms, soleDisks.count, soleDisks.vms.length)}`]
+    : []),
+  ...(soleBackups.vms.length > 0
+    ? [`the only backups of ${formatNames(soleBackups.vms, soleBackups.count, soleBackups.vms.length)}`]
+    : []),
+];
 
 /** The usage of a whole host in percent. A value is null if the host has not reported it. */
 export const toHostUsage = (metrics: Readonly<Record<string, number>> = {}) => {

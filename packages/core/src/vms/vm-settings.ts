@@ -175,6 +175,22 @@ export const VM_SETTINGS = {
     defaultText: 'off',
     needsRestart: false,
   }),
+  needsHa: defineSetting({
+    schema: z.boolean(),
+    fallback: true,
+    label: 'Needs HA',
+    description: 'Report the VM as not protected if it would stay down after a host failure. This does not enable HA.',
+    defaultText: 'on',
+    needsRestart: false,
+  }),
+  needsBackup: defineSetting({
+    schema: z.boolean(),
+    fallback: true,
+    label: 'Needs backup',
+    description: 'Report the VM as not protected if it has no recent verified backup. Backup policies ignore this.',
+    defaultText: 'on',
+    needsRestart: false,
+  }),
 };
 
 type Table = typeof VM_SETTINGS;

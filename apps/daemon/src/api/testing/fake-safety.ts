@@ -42,6 +42,7 @@ export const fakeSafety = (getServices = createEmptySources): ApiServices['safet
             isRunning,
             outage: findOutage({ isRunning, state, isNodeAlive: !isStale }, Date.now()),
             ha: spec.ha,
+            needsHa: spec.needsHa,
             hasSharedDisks: spec.disks.every(({ pool }) => pool !== 'local'),
             failover: target === undefined ? { kind: 'no-target', problem: null } : { kind: 'restart', node: target },
           };

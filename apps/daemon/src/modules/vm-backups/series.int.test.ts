@@ -234,6 +234,10 @@ describe('the coverage of a VM', () => {
     const place = { kind: 'node', node, pool: toPlace(pool) } as const;
     await write(deps.store.put(record.id, { ...record, place, verification }));
     expect(await readVmCoverage(vm)).toMatchObject({ gap });
+    expect((await readVmCoverage(vm))?.onlyOn).toBe(pool === 'nfs' ? undefined : node);
+    const second = await backUp(vm, 29);
+    await write(deps.store.put(second.id, { ...second, place: { ...place, node: 'n3' } }));
+    expect(await readVmCoverage(vm)).not.toHaveProperty('onlyOn');
   });
 });
 

@@ -118,7 +118,7 @@ export const BackupHealthNotices = ({ replicas }: Pick<BackupStatus, 'replicas'>
       ? [
           <StatusMessage
             key={healthCheck.code}
-            tone={healthCheck.severity}
+            tone={healthCheck.severity === 'info' ? 'neutral' : healthCheck.severity}
             title={healthCheck.title}
             actions={renderFixAction(healthCheck.code, replicas)}
             details={<HealthCheckText healthCheck={healthCheck} />}

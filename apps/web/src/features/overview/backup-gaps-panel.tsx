@@ -41,10 +41,10 @@ const BackupGaps = ({ report: { vms, backupGaps } }: { readonly report: SafetyRe
   return (
     <>
       <p className="flex flex-wrap items-center gap-x-1.5 px-4 py-2.5 text-soft">
-        <StatusLabel tone={vms.withoutBackup === 0 ? 'ok' : 'warning'}>
+        <StatusLabel tone={vms.withoutBackup === 0 ? 'ok' : 'neutral'}>
           {formatCount(vms.total - vms.withoutBackup)} of {formatCount(vms.total)}
         </StatusLabel>{' '}
-        verified in the last {RECENT_BACKUP_DAYS} days
+        verified in the last {RECENT_BACKUP_DAYS} days, or exempt
       </p>
       {listed.length > 0 && (
         <ul aria-label="VMs without a recent verified backup" className="divide-y divide-line border-t border-line">

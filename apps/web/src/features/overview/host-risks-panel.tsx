@@ -4,7 +4,7 @@ import type { HostFailure } from '@quorate/core/api/safety';
 import { DOWN_REASONS, toHostUsage } from '@quorate/core/safety/describe-safety';
 import { LINK_CLASSES, VmLink } from '../../components/compute-components';
 import { ReadFailure } from '../../components/failure-notice';
-import { FailureEffects, getFailoverFix } from '../../components/host-failure';
+import { FailureEffects, getFailoverFix, SoleData } from '../../components/host-failure';
 import { hostPagePath } from '../../components/host-link';
 import { usePageContext } from '../../components/page-context';
 import { PageLink } from '../../components/page-link';
@@ -88,6 +88,7 @@ const HostItem = ({ host, usage, hasSharedPool }: HostItemProps) => (
     <div className="flex min-w-0 flex-col gap-1 max-md:order-last max-md:col-span-2">
       <FailureEffects host={host} />
       <StrandedVms host={host} hasSharedPool={hasSharedPool} />
+      <SoleData host={host} />
     </div>
     <div className="flex gap-3 text-xs">
       {usage.cpuPercent === null && usage.memoryPercent === null ? (
@@ -121,7 +122,7 @@ const StrandedVms = ({ host, hasSharedPool }: Omit<HostItemProps, 'usage'>) => {
                 </span>
               ))}
             : {DOWN_REASONS[first.reason]}.{' '}
-            {first.reason !== 'no-quorum' && (
+            {first.reason !== 'no-quorum' && first.reason !== 'not-needed' && (
               <PageLink href={fix.href} className={`whitespace-nowrap ${LINK_CLASSES}`}>
                 {fix.label}
               </PageLink>

@@ -10,6 +10,7 @@ import { TONE_STYLES, type Tone } from '../../ui/tone';
 const TONES = {
   critical: 'critical',
   warning: 'warning',
+  advice: 'neutral',
   unknown: 'neutral',
   empty: 'neutral',
   ok: 'ok',

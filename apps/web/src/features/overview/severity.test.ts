@@ -13,8 +13,8 @@ const evaluate = (voters: number, down: number) =>
 
 describe('evaluateTolerance', () => {
   it.each([
-    [1, 0, 'warning', 'No redundancy'],
-    [2, 0, 'warning', 'At risk'],
+    [1, 0, 'neutral', 'No redundancy'],
+    [2, 0, 'neutral', 'At risk'],
     [3, 0, 'ok', 'Healthy'],
     [3, 1, 'warning', 'At risk'],
     [3, 2, 'critical', 'No quorum'],

@@ -12,8 +12,9 @@ export type Verdict = { readonly tone: Tone; readonly label: string };
 /** Rates the cluster's failure tolerance with a tone and a short label. */
 export const evaluateTolerance = (quorum: QuorumReport): Verdict => {
   if (!quorum.hasQuorum) return { tone: 'critical', label: 'No quorum' };
-  if (quorum.voters === 1) return { tone: 'warning', label: 'No redundancy' };
-  if (quorum.toleranceNow === 0) return { tone: 'warning', label: 'At risk' };
+  if (quorum.voters === 1) return { tone: 'neutral', label: 'No redundancy' };
+  if (quorum.toleranceNow === 0)
+    return { tone: quorum.reachable < quorum.voters ? 'warning' : 'neutral', label: 'At risk' };
   if (quorum.toleranceNow < quorum.toleranceNominal) return { tone: 'warning', label: 'Degraded' };
   return { tone: 'ok', label: 'Healthy' };
 };
@@ -21,7 +22,7 @@ export const evaluateTolerance = (quorum: QuorumReport): Verdict => {
 export const severityVerdicts = {
   critical: { tone: 'critical', label: 'Critical' },
   warning: { tone: 'warning', label: 'Warning' },
-  info: { tone: 'info', label: 'Info' },
+  info: { tone: 'neutral', label: 'Advice' },
 } as const satisfies Record<Severity, Verdict>;
 
 /**

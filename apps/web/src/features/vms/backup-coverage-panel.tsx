@@ -95,11 +95,11 @@ export const BackupCoveragePanel = () => {
               header: 'Last backup',
               cell: (vm) =>
                 vm.lastBackupAt === null ? (
-                  <StatusLabel tone="warning">no backup</StatusLabel>
+                  <StatusLabel tone="neutral">no backup</StatusLabel>
                 ) : (
                   <>
                     <RelativeTime at={vm.lastBackupAt} />{' '}
-                    {vm.gap === 'same-location' && <StatusLabel tone="warning">{BACKUP_GAPS[vm.gap]}</StatusLabel>}
+                    {vm.gap === 'same-location' && <StatusLabel tone="neutral">{BACKUP_GAPS[vm.gap]}</StatusLabel>}
                   </>
                 ),
               sortValue: (vm) => vm.lastBackupAt ?? '',
@@ -107,7 +107,7 @@ export const BackupCoveragePanel = () => {
             {
               header: 'Policies',
               cell: (vm) =>
-                isScheduled(vm) ? <PolicyLinks vm={vm} /> : <StatusLabel tone="warning">no policy</StatusLabel>,
+                isScheduled(vm) ? <PolicyLinks vm={vm} /> : <StatusLabel tone="neutral">no policy</StatusLabel>,
               sortValue: (vm) => isScheduled(vm),
             },
           ]}
@@ -129,7 +129,7 @@ export const MissingBackupsNotice = () => {
   if (!data?.vms.length) return null;
   const count = data.counts.withoutBackup;
   return (
-    <StatusMessage tone="warning" title={count === 1 ? '1 VM has no backup' : `${count} VMs have no backup`}>
+    <StatusMessage tone="neutral" title={count === 1 ? '1 VM has no backup' : `${count} VMs have no backup`}>
       <p>
         {data.vms.map(({ name }) => name).join(', ')}
         {count > data.vms.length && ` and ${count - data.vms.length} more`}.{' '}

@@ -69,7 +69,7 @@ const DIALOGS = {
 } as const;
 
 type ConfirmedAction = keyof typeof DIALOGS;
-type ImmediateAction = 'start' | 'pause' | 'resume' | 'protect' | 'unprotect' | 'endIsolation';
+type ImmediateAction = 'start' | 'pause' | 'resume' | keyof typeof SETTING_CHANGES;
 type VmAction = ConfirmedAction | ImmediateAction;
 
 const ACTION_DISPLAY: Readonly<Record<VmAction, { readonly label: string; readonly icon: LucideIcon }>> = {
@@ -98,6 +98,8 @@ const ACTION_DISPLAY: Readonly<Record<VmAction, { readonly label: string; readon
   protect: { label: 'Protect from deletion', icon: Lock },
   unprotect: { label: 'Remove deletion protection', icon: LockOpen },
   endIsolation: { label: 'End isolation', icon: Plug },
+  exemptFromHa: { label: 'Mark as needing no HA', icon: Pencil },
+  exemptFromBackup: { label: 'Mark as needing no backup', icon: Pencil },
   delete: { label: 'Delete…', icon: Trash2 },
 };
 
@@ -106,6 +108,8 @@ const SETTING_CHANGES = {
   protect: { deletionProtection: true },
   unprotect: { deletionProtection: false },
   endIsolation: { isolated: false },
+  exemptFromHa: { needsHa: false },
+  exemptFromBackup: { needsBackup: false },
 } as const;
 
 const changesSetting = (action: VmAction): action is keyof typeof SETTING_CHANGES => action in SETTING_CHANGES;

@@ -71,6 +71,24 @@ const FixButton = ({ action, children }: { readonly action: MenuAction; readonly
   </Button>
 );
 
+/** Adds the action that accepts a gap instead of fixing it. */
+const Fixes = ({ fix, exempt }: { readonly fix: ReactNode; readonly exempt: MenuAction | false }) => (
+  <span className="flex flex-col items-end gap-1">
+    {fix}
+    {exempt && (
+      <Button
+        size="small"
+        variant="quiet"
+        aria-label={`Not needed: ${exempt.label}`}
+        disabledReason={exempt.disabledReason ?? null}
+        onClick={exempt.onSelect}
+      >
+        Not needed
+      </Button>
+    )}
+  </span>
+);
+
 const FixLink = ({ href, children }: { readonly href: string; readonly children: string }) => (
   <PageLink href={href} className={`inline-block py-1 ${LINK_CLASSES}`}>
     {children}
@@ -107,7 +125,11 @@ const Failover = ({ vm, actions }: VmPanelProps) => {
   );
   const fix = localPool === undefined ? <FixButton action={haAction}>Enable HA…</FixButton> : !isMember && poolFix;
   return (
-    <Verdict tone="warning" label="Disabled" fix={fix}>
+    <Verdict
+      tone="neutral"
+      label={vm.spec.needsHa === false ? 'Not needed' : 'Disabled'}
+      fix={<Fixes fix={fix} exempt={vm.spec.needsHa !== false && actions.getAction(vm, 'exemptFromHa')} />}
+    >
       If {vm.status.node} fails, the VM stays down until that host is back.
       {localPool && ` HA requires a shared pool, and pool ${localPool} is not shared.`}
     </Verdict>
@@ -134,7 +156,7 @@ const NoRestart = ({ status, stranded, disable }: NoRestartProps) => {
   }
   return (
     <Verdict
-      tone="warning"
+      tone={status.isStale ? 'warning' : 'neutral'}
       label={label}
       fix={
         <span className="flex flex-col items-end gap-1">
@@ -193,6 +215,7 @@ const Backups = ({ vm, actions }: VmPanelProps) => {
   const coverage = query.isError ? undefined : query.data?.vms[0];
   if (coverage === undefined) return <Unknown isError={!query.isPending} />;
   const { gap } = coverage;
+  const isNeeded = vm.spec.needsBackup !== false;
   const fix =
     gap !== null && gap !== 'unverified' ? (
       <FixButton action={actions.getAction(vm, 'backUp')}>Back up…</FixButton>
@@ -201,9 +224,9 @@ const Backups = ({ vm, actions }: VmPanelProps) => {
     );
   return (
     <Verdict
-      tone={gap === null ? 'ok' : 'warning'}
-      label={gap === null ? 'Verified' : capitalizeSentence(BACKUP_GAPS[gap])}
-      fix={fix}
+      tone={gap === null ? 'ok' : 'neutral'}
+      label={gap === null ? 'Verified' : capitalizeSentence(isNeeded ? BACKUP_GAPS[gap] : 'not needed')}
+      fix={<Fixes fix={fix} exempt={gap !== null && isNeeded && actions.getAction(vm, 'exemptFromBackup')} />}
     >
       {gap === 'same-location' && <p className="pb-1">{SAME_LOCATION_ADVICE}</p>}
       {verified && (
@@ -229,7 +252,7 @@ const SecurityGroups = ({ vmName }: { readonly vmName: string }) => {
   );
   if (matches.length === 0)
     return (
-      <Verdict tone="warning" label="None" fix={<FixLink href="/networks?tab=security-groups">Choose a group</FixLink>}>
+      <Verdict tone="neutral" label="None" fix={<FixLink href="/networks?tab=security-groups">Choose a group</FixLink>}>
         The VM accepts all traffic from its networks. A group selects VMs by their labels.
       </Verdict>
     );

@@ -90,7 +90,7 @@ const listAddresses = ({ status }: Vm): string[] =>
 
 const renderLastBackup = (at: string | null | undefined) => {
   if (at === undefined) return <span className="text-faint">unknown</span>;
-  return at === null ? <StatusLabel tone="warning">none</StatusLabel> : <RelativeTime at={at} />;
+  return at === null ? <StatusLabel tone="neutral">none</StatusLabel> : <RelativeTime at={at} />;
 };
 
 /** The ID of a sortable column is a value of the API's `sort` parameter. */

@@ -174,7 +174,7 @@ export const readLatestBackups = async (index: VmBackupIndex, nowMs: number, sig
     if (latest === undefined) return undefined;
     const dated = dropMisdated(all, ({ takenAtMs }) => takenAtMs, nowMs).filter(counts);
     const byPolicy: LatestBackups = new Map(dated.toReversed().map(({ policy, takenAtMs }) => [policy, takenAtMs]));
-    return { takenAtMs: latest.takenAtMs, datedMs: dated[0]?.takenAtMs ?? 0, byPolicy };
+    return { entry: latest, takenAtMs: latest.takenAtMs, datedMs: dated[0]?.takenAtMs ?? 0, byPolicy };
   };
 };
 

@@ -38,14 +38,15 @@ export const toCoveragePage = (
   { vm, without, limit, cursor = '' }: BackupCoverageInput,
 ): BackupCoverage => {
   const all = rows.filter(({ name }) => name === (vm ?? name));
-  const remaining = all.filter((row) => row.name > cursor && (without === undefined || FILTERS[without](row)));
+  const needed = all.filter(({ isExempt }) => !isExempt);
+  const remaining = (without === undefined ? all : needed.filter(FILTERS[without])).filter(({ name }) => name > cursor);
   return {
     vms: remaining.slice(0, limit),
     nextCursor: remaining.length > limit ? (remaining[limit - 1]?.name ?? null) : null,
     counts: {
       vms: all.length,
-      withoutBackup: all.filter(FILTERS.backup).length,
-      withoutPolicy: all.filter(FILTERS.policy).length,
+      withoutBackup: needed.filter(FILTERS.backup).length,
+      withoutPolicy: needed.filter(FILTERS.policy).length,
     },
   };
 };
@@ -71,6 +72,8 @@ export const readCoverage = async (
     if (sharedPools.has(pool.name)) return !diskPools.includes(pool.name);
     return pool.node !== vm.node || diskPools.every((name) => sharedPools.has(name));
   };
+  /** Returns null for a backup that survives the loss of any host. */
+  const getHost = ({ pool }: VmBackupEntry) => (pool === null || sharedPools.has(pool.name) ? null : pool.node);
   const getLatestBackups = await readLatestBackups(getVmBackupIndex(resources), clock.now(), signal);
   const policies = policyCache
     .all()
@@ -84,12 +87,16 @@ export const readCoverage = async (
   const visible = vmCache.all().filter(({ value }) => input.projects.includes(value.spec.project));
   return selectVms(visible, input.selector).map(({ name, value: { spec }, metadata }): VmCoverage => {
     const latest = getLatestBackups(spec);
+    const host = latest === undefined ? null : getHost(latest.entry);
+    const isOnOneHost = host !== null && getLatestBackups(spec, (entry) => getHost(entry) !== host) === undefined;
     const separateMs = getLatestBackups(spec, isSeparate)?.datedMs;
     const verifiedMs = getLatestBackups(spec, (entry) => entry.isVerified && isSeparate(entry))?.datedMs;
     return {
       name,
       lastBackupAt: latest === undefined ? null : new Date(latest.takenAtMs).toISOString(),
       gap: findBackupGap({ latestMs: latest?.datedMs, separateMs, verifiedMs }, clock.now()),
+      ...(spec.needsBackup === false && { isExempt: true }),
+      ...(isOnOneHost && { onlyOn: host }),
       policies: policies
         .filter((policy) => policy.project === metadata.project && policy.matches(metadata.labels))
         .map((policy) => policy.name),

@@ -95,6 +95,7 @@ export const predictFailovers = async (
       node,
       isRunning: desired === 'running',
       ha: spec.ha,
+      needsHa: spec.needsHa,
       hasSharedDisks: getAllDisks(spec).every(({ volume }) => sharedPools.has(volume.pool.name)),
       criticalHosts: spec.disks.some(({ volume }) => volume.pool.name === replicated?.name) ? criticalHosts : [],
       isArbitrated: isArbitrated(deps, spec),
