@@ -139,7 +139,7 @@ groups:
           summary: "Data in replicated storage has had fewer than three copies for an hour"
           description: 'Run "quorate storage status" to see what is at risk and what to do.'
       - alert: QuorateStorageNearlyFull
-        expr: max(quorate_health_check_status{code=~"STORAGE_NEARLY_FULL|STORAGE_RESERVE_RELEASED"}) == 1
+        expr: max(quorate_health_check_status{code="STORAGE_NEARLY_FULL"}) == 1
         for: 15m
         labels: { severity: warning }
         annotations:
@@ -201,7 +201,7 @@ groups:
           summary: "A node has VMs that the cluster has not adopted"
           description: 'Run "quorate vm unmanaged list", and adopt or discard each VM.'
       - alert: QuorateNetworkDegraded
-        expr: max by (code) (quorate_health_check_status{code=~"NETWORK_PEER_UNREACHABLE|NETWORK_PATH_MTU_LOW|NETWORK_OUTBOUND_BLOCKED|NETWORK_SERVICE_FAILED|NETWORK_APPLY_FAILED|NETWORK_FALLBACK|NETWORK_RANGE_CONFLICT|NETWORK_PROXY_CONFLICT|VM_NETWORK_RESTART_NEEDED"}) == 1
+        expr: max by (code) (quorate_health_check_status{code=~"NETWORK_PEER_UNREACHABLE|NETWORK_OUTBOUND_BLOCKED|NETWORK_SERVICE_FAILED"}) == 1
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -247,29 +247,15 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "The latest run of a scheduled or automatic job has failed"
+          summary: "A scheduled or automatic job has failed, or a job is quarantined"
           description: 'Run "quorate status" to see the jobs and the errors.'
-      - alert: QuorateJobsQuarantined
-        expr: max(quorate_health_check_status{code="JOBS_QUARANTINED"}) == 1
-        for: 5m
-        labels: { severity: warning }
-        annotations:
-          summary: "Quarantined jobs are waiting for an operator"
-          description: 'Run "quorate job list --phase quarantined", and retry, cancel or delete the jobs.'
       - alert: QuorateJobBacklogHigh
-        expr: max(quorate_health_check_status{code="JOB_BACKLOG_HIGH"}) == 1
+        expr: max(quorate_health_check_status{code="JOB_BUDGET_HIGH"}) == 1
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "The job backlog is nearly full"
-          description: 'Run "quorate queue list". Add workers, resume paused queues, or cancel jobs.'
-      - alert: QuorateIdempotencyBudgetHigh
-        expr: max(quorate_health_check_status{code="IDEMPOTENCY_BUDGET_HIGH"}) == 1
-        for: 5m
-        labels: { severity: warning }
-        annotations:
-          summary: "The budget for idempotency keys is nearly full"
-          description: 'Run "quorate cluster status". Let the client library generate the keys, or increase the quota.'
+          summary: "The budget for unfinished jobs or for idempotency keys is nearly full"
+          description: 'Run "quorate status" to see the budget and the remedy.'
       - alert: QuorateVmChangeFailing
         expr: max(quorate_health_check_status{code="VM_CHANGE_FAILING"}) == 1
         for: 5m
@@ -292,7 +278,7 @@ groups:
           summary: "The cluster is on hold after a restore or a recovery"
           description: 'Nothing fails over during the hold. Run "quorate restore changes" to see what it is waiting for.'
       - alert: QuorateBackupLockAtRisk
-        expr: max(quorate_health_check_status{code=~"BACKUP_LOCK_MISSING|BACKUP_LOCK_NOT_EXTENDED|BACKUP_LOCK_REDUCED"}) == 1
+        expr: max(quorate_health_check_status{code="BACKUP_LOCK_FAILING"}) == 1
         for: 15m
         labels: { severity: warning }
         annotations:
@@ -313,12 +299,12 @@ groups:
           summary: "A repository of VM backups failed its check"
           description: 'Run "quorate vm backup list" to find the corrupt backups. Check the storage, and back up the VMs again.'
       - alert: QuorateVmBackupCheckOverdue
-        expr: max(quorate_health_check_status{code="VM_BACKUP_CHECK_OVERDUE"}) == 1
+        expr: max(quorate_health_check_status{code="VM_BACKUP_MAINTENANCE_FAILING"}) == 1
         for: 30m
         labels: { severity: warning }
         annotations:
-          summary: "A repository of VM backups has not been checked for two days"
-          description: 'Run "quorate job list --kind vm.backup-scrub" to see whether the jobs fail or wait.'
+          summary: "A repository of VM backups is not being checked or pruned"
+          description: 'Run "quorate status" to see whether the daily check is late or restic is missing.'
       - alert: QuorateVmBackupRepositoryExposed
         expr: max(quorate_health_check_status{code="VM_BACKUP_REPOSITORY_EXPOSED"}) == 1
         for: 30m
@@ -326,13 +312,6 @@ groups:
         annotations:
           summary: "A node that is not trusted can delete VM backups"
           description: 'Run "quorate status" to see the repositories and nodes. Trust the nodes, restrict the pool to trusted nodes, or use the object store.'
-      - alert: QuorateVmBackupMaintenanceUnavailable
-        expr: max(quorate_health_check_status{code="VM_BACKUP_MAINTENANCE_UNAVAILABLE"}) == 1
-        for: 30m
-        labels: { severity: warning }
-        annotations:
-          summary: "No trusted host can prune or check the repositories of VM backups"
-          description: 'Install restic on every replica, or run "quorate node trust" for a node that has restic.'
       - alert: QuorateVmBackupOverdue
         expr: max(quorate_health_check_status{code="VM_BACKUP_OVERDUE"}) == 1
         for: 5m

@@ -69,7 +69,9 @@ describe.skipIf(!hasAcmePrograms)('ACME certificates', { timeout: 2 * TIMEOUT_MS
   const until = <T>(description: string, check: () => T | Promise<T>) =>
     waitFor(check, { timeoutMs: TIMEOUT_MS, description, everyMs: 250 });
   const listChecks = async (index: number) =>
-    (await getCluster().status(getCluster().replica(index))).healthChecks.filter(({ code }) => code.startsWith('ACME'));
+    (await getCluster().status(getCluster().replica(index))).healthChecks.filter(
+      ({ code }) => code === 'CERTIFICATE_FAILING',
+    );
   const waitUntilServed = async (name: string): Promise<string | undefined> => {
     const expected = (await getStatus()).certificate?.fingerprint;
     for (const replica of getCluster().replicas)
@@ -144,7 +146,7 @@ describe.skipIf(!hasAcmePrograms)('ACME certificates', { timeout: 2 * TIMEOUT_MS
     const { phase, failure, nextOrderAt } = await getStatus();
     expect({ phase, attempts: failure?.attempts }).toEqual({ phase: 'failed', attempts: 1 });
     expect(Date.parse(nextOrderAt ?? '') - Date.parse(failure?.at ?? '')).toBe(300_000);
-    await until('the health check', async () => (await listChecks(2))[0]?.code === 'ACME_ORDER_FAILING');
+    await until('the health check', async () => (await listChecks(2))[0]?.code === 'CERTIFICATE_FAILING');
     await waitUntilServed(`n1.${zone}`);
     expect(pebble.countOrders()).toBe(2);
     expectSuccess('set', await set(NAMES.join(' '), ' --email ops@example.net'));

@@ -71,7 +71,7 @@ describe.skipIf(!hasQemu() || !hasSeaweedFs())('S3 Object Lock', { timeout: 180_
     await getCluster().bootstrap();
     oldNode = await hosts.add(getCluster(), 'old');
     await helpers().waitForNodeState('old', 'ready');
-    await expect.poll(listCheckCodes, POLL).toContain('BACKUP_LOCK_MISSING');
+    await expect.poll(listCheckCodes, POLL).toContain('BACKUP_LOCK_FAILING');
     await runCli(
       `backup policy set --s3-endpoint ${store.config.endpoint} --s3-bucket ${Bucket} --s3-access-key-id ${store.config.access_key_id} --s3-secret-stdin --s3-continuous yes --skip-recovery-kit`,
     );
@@ -163,6 +163,8 @@ describe.skipIf(!hasQemu() || !hasSeaweedFs())('S3 Object Lock', { timeout: 180_
 
   it('reports that an API caller has removed the object store', async () => {
     await runCli('backup policy reset --yes');
-    await expect.poll(listCheckCodes, POLL).toContain('BACKUP_LOCK_REDUCED');
+    await expect
+      .poll(async () => JSON.stringify(await replica().query('cluster.status', undefined)), POLL)
+      .toContain('stopped or weakened');
   });
 });

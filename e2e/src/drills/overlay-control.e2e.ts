@@ -67,8 +67,9 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('overlay netwo
     await drop('a', 'forward', '');
     await host('b')?.run('ip route add 10.92.7.0/24 dev eth0');
     await expect.poll(readChecks, POLL).toEqual({
-      NETWORK_PEER_UNREACHABLE: expect.stringContaining(`from a to b (UDP ${host('b')?.address}:61820)`),
-      NETWORK_PATH_MTU_LOW: expect.stringContaining('from a to c'),
+      NETWORK_PEER_UNREACHABLE: expect.stringMatching(
+        `from a to b .UDP ${host('b')?.address}:61820.*large packets from a to c`,
+      ),
       NETWORK_OUTBOUND_BLOCKED: expect.stringMatching(/^a: .*table ip fault/),
       NETWORK_RANGE_CONFLICT: expect.stringContaining('10.92.7.0/24 on b'),
     });

@@ -54,7 +54,7 @@ describe('a standby', () => {
     spare.start();
     await spare.waitReady(WAIT);
     await waitForRoles(spare, 'voter,voter,standby,standby');
-    expect((await status(first)).healthChecks.filter(({ code }) => code.startsWith('LEARNER'))).toEqual([]);
+    expect((await status(first)).healthChecks.filter(({ code }) => code === 'JOIN_INCOMPLETE')).toEqual([]);
     await run(spare, 'cluster', 'member', 'promote', demoted.name, '--yes');
     await waitForRoles(demoted, 'voter,voter,voter,standby');
     expect((await writes.stop()).failed).toEqual([]);

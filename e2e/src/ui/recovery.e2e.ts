@@ -100,10 +100,10 @@ test.describe('quorum recovery in the dashboard', () => {
     expect(writes.missingFrom(await cluster.tokens(survivor(cluster)))).toEqual([]);
     expect(await writes.write(survivor(cluster))).toMatchObject({ kind: 'acknowledged' });
     await expect
-      .poll(async () => (await cluster.status(survivor(cluster))).healthChecks.map(({ code }) => code), {
+      .poll(async () => (await cluster.status(survivor(cluster))).healthChecks.map(({ evidence }) => evidence), {
         timeout: 30_000,
       })
-      .toContain('RECOVERED_SINGLE_REPLICA');
+      .toContainEqual(expect.stringContaining('recovered from generation'));
     const fetchText = async (route: string): Promise<string> =>
       (await survivor(cluster).call({ path: route, token: cluster.adminToken() })).text;
     await expect.poll(() => fetchText('/v1/events'), { timeout: 30_000 }).toContain('cluster.recovered');

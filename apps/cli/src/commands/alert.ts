@@ -112,7 +112,7 @@ const muteCommand: CommandFactory = (run) =>
     'mute',
     'Mute alert notifications for a health check for a limited time. The failing health check is still displayed.',
     [
-      'quorate alert mute DISK_NEARLY_FULL quorate-2 --for 2d --reason "new disk ordered"',
+      'quorate alert mute DISK_UNHEALTHY quorate-2 --for 2d --reason "new disk ordered"',
       'quorate alert mute RECOVERY_KIT_MISSING --for 30d',
     ],
   )
@@ -137,7 +137,7 @@ const muteCommand: CommandFactory = (run) =>
 
 const unmuteCommand: CommandFactory = (run) =>
   defineCommand('unmute', 'Resume alert notifications for a muted health check.', [
-    'quorate alert unmute DISK_NEARLY_FULL quorate-2',
+    'quorate alert unmute DISK_UNHEALTHY quorate-2',
   ])
     .argument(...CHECK_ARGUMENT)
     .argument(...SUBJECT_ARGUMENT)

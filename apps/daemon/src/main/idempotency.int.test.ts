@@ -99,6 +99,6 @@ describe('a full budget for chosen keys', () => {
     expect((await put('generated', generateKey())).status).toBe(200);
     expect((await send('POST /api-tokens', { name: 'third', role: 'viewer' }, withKey('new-token'))).status).toBe(201);
     const readStatus = async () => JSON.stringify(await replica.call('query', 'cluster.status', undefined));
-    await expect.poll(readStatus, POLL).toContain('IDEMPOTENCY_BUDGET_HIGH');
+    await expect.poll(readStatus, POLL).toContain('JOB_BUDGET_HIGH');
   }, 45_000);
 });

@@ -142,8 +142,8 @@ describe('quorum recovery with two running survivors out of four', () => {
     expect(await listTokenNames(recovering)).toEqual(['kept']);
     await recovering.call('mutation', 'joinTokens.create', { kind: 'cluster', name: 'after' });
     await expect
-      .poll(async () => (await getClusterStatus(recovering)).healthChecks.map(({ code }) => code), POLL_OPTIONS)
-      .toContain('RECOVERED_SINGLE_REPLICA');
+      .poll(async () => (await getClusterStatus(recovering)).healthChecks.map(({ evidence }) => evidence), POLL_OPTIONS)
+      .toContainEqual(expect.stringContaining('recovered from generation'));
   });
 
   it("is recorded in the new generation's audit log", { timeout: 60_000 }, async () => {

@@ -161,10 +161,10 @@ describe('the cluster key of a single replica', { tags: ['extended'] }, () => {
   it('fails a health check but is not replaced if it is missing, and is used again once it is restored', async () => {
     await rm(getKeyFile(replica));
     const run = await replica.serve();
-    await expect.poll(() => listHealthCheckCodes(replica)).toContain('CLUSTER_KEY_MISSING');
+    await expect.poll(() => listHealthCheckCodes(replica)).toContain('KEY_MISSING');
     await expect(access(getKeyFile(replica))).rejects.toThrow();
     await writeFile(getKeyFile(replica), text);
-    await expect.poll(() => listHealthCheckCodes(replica), { timeout: 20_000 }).not.toContain('CLUSTER_KEY_MISSING');
+    await expect.poll(() => listHealthCheckCodes(replica), { timeout: 20_000 }).not.toContain('KEY_MISSING');
     await run.stop();
   });
 });
@@ -343,7 +343,7 @@ describe('a second replica', { tags: ['extended'] }, () => {
     );
     expect(await readFile(getKeyFile(second), 'utf8')).toBe(await readFile(getKeyFile(first), 'utf8'));
     expect((await stat(getKeyFile(second))).mode & 0o777).toBe(0o600);
-    expect(await listHealthCheckCodes(second)).not.toContain('CLUSTER_KEY_MISSING');
+    expect(await listHealthCheckCodes(second)).not.toContain('KEY_MISSING');
     expect(await run.stop()).toBe('stopped');
   });
 

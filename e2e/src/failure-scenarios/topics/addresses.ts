@@ -97,7 +97,7 @@ export const addresses = defineClusterTopic({
         const replica = cluster.replica(1);
         await setAddresses(context, 1);
         const isMissing = async () =>
-          (await cluster.status(replica)).healthChecks.some(({ code }) => code === 'ADDRESS_MISSING');
+          (await cluster.status(replica)).healthChecks.some(({ title }) => title.includes('waiting for an IP address'));
         await waitFor(isMissing, {
           ...WAIT,
           everyMs: 500,
@@ -280,11 +280,11 @@ export const addresses = defineClusterTopic({
         const replica = cluster.replica(1);
         const reportsAddressChange = async () =>
           (await cluster.status(replica)).healthChecks
-            .find(({ code }) => code === 'ADDRESS_CHANGED')
+            .find(({ code, title }) => code === 'ADDRESS_UNUSABLE' && title.includes('has changed'))
             ?.remedy.includes('quorated address set') ?? false;
         await waitFor(reportsAddressChange, {
           ...WAIT,
-          description: `${replica.name} to report ADDRESS_CHANGED`,
+          description: `${replica.name} to report ADDRESS_UNUSABLE`,
           everyMs: 500,
         });
         const startedAt = performance.now();

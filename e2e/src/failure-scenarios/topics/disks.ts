@@ -173,7 +173,7 @@ export const disks = defineClusterTopic({
           replica.start();
           await replica.waitReady(WAIT);
           fillDisk(replica);
-          const before = await waitForHealthCheck(context, first, { code: 'DISK_NEARLY_FULL', text: 'is full' });
+          const before = await waitForHealthCheck(context, first, { code: 'DISK_UNHEALTHY', text: 'is full' });
           const hasEtcdExited = async (): Promise<boolean> => {
             await enqueueLargeJob(context, first);
             return (await listHealthChecks(context, first)).some(({ code }) => code === 'MEMBER_UNREACHABLE');

@@ -33,7 +33,7 @@ const UNKNOWN_MEMBER_FIELDS = {
   join: null,
 };
 const DISK = {
-  ...buildHealthCheck('DISK_NEARLY_FULL'),
+  ...buildHealthCheck('DISK_UNHEALTHY'),
   severity: 'warning',
   subject: 'n2',
 } as const;
@@ -198,7 +198,7 @@ describe('an alert for any other health check', () => {
       plan('n0', { extraChecks: [DISK], minSubscribedSeverity: 'critical' }),
       plan('n1', { extraChecks: [DISK] }),
     ]).toEqual([[], [], []]);
-    expect(summarize(plan('n2', { extraChecks: [DISK] }))).toEqual(['raise DISK_NEARLY_FULL/n2']);
+    expect(summarize(plan('n2', { extraChecks: [DISK] }))).toEqual(['raise DISK_UNHEALTHY/n2']);
   });
 
   it('is raised for a dead host even without a channel', () => {
@@ -211,14 +211,14 @@ describe('an alert for any other health check', () => {
     const incidents = applySteps(plan('n0', { extraChecks: [DISK] }));
     expect(
       applySteps(plan('n0', { incidents, extraChecks: [{ ...DISK, severity: 'critical' }] }), incidents).get(
-        'DISK_NEARLY_FULL/n2',
+        'DISK_UNHEALTHY/n2',
       ),
     ).toMatchObject({
       episode: 1,
       severity: 'critical',
     });
     expect([SETTLE_MS - 1, SETTLE_MS].map((ms) => summarize(plan('n0', { incidents, unchangedMs: () => ms })))).toEqual(
-      [[], ['resolve DISK_NEARLY_FULL/n2']],
+      [[], ['resolve DISK_UNHEALTHY/n2']],
     );
   });
 });

@@ -110,8 +110,6 @@ export type IncidentView = {
   readonly minSubscribedSeverity: Severity | null;
 };
 
-/** The grace period for NO_LEADER, so that a normal election does not raise an alert. */
-const ELECTION_GRACE_MS = 5_000;
 /** Gives replicas that start together time to find each other, and keeps a check near its threshold from flapping. */
 export const SETTLE_MS = 15_000;
 /** The time within which a replica is expected back after a restart by an upgrade, a CA rotation or a restore. */
@@ -198,7 +196,7 @@ const getGracePeriodMs = (
   if (code === 'REPLICAS_SLOW') return SLOW_GRACE_MS;
   // A host that joins or returns starts its agent last.
   if (code === 'NODE_NOT_READY') return SETTLE_MS;
-  if (!isOutage(code) && code !== 'HOST_DOWN') return code === 'NO_LEADER' ? ELECTION_GRACE_MS : 0;
+  if (!isOutage(code) && code !== 'HOST_DOWN') return 0;
   if (findRestartingOperations(healthChecks).length > 0) return PLANNED_RESTART_MS;
   const missing = members.filter(
     ({ name, phase }) => phase === 'unreachable' && (subject === null || name === subject),

@@ -69,7 +69,6 @@ const view = (overrides: Partial<HealthView> = {}): HealthView => {
     quorum: reportQuorum(
       members.map(({ id, name, role, phase, isLeader }) => ({ id, name, role, isLeader, up: phase === 'ready' })),
     ),
-    hasLeader: true,
     members,
     clocks: [],
     ca: { validFromMs: 0, validToMs: NOW * 2 },
@@ -157,11 +156,7 @@ describe('evaluateHealthChecks', () => {
 
   it.each<[string, Partial<HealthView>, string[]]>([
     ['a single replica', { members: [member('n0')] }, ['TOLERANCE_ZERO info: 1 voter']],
-    [
-      'two voters',
-      { members: threeVoters.slice(0, 2) },
-      ['TOLERANCE_ZERO warning: 2 of 2 voters are up', 'EVEN_VOTERS info: 2 voters, failure tolerance 0'],
-    ],
+    ['two voters', { members: threeVoters.slice(0, 2) }, ['TOLERANCE_ZERO info: 2 voters']],
     [
       'one of three down',
       { members: withMember('n2', { phase: 'unreachable' }) },
@@ -205,7 +200,6 @@ describe('evaluateHealthChecks', () => {
           member('n0'),
           ...threeVoters.slice(1).map((voter) => ({ ...voter, phase: 'unreachable' as const, lastContactAt: null })),
         ],
-        hasLeader: false,
         quorum: {
           ...reportQuorum(threeVoters.map((voter) => ({ ...voter, up: voter.name === 'n0' }))),
           isIsolated: true,
@@ -221,7 +215,6 @@ describe('evaluateHealthChecks', () => {
       'two of three switching to restored data',
       {
         members: [member('n0'), ...threeVoters.slice(1).map((voter) => ({ ...voter, phase: 'catching-up' as const }))],
-        hasLeader: false,
         restore: { ...restoring, phase: 'switched', startedAtMs: NOW },
       },
       [
@@ -295,7 +288,7 @@ describe('evaluateHealthChecks', () => {
       'backups on one disk of three',
       { backups: { ...NO_BACKUPS, targetAgeMs: 3_600_000, newestVerifiedAtMs: NOW, soleBackupHolder: 'n1' } },
       [
-        'BACKUP_ON_ONE_DISK warning: no recent verified copy exists on another replica, on another disk or in an object store',
+        'BACKUP_ON_ONE_DISK info: no recent verified copy exists on another replica, on another disk or in an object store',
       ],
     ],
     [
@@ -314,20 +307,42 @@ describe('evaluateHealthChecks', () => {
     [
       'backups on removed replicas',
       { backups: { ...NO_BACKUPS, gone: ['old1', 'old2'] } },
-      ['BACKUP_ON_REMOVED_REPLICAS warning: no current replica has an equally recent verified backup'],
+      ['BACKUP_STALE warning: the latest verified backups are stored only on removed replicas: old1, old2'],
     ],
     [
       'a stricter policy that a restore brought back',
       { backups: { ...NO_BACKUPS, heldRetention: { kept: retention(60, 14), desired: retention(7) } } },
       [
-        'BACKUP_RETENTION_SUSPENDED warning: retention before the restore: 60 latest, 14 daily; restored retention: 7 latest',
+        'BACKUP_RETENTION_SUSPENDED info: retention before the restore: 60 latest, 14 daily; restored retention: 7 latest',
+      ],
+    ],
+    [
+      'locks that one replica lacks and another has weakened',
+      {
+        backups: {
+          ...NO_BACKUPS,
+          objectLock: {
+            place: 's3:b',
+            mode: null,
+            periodMs: null,
+            lockedUntil: null,
+            objects: null,
+            isBehind: false,
+            error: null,
+            missing: [{ replica: 'n1', reason: 'not-enabled' }],
+            reduced: [{ replica: 'n2', place: 's3:b', mode: 'compliance', periodMs: DAY }],
+          },
+        },
+      },
+      [
+        'BACKUP_LOCK_FAILING warning: n2 no longer uses compliance mode and a period of 1d in s3:b; n1: a lock period is set, but the bucket does not have Object Lock',
       ],
     ],
     ['no recovery kit where nothing is backed up', { backups: { ...NO_BACKUPS, kit: 'never' } }, []],
     [
       'a recovery kit from before a key rotation',
       { backups: { ...NO_BACKUPS, targetAgeMs: 3_600_000, newestVerifiedAtMs: NOW, kit: 'older-key' } },
-      ['RECOVERY_KIT_OUTDATED warning: the cluster key was rotated after the kit was created'],
+      ['RECOVERY_KIT_MISSING info: the cluster key was rotated after the kit was created'],
     ],
     [
       'failing uploads to the object store',
@@ -357,9 +372,8 @@ describe('evaluateHealthChecks', () => {
           continuous: { replica: 'n0', place: 's3:b', base: 's', lagMs: 45_000, problem: 'no answer', isBehind: true },
         },
       },
-      ['CONTINUOUS_BACKUP_LAGGING warning: the last 45s of changes have not been uploaded: no answer'],
+      ['BACKUP_OFF_SITE_FAILING warning: the last 45s of changes have not been uploaded: no answer'],
     ],
-    ['an election', { hasLeader: false }, ['NO_LEADER critical: 3 of 3 voters are up, but none is the leader']],
     ['four voters', { members: [...threeVoters, member('n3')] }, ['EVEN_VOTERS info: 4 voters, failure tolerance 1']],
     [
       'a learner that catches up',
@@ -369,17 +383,17 @@ describe('evaluateHealthChecks', () => {
     [
       'a learner that stalls',
       { members: [...threeVoters, member('n3', { role: 'learner', phase: 'stalled', join })] },
-      ['LEARNER_STALLED warning: no contact for 20 s'],
+      ['JOIN_INCOMPLETE warning: no contact for 20 s'],
     ],
     [
       'a learner without a join',
       { members: [...threeVoters, member('', { id: 'ab', role: 'learner', phase: 'unstarted' })] },
-      ['LEARNER_DANGLING warning: member ab at https://:2380 has no join record'],
+      ['JOIN_INCOMPLETE warning: member ab at https://:2380 has no join record'],
     ],
     [
       'a join that was rolled back ten minutes ago',
       { undoneJoins: [{ name: 'n3', reason: 'no progress', atMs: NOW - 600_000 }] },
-      ['JOIN_ROLLED_BACK warning: no progress; 10 min ago'],
+      ['JOIN_INCOMPLETE info: no progress; 10 min ago'],
     ],
     [
       'a join that was rolled back yesterday',
@@ -421,7 +435,7 @@ describe('evaluateHealthChecks', () => {
     [
       'alarms',
       { etcdErrors: ['memberID:7 alarm:NOSPACE ', 'memberID:8 alarm:CORRUPT '] },
-      ['ALARM_CORRUPT critical: memberID:8 alarm:CORRUPT', 'ALARM_NOSPACE critical: memberID:7 alarm:NOSPACE'],
+      ['ALARM_NOSPACE critical: memberID:7 alarm:NOSPACE', 'MEMBER_CORRUPT critical: memberID:8 alarm:CORRUPT'],
     ],
     [
       'an etcd that keeps stopping',
@@ -465,8 +479,8 @@ describe('evaluateHealthChecks', () => {
         ],
       },
       [
-        'DISK_NEARLY_FULL warning: /data: 205 MiB of 20 GiB free',
-        'DISK_READ_ONLY warning: /data is on a read-only file system',
+        'DISK_UNHEALTHY warning: /data: 205 MiB of 20 GiB free',
+        'DISK_UNHEALTHY warning: /data is on a read-only file system',
       ],
     ],
     [
@@ -482,7 +496,7 @@ describe('evaluateHealthChecks', () => {
     [
       'a Node.js version past its end of life',
       { nodeVersion: '23.11.0' },
-      ['RUNTIME_END_OF_LIFE warning: support ended on 2025-06-01'],
+      ['RUNTIME_END_OF_LIFE info: support ended on 2025-06-01'],
     ],
     ['an unknown version', { members: withMember('n1', { quorateVersion: null, etcdVersion: null }) }, []],
     [
@@ -518,19 +532,17 @@ describe('evaluateHealthChecks', () => {
     [
       'a TLS key that does not match its certificate',
       { tlsFilesProblem: 'a is not the key of b' },
-      ['TLS_FILES_INVALID warning: a is not the key of b'],
+      ['CERTIFICATE_FAILING warning: a is not the key of b'],
     ],
     [
       'a voter without the CA key',
       { hasCaKey: false },
-      ['CA_KEY_MISSING warning: the CA key file is missing; a new voter downloads it from another voter'],
+      ['KEY_MISSING warning: not downloaded from another voter yet: CA key'],
     ],
     [
       'a voter without the cluster key',
       { hasClusterKey: false },
-      [
-        'CLUSTER_KEY_MISSING warning: the file cluster.key is missing and has not been downloaded from another voter yet',
-      ],
+      ['KEY_MISSING warning: not downloaded from another voter yet: cluster key'],
     ],
     [
       'a learner without either key',
@@ -597,14 +609,11 @@ describe('evaluateHealthChecks', () => {
     [
       'a single replica after a quorum recovery',
       { recovered: { atMs: NOW, fromGeneration: 1 }, members: [member('n0')] },
-      [
-        'RECOVERED_SINGLE_REPLICA warning: recovered from generation 1 at 2026-03-01 12:00:00 UTC; 1 voter',
-        'TOLERANCE_ZERO info: 1 voter',
-      ],
+      ['TOLERANCE_ZERO info: 1 voter; recovered from generation 1 at 2026-03-01 12:00:00 UTC'],
     ],
     ['a recovered cluster that has three voters again', { recovered: { atMs: NOW, fromGeneration: 1 } }, []],
     ['records that cannot be read', { unreadableKeys: ['a', 'b'] }, ['RECORD_UNREADABLE warning: a, b']],
-    ['a view without members', { members: [], hasLeader: false }, []],
+    ['a view without members', { members: [] }, []],
   ])('reports the expected checks for %s', (_title, overrides, expected) => {
     expect(summarizeChecks(overrides)).toEqual(expected);
   });
@@ -632,10 +641,35 @@ describe('evaluateHealthChecks', () => {
 
   it.each([
     ['24.24.0', '2028-04-30T23:59:59Z', []],
-    ['24.24.0', '2028-05-01T00:00:00Z', ['RUNTIME_END_OF_LIFE warning: support ended on 2028-04-30']],
+    ['24.24.0', '2028-05-01T00:00:00Z', ['RUNTIME_END_OF_LIFE info: support ended on 2028-04-30']],
     ['99.0.0', '2040-01-01', []],
   ])('reports Node.js %s at %s only after its end of life', (nodeVersion, now, expected) => {
     expect(summarizeChecks({ nodeVersion, nowMs: Date.parse(now), certificates: [] })).toEqual(expected);
+  });
+
+  it('has only advice for a new cluster of three hosts', () => {
+    const backups = { ...NO_BACKUPS, targetAgeMs: DAY, newestVerifiedAtMs: NOW, kit: 'never' } as const;
+    const published = {
+      NODE_KVM_UNAVAILABLE: [{ node: 'n0', reason: 'no /dev/kvm' }],
+      STORAGE_RELEASE_UNSUPPORTED: [{ version: '18.2.7', notice: 'unsupported' }],
+    };
+    expect(evaluateHealthChecks(view({ backups }), published).map(({ severity }) => severity)).toEqual([
+      'info',
+      'info',
+      'info',
+    ]);
+  });
+
+  it('recommends the same command in every remedy for a dead host', () => {
+    const published = {
+      STORAGE_MONITOR_DOWN: [{ down: ['n2'], offline: ['n2'], inQuorum: 2 }],
+      STORAGE_DISK_DOWN: [{ host: 'n2', isOnline: false, osd: 2, disk: 'S4EW' }],
+    };
+    const members = withMember('n2', { phase: 'unreachable', lastContactAt: null });
+    const remedies = evaluateHealthChecks(view({ members, nodes: [] }), published).map(({ remedy }) => remedy);
+    expect(remedies.map((remedy) => remedy.match(/"quorate [^"]*"/g))).toEqual(
+      Array(5).fill(['"quorate host replace n2"']),
+    );
   });
 
   it('sorts the most severe checks first', () => {
@@ -656,7 +690,7 @@ describe('health checks for the address of this replica', () => {
 
   it('report the old and new address and the command to run if the replicas cannot find each other', () => {
     const found = evaluateHealthChecks(view({ address: { state: 'moved', from, to } })).find(
-      ({ code }) => code === 'ADDRESS_CHANGED',
+      ({ code }) => code === 'ADDRESS_UNUSABLE',
     );
     expect(found).toMatchObject({ evidence: expect.stringMatching(/10\.0\.0\.1.*10\.0\.1\.1/), severity: 'critical' });
     expect(found?.remedy).toContain('quorated address set n1=ADDRESS n2=ADDRESS');
@@ -665,7 +699,7 @@ describe('health checks for the address of this replica', () => {
   it('treat a missing address as critical only if there are other replicas', () => {
     const address = { state: 'missing', formerUrl: from } as const;
     const severity = (members: readonly Member[]) =>
-      evaluateHealthChecks(view({ address, members })).find(({ code }) => code === 'ADDRESS_MISSING')?.severity;
+      evaluateHealthChecks(view({ address, members })).find(({ code }) => code === 'ADDRESS_UNUSABLE')?.severity;
     expect([severity(threeVoters), severity([member('n0')])]).toEqual(['critical', 'info']);
   });
 });

@@ -15,7 +15,6 @@ import type { BackupHealth } from './backup-health';
 export type HealthView = {
   readonly nowMs: number;
   readonly quorum: QuorumReport;
-  readonly hasLeader: boolean;
   readonly members: readonly Member[];
   /** The IDs of the members that are up but responded slowly in the last few seconds. */
   readonly recentlySlow?: readonly string[];

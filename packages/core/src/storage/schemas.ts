@@ -41,7 +41,9 @@ export const StorageStatusSchema = z.object({
     .describe(
       'While `rebalancing`, all data has three copies. While `degraded`, VMs work, but another failure may stop them. While `stalled`, VMs wait for their disks or a host cannot reach the pool. Null unless Ceph exists.',
     ),
-  problems: z.array(z.object({ severity: z.enum(['warning', 'critical']), message: z.string(), remedy: z.string() })),
+  problems: z.array(
+    z.object({ severity: z.enum(['info', 'warning', 'critical']), message: z.string(), remedy: z.string() }),
+  ),
   capacity: StorageCapacitySchema.extend({
     usedBytes: z.number().nullable(),
     isReserveReleased: z.boolean(),

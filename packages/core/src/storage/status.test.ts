@@ -83,7 +83,7 @@ it("reports a lost host even before Ceph's statistics show it", () => {
   expect(summarize(exampleCephState({ down: ['n3'] }))).toEqual(expected);
   const state = exampleCephState({ down: ['n3'], data: DEGRADED, checks: [check('OSD_DOWN'), check('PG_DEGRADED')] });
   expect(summarize(state)).toEqual(expected);
-  expect(describeCeph(toView(state)).problems[1]?.remedy).toContain('quorate storage remove-host n3');
+  expect(describeCeph(toView(state)).problems[1]?.remedy).toContain('quorate host replace n3');
 });
 
 it('raises no alert for a host in maintenance', () => {
@@ -129,12 +129,14 @@ it('names the way out of a full pool, and the way back', () => {
   const state = exampleCephState({ pool: pool && { ...pool, isFull: true }, checks: [check('OSD_FULL', true)] });
   expect(summarize(state)).toEqual(['unavailable', 'FULL critical']);
   expect(describeCeph(toView(state)).problems[0]?.remedy).toContain('release-reserve');
-  expect(summarize(exampleCephState({ ratios: RELEASED_RATIOS }))).toEqual(['healthy', 'RESERVE_RELEASED warning']);
+  const released = exampleCephState({ ratios: RELEASED_RATIOS });
+  expect(summarize(released)).toEqual(['healthy', 'NEARLY_FULL warning']);
+  expect(describeCeph(toView(released)).problems[0]?.remedy).toContain('restore-reserve');
 });
 
 it('reports an unsupported release until it is acknowledged', () => {
   const state = exampleCephState({ osds: HOSTS.map((host, id) => exampleOsd(id, host, { version: '18.2.7' })) });
-  expect(summarize(state)).toEqual(['healthy', 'RELEASE_UNSUPPORTED warning']);
+  expect(summarize(state)).toEqual(['healthy', 'RELEASE_UNSUPPORTED info']);
   expect(summarize(state, '18.2.7')).toEqual(['healthy']);
 });
 

@@ -31,7 +31,6 @@ export const NO_STORAGE_PROBLEMS: ReplicatedStorageFacts = {
   STORAGE_FULL: [],
   STORAGE_DETACHED: [],
   STORAGE_LOST: [],
-  STORAGE_RESERVE_RELEASED: [],
   STORAGE_RELEASE_UNSUPPORTED: [],
   STORAGE_CEPH_WARNING: [],
 };
@@ -62,7 +61,7 @@ const STALE: StorageStatus['problems'][number] = {
 /** Returns the failing checks as the status lists them. */
 export const describeProblems = (facts: ReplicatedStorageFacts): StorageStatus['problems'] =>
   evaluatePublished(facts).map(({ severity, title, impact, evidence, remedy }) => ({
-    severity: severity === 'critical' ? severity : 'warning',
+    severity,
     message: `${title.slice(0, -1)}: ${evidence}. ${impact}`,
     remedy,
   }));
@@ -122,7 +121,13 @@ export const findStorageProblems = (reported: CephView): ReplicatedStorageFacts 
     ...(state.pool === null ? {} : { ...findDataProblems(state), ...findSpaceProblems(state) }),
     STORAGE_MONITOR_DOWN:
       lacksMonitors || !downMonitors.every(isExpected)
-        ? [{ down: downMonitors, inQuorum: state.monitors.length - downMonitors.length }]
+        ? [
+            {
+              down: downMonitors,
+              offline: downMonitors.filter((name) => !isOnline(view, name)),
+              inQuorum: state.monitors.length - downMonitors.length,
+            },
+          ]
         : [],
     STORAGE_DISK_DOWN: listDownOsds(state)
       .filter(({ host, isRemoving }) => !isRemoving && !isExpected(host))
@@ -191,10 +196,8 @@ const findSpaceProblems = (state: CephState): Partial<ReplicatedStorageFacts> =>
   const fullest = Math.max(0, ...osds.map((osd) => (osd.sizeBytes > 0 ? (osd.usedBytes ?? 0) / osd.sizeBytes : 0)));
   const isUrgent = fullest >= ratios.nearFull || hasCheck(state, NEARLY_FULL_CHECKS);
   const isLow = isUrgent || fullest >= EARLY_WARNING_RATIO || (safeBytes > 0 && (usedBytes ?? 0) > safeBytes);
-  return {
-    STORAGE_NEARLY_FULL: isLow ? [{ usedBytes, safeBytes, fullestPercent: Math.floor(fullest * 100), isUrgent }] : [],
-    STORAGE_RESERVE_RELEASED: isReserveReleased ? [{ fullPercent: Math.round(ratios.full * 100) }] : [],
-  };
+  const space = { usedBytes, safeBytes, fullestPercent: Math.floor(fullest * 100), isUrgent, isReserveReleased };
+  return { STORAGE_NEARLY_FULL: isLow || isReserveReleased ? [space] : [] };
 };
 
 const listForeignHosts = (state: CephState, { hosts }: CephView): CephState['checks'] =>

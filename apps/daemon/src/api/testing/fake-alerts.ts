@@ -41,7 +41,7 @@ const sampleIncident = (): IncidentDetails => ({
 const sampleAlerts = (): AlertsOutput => ({
   alerts: [
     {
-      ...buildHealthCheck('DISK_NEARLY_FULL'),
+      ...buildHealthCheck('DISK_UNHEALTHY'),
       id: 'a1',
       since: minutesAgo(42),
       until: null,

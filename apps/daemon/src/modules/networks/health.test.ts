@@ -24,7 +24,7 @@ const UNREACHABLE: Partial<NetworkReport> = { probes: [{ node: 'b', result: 'unr
 
 it.each<[string, Partial<NetworkReport>, string]>([
   ['NETWORK_PEER_UNREACHABLE', UNREACHABLE, 'from a to b (UDP 192.0.2.2:61820)'],
-  ['NETWORK_PATH_MTU_LOW', { probes: [{ node: 'b', result: 'small-mtu' }] }, 'from a to b'],
+  ['NETWORK_PEER_UNREACHABLE', { probes: [{ node: 'b', result: 'small-mtu' }] }, 'large packets from a to b'],
   ['NETWORK_OUTBOUND_BLOCKED', { outboundBlocker: 'Docker' }, 'a: Docker'],
   ['NETWORK_SERVICE_FAILED', { mode: 'user', serviceError: 'no response' }, 'a: no response'],
   ['NETWORK_SERVICE_FAILED', { identity: node('b').overlay?.identity ?? null }, 'the same key'],
@@ -40,7 +40,7 @@ it.each<[string, Partial<NetworkReport>, string]>([
 it('names the network and the project that a node fails to apply, and a failure to send the peers', () => {
   const failedNetworks = [{ network: 'back.shop', project: 'shop', reason: 'nft failed' }];
   expect(listChecks({ ...node('a'), failedNetworks })).toMatchObject([
-    { code: 'NETWORK_APPLY_FAILED', title: expect.stringContaining('network back.shop of project shop') },
+    { code: 'NETWORK_SERVICE_FAILED', evidence: expect.stringContaining('network back.shop of project shop') },
   ]);
   expect(listChecks({ ...node('a'), sendError: 'timeout' })).toMatchObject([
     { code: 'NETWORK_SERVICE_FAILED', evidence: expect.stringContaining('to the node: timeout') },
@@ -59,7 +59,7 @@ it('names a VM whose networks share their proxy addresses', () => {
     return evaluatePublished(findNetworkProblems([], { ...EMPTY, vms, vnis }));
   };
   expect(check('default', 'net1', 'net16')).toMatchObject([
-    { code: 'NETWORK_PROXY_CONFLICT', evidence: expect.stringContaining('web in default and net16') },
+    { code: 'NETWORK_RANGE_CONFLICT', evidence: expect.stringContaining('web in default and net16') },
   ]);
   expect(check('default', 'default', 'net1', 'net15', 'unassigned')).toEqual([]);
 });

@@ -32,35 +32,39 @@ export const findNetworkProblems = (
       for (const probe of probes) if (probe.result === result) sources.get(probe.node)?.push(node);
     return reports.flatMap(({ node, identity }) => {
       const from = sources.get(node) ?? [];
-      return identity !== null && from.length > 0 ? [{ node, endpoint: formatEndpoint(identity.endpoint), from }] : [];
+      return identity !== null && from.length > 0
+        ? [{ node, endpoint: formatEndpoint(identity.endpoint), from, result }]
+        : [];
     });
   };
   const routes = listHostRoutes(nodes);
+  const hiddenRoutes = networks.flatMap(({ name, type, cidr }) => {
+    if (type !== 'overlay' || cidr === null) return [];
+    const hidden = findHiddenRoute(cidr, routes);
+    return hidden === undefined ? [] : [{ network: name, cidr, node: hidden.node, route: hidden.route }];
+  });
+  const proxyConflicts = vms
+    .flatMap(({ node, spec }) =>
+      findProxyConflicts(spec.nics, vnis).map((names) => ({ vm: spec.name, node, networks: names })),
+    )
+    .sort((a, b) => a.vm.localeCompare(b.vm));
   return {
-    NETWORK_PEER_UNREACHABLE: findPaths('unreachable'),
-    NETWORK_PATH_MTU_LOW: findPaths('small-mtu'),
+    NETWORK_PEER_UNREACHABLE: [...findPaths('unreachable'), ...findPaths('small-mtu')],
     NETWORK_OUTBOUND_BLOCKED: reports.flatMap(({ node, outboundBlocker: reason }) =>
       reason ? [{ node, reason }] : [],
     ),
-    NETWORK_SERVICE_FAILED: nodes.flatMap((node) =>
-      listServiceFailures(node).map((reason) => ({ node: node.name, reason })),
-    ),
-    NETWORK_APPLY_FAILED: nodes.flatMap(({ name, failedNetworks = [] }) =>
-      failedNetworks.map((failure) => ({ ...failure, node: name })),
-    ),
+    NETWORK_SERVICE_FAILED: nodes.flatMap((node) => [
+      ...listServiceFailures(node).map((reason) => ({ node: node.name, reason })),
+      ...(node.failedNetworks ?? []).map(({ network, project, reason }) => ({
+        node: node.name,
+        network,
+        reason: `network ${network} of project ${project}: ${reason}`,
+      })),
+    ]),
     NETWORK_FALLBACK: reports.flatMap(({ node, mode, missing, isFallbackAllowed }) =>
       mode === 'kernel' || isFallbackAllowed ? [] : [{ node, mode, missing }],
     ),
-    NETWORK_RANGE_CONFLICT: networks.flatMap(({ name, type, cidr }) => {
-      if (type !== 'overlay' || cidr === null) return [];
-      const hidden = findHiddenRoute(cidr, routes);
-      return hidden === undefined ? [] : [{ network: name, cidr, node: hidden.node, route: hidden.route }];
-    }),
-    NETWORK_PROXY_CONFLICT: vms
-      .flatMap(({ node, spec }) =>
-        findProxyConflicts(spec.nics, vnis).map((names) => ({ vm: spec.name, node, networks: names })),
-      )
-      .sort((a, b) => a.vm.localeCompare(b.vm)),
+    NETWORK_RANGE_CONFLICT: [...hiddenRoutes, ...proxyConflicts],
     // A restart does not help on a node that has no overlay networks.
     VM_NETWORK_RESTART_NEEDED: reports.flatMap(({ node, mode, vmsNeedingRestart }) =>
       mode === 'user' ? [] : [...vmsNeedingRestart].sort().map((vm) => ({ vm, node })),

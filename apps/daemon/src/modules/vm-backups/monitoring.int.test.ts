@@ -140,7 +140,7 @@ it('reports an overdue daily check until the check has finished', async () => {
   await putBackup(1, { repository: FIRST });
   expect(await listFailingChecks()).toEqual([]);
   state.nowMs += 1;
-  expect(await listFailingChecks()).toEqual(['VM_BACKUP_CHECK_OVERDUE']);
+  expect(await listFailingChecks()).toEqual(['VM_BACKUP_MAINTENANCE_FAILING']);
   await putRepository(FIRST, state.nowMs);
   expect(await listFailingChecks()).toEqual([]);
 });
@@ -152,11 +152,11 @@ it('reports that maintenance is unavailable until a trusted node or the replica 
   const listFailingChecks = startHealth(state);
   expect(await listFailingChecks()).toEqual([]);
   await putRepository(FIRST);
-  expect(await listFailingChecks()).toEqual(['VM_BACKUP_MAINTENANCE_UNAVAILABLE']);
+  expect(await listFailingChecks()).toEqual(['VM_BACKUP_MAINTENANCE_FAILING']);
   state.isNodeTrusted = true;
   expect(await listFailingChecks()).toEqual([]);
   state.isNodeTrusted = false;
-  expect(await listFailingChecks()).toEqual(['VM_BACKUP_MAINTENANCE_UNAVAILABLE']);
+  expect(await listFailingChecks()).toEqual(['VM_BACKUP_MAINTENANCE_FAILING']);
   writeFileSync(join(searchPath, 'restic'), '', { mode: 0o755 });
   expect(await listFailingChecks()).toEqual([]);
 });

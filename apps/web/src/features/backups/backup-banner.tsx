@@ -99,9 +99,8 @@ const SetRulesButton = ({ ruleChanges, icon, disabledReason = null, children }: 
 const HEALTH_CHECK_CODES = [
   'BACKUP_RETENTION_SUSPENDED',
   'BACKUP_ON_ONE_DISK',
-  'BACKUP_ON_REMOVED_REPLICAS',
+  'BACKUP_STALE',
   'RECOVERY_KIT_MISSING',
-  'RECOVERY_KIT_OUTDATED',
 ] as const;
 type BackupCheckCode = (typeof HEALTH_CHECK_CODES)[number];
 const isBackupCheckCode = (code: string): code is BackupCheckCode =>
@@ -147,10 +146,9 @@ const renderFixAction = (code: BackupCheckCode, replicas: BackupStatus['replicas
       ) : (
         <EditPolicyButton>Change backup location</EditPolicyButton>
       );
-    case 'BACKUP_ON_REMOVED_REPLICAS':
+    case 'BACKUP_STALE':
       return <TakeSnapshotButton replica={null} variant="primary" size="small" />;
     case 'RECOVERY_KIT_MISSING':
-    case 'RECOVERY_KIT_OUTDATED':
       return (
         <Button size="small" icon={LifeBuoy} variant="primary" onClick={() => navigate('/certificates?kit=new')}>
           Create recovery kit

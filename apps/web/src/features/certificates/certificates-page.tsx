@@ -55,11 +55,11 @@ export const CertificatesPage = () => {
       {failure}
       {status.healthChecks
         .filter(
-          ({ code }) =>
+          ({ code, subject }) =>
             code === 'CERTIFICATE_EXPIRING' ||
-            code === 'TLS_FILES_INVALID' ||
-            code === 'ACME_REPLICA_FAILING' ||
-            code === 'CA_KEY_MISSING' ||
+            // The ACME panel shows a failed order, which has no subject.
+            (code === 'CERTIFICATE_FAILING' && subject !== null) ||
+            code === 'KEY_MISSING' ||
             code === 'CA_ROTATION_RUNNING',
         )
         .map((healthCheck) => (

@@ -48,7 +48,11 @@ export const StorageHealth = ({ status, open }: HealthProps) => {
       </dl>
       {recovery && <RecoveryProgress {...recovery} />}
       {problems.map(({ severity, message, remedy }) => (
-        <Notice key={message} tone={severity} title={severity === 'critical' ? 'Critical' : 'Warning'}>
+        <Notice
+          key={message}
+          tone={severity}
+          title={{ critical: 'Critical', warning: 'Warning', info: 'Advice' }[severity]}
+        >
           <p>{message}</p>
           <p>
             <span className="font-medium">To fix: </span>

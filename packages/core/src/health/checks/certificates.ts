@@ -3,7 +3,7 @@
 import { formatTime, pluralize } from '../../text/format';
 import { defineCheck } from '../declaration';
 import { formatCoarseDuration } from '../format-time';
-import { type HealthView, selfName } from '../health-view';
+import { type AcmeHealth, type HealthView, selfName } from '../health-view';
 import { CERTIFICATE_CRITICAL_MS, CERTIFICATE_WARN_MS, CUSTOM_CERTIFICATE_WARN_MS } from '../thresholds';
 
 /** The warning starts early enough for an operator to schedule the CA rotation. */
@@ -13,6 +13,14 @@ const ROTATION_SLOW_MS = 10 * 60_000;
 /** A rotation can be paused for as long as clients need, but after a week it has probably been forgotten. */
 const ROTATION_PAUSED_MS = 7 * 86_400_000;
 const DAY_MS = 86_400_000;
+const TLS_FILES_REMEDY =
+  'Fix the files set in listeners.public.cert_file and key_file. They are reloaded within a minute, without a restart.';
+const ORDER_REMEDY =
+  'Check the DNS records, and either port 80 or the credentials of the DNS provider. Quorate retries automatically. To retry now, select Renew now on the Certificates page, or run "quorate certificate acme renew".';
+const KEY_USES = {
+  'CA key': 'The replica cannot accept joins or renew its own certificates.',
+  'cluster key': 'The replica cannot encrypt or decrypt stored secrets, so signing in through it may fail.',
+};
 
 export const certificateChecks = {
   /** `untilValidMs` is positive if the CA is not valid yet. `leftMs` is the time until it expires. */
@@ -86,92 +94,60 @@ export const certificateChecks = {
       }),
     }),
   }),
-  TLS_FILES_INVALID: defineCheck<{ readonly name: string; readonly reason: string }>({
-    guide: 'guides/tls-certificates#use-a-custom-certificate',
-    example: { name: 'quorate-1', reason: 'r' },
-    find: (view) => (view.tlsFilesProblem ? [{ name: selfName(view), reason: view.tlsFilesProblem }] : []),
-    describe: ({ name, reason }) => ({
-      severity: 'warning',
-      title: `${name} cannot load its TLS certificate or key.`,
-      impact:
-        'The public listener keeps using the previous certificate, or a certificate from the cluster CA if there was none. That certificate may expire, or browsers may not trust it.',
-      evidence: reason,
-      remedy:
-        'Fix the files set in listeners.public.cert_file and key_file. They are reloaded within a minute, without a restart.',
-      subject: name,
-    }),
-  }),
-  /** `expiry` describes the previous certificate, and is null if there is none. */
-  ACME_ORDER_FAILING: defineCheck<{
-    readonly replica: string;
-    readonly reason: string;
-    readonly expiry: { readonly notAfter: string; readonly leftMs: number } | null;
+  /** `name` is null for a failed ACME order, which concerns all replicas. */
+  CERTIFICATE_FAILING: defineCheck<{
+    readonly name: string | null;
+    readonly problems: AcmeHealth['problems'];
+    readonly isExpiring: boolean;
   }>({
     guide: 'guides/tls-certificates#troubleshoot-acme',
-    example: { replica: 'quorate-1', reason: 'r', expiry: null },
-    find: ({ acme, nowMs }) => {
-      if (!acme?.failure) return [];
-      const { failure, notAfter } = acme;
-      const expiry = notAfter === null ? null : { notAfter, leftMs: Date.parse(notAfter) - nowMs };
-      return [{ replica: failure.replica, reason: failure.message, expiry }];
-    },
-    describe: ({ replica, reason, expiry }) => ({
-      severity: expiry !== null && expiry.leftMs < CERTIFICATE_CRITICAL_MS ? 'critical' : 'warning',
-      title: `The ACME certificate cannot be ${expiry === null ? 'ordered' : 'renewed'}.`,
-      impact:
-        expiry === null
-          ? 'The replicas keep using their default certificates, which browsers may not trust.'
-          : `Browsers and API clients reject the current certificate after ${formatTime(expiry.notAfter)}.`,
-      evidence: `the last order on ${replica} failed: ${reason}`,
-      remedy:
-        'Check the DNS records, and either port 80 or the credentials of the DNS provider. Quorate retries automatically. To retry now, select Renew now on the Certificates page, or run "quorate certificate acme renew".',
-    }),
-  }),
-  ACME_REPLICA_FAILING: defineCheck<{
-    readonly name: string;
-    readonly problems: readonly { readonly message: string; readonly hint: string }[];
-  }>({
-    guide: 'guides/tls-certificates#troubleshoot-acme',
+    button: { label: 'View certificates', href: '/certificates' },
     example: {
       name: 'quorate-1',
       problems: [{ message: 'certbot is not installed', hint: 'Run "apt install certbot" on every replica.' }],
+      isExpiring: false,
     },
-    find: (view) => (view.acme?.problems.length ? [{ name: selfName(view), problems: view.acme.problems }] : []),
-    describe: ({ name, problems }) => ({
-      severity: 'warning',
-      title: `${name} cannot order, validate or load the dashboard's certificate.`,
-      impact: 'Renewals can fail, or this replica can present an outdated certificate.',
+    find: (view) => {
+      const { acme, tlsFilesProblem, nowMs } = view;
+      const files = tlsFilesProblem === null ? [] : [{ message: tlsFilesProblem, hint: TLS_FILES_REMEDY }];
+      const order = acme?.failure
+        ? [{ message: `the last order on ${acme.failure.replica} failed: ${acme.failure.message}`, hint: ORDER_REMEDY }]
+        : [];
+      const isExpiring = !!acme?.notAfter && Date.parse(acme.notAfter) - nowMs < CERTIFICATE_CRITICAL_MS;
+      return [
+        { name: selfName(view), problems: [...files, ...(acme?.problems ?? [])], isExpiring: false },
+        { name: null, problems: order, isExpiring },
+      ].filter(({ problems }) => problems.length > 0);
+    },
+    describe: ({ name, problems, isExpiring }) => ({
+      severity: isExpiring ? 'critical' : 'warning',
+      title:
+        name === null
+          ? 'The ACME certificate cannot be ordered or renewed.'
+          : `${name} cannot load or renew the dashboard's certificate.`,
+      impact: `The previous certificate stays in use, or a certificate from the cluster CA if there was none. ${isExpiring ? 'It has less than a week left.' : 'It may expire, or browsers may not trust it.'}`,
       evidence: problems.map(({ message }) => message).join('; '),
       remedy: problems.map(({ hint }) => hint).join(' '),
       subject: name,
     }),
   }),
-  CA_KEY_MISSING: defineCheck<{ readonly name: string }>({
+  KEY_MISSING: defineCheck<{ readonly name: string; readonly keys: readonly (keyof typeof KEY_USES)[] }>({
     guide: 'guides/tls-certificates',
-    example: { name: 'quorate-1' },
-    find: (view) => (isVoter(view) && !view.hasCaKey ? [{ name: selfName(view) }] : []),
-    describe: ({ name }) => ({
+    example: { name: 'quorate-1', keys: ['cluster key'] },
+    find: (view) => {
+      const keys = [
+        ...(view.hasCaKey ? [] : ['CA key' as const]),
+        ...(view.hasClusterKey ? [] : ['cluster key' as const]),
+      ];
+      const isVoter = view.members.some(({ isSelf, role }) => isSelf && role === 'voter');
+      return isVoter && keys.length > 0 ? [{ name: selfName(view), keys }] : [];
+    },
+    describe: ({ name, keys }) => ({
       severity: 'warning',
-      title: `Voter ${name} does not have the CA key.`,
-      impact: 'The replica cannot accept joins or renew its own certificates.',
-      evidence: 'the CA key file is missing; a new voter downloads it from another voter',
-      remedy:
-        'The replica retries the download automatically while other voters are up. If the problem persists, check that it can reach their replica port (8443).',
-      subject: name,
-    }),
-  }),
-  CLUSTER_KEY_MISSING: defineCheck<{ readonly name: string }>({
-    guide: 'guides/tls-certificates',
-    example: { name: 'quorate-1' },
-    find: (view) => (isVoter(view) && !view.hasClusterKey ? [{ name: selfName(view) }] : []),
-    describe: ({ name }) => ({
-      severity: 'warning',
-      title: `Voter ${name} does not have the cluster key.`,
-      impact:
-        'The replica cannot encrypt or decrypt stored secrets. Signing in through this replica may fail, and it cannot provide the key to other replicas.',
-      evidence: 'the file cluster.key is missing and has not been downloaded from another voter yet',
-      remedy:
-        'The replica retries the download automatically while other voters are up. If the problem persists, check that it can reach their replica port (8443). Alternatively, copy cluster.key from the recovery kit to the directory of the CA key and restart the replica.',
+      title: `Voter ${name} does not have the ${keys.join(' and the ')}.`,
+      impact: keys.map((key) => KEY_USES[key]).join(' '),
+      evidence: `not downloaded from another voter yet: ${keys.join(', ')}`,
+      remedy: `The replica retries the download automatically while other voters are up. If the problem persists, check that it can reach their replica port (8443).${keys.includes('cluster key') ? ' Alternatively, copy cluster.key from the recovery kit to the directory of the CA key and restart the replica.' : ''}`,
       subject: name,
     }),
   }),
@@ -205,5 +181,3 @@ export const certificateChecks = {
 
 const isCaInvalidSoon = ({ ca, nowMs }: HealthView): boolean =>
   ca.validFromMs > nowMs || ca.validToMs - nowMs <= CA_WARN_MS;
-
-const isVoter = ({ members }: HealthView): boolean => members.some(({ isSelf, role }) => isSelf && role === 'voter');

@@ -1,7 +1,6 @@
 // The health checks about the addresses, settings, clocks and file permissions of the replicas.
 
 import { CLOCK_WARN_MS } from '../../join/checks';
-import { formatTime } from '../../text/format';
 import { defineCheck } from '../declaration';
 import { formatList } from '../format-list';
 import { type HealthView, memberLabel, type SettingsProblems, selfName } from '../health-view';
@@ -13,66 +12,51 @@ const MAX_FILES_NAMED = 3;
 
 export const configurationChecks = {
   /** `others` lists the names of the other replicas. */
-  ADDRESS_CHANGED: defineCheck<{
-    readonly name: string;
-    readonly from: string;
-    readonly to: string;
-    readonly others: readonly string[];
-  }>({
+  ADDRESS_UNUSABLE: defineCheck<
+    NonNullable<HealthView['address']> & { readonly name: string; readonly others: readonly string[] }
+  >({
     guide: 'guides/host-networking#change-the-ip-addresses-of-replicas',
     example: {
+      state: 'moved',
       name: 'quorate-0',
       from: 'https://10.0.0.1:2380',
       to: 'https://10.0.1.1:2380',
       others: ['quorate-1', 'quorate-2'],
     },
-    find: (view) =>
-      view.address?.state === 'moved' && listOthers(view).length > 0
-        ? [{ ...view.address, name: selfName(view), others: listOthers(view) }]
-        : [],
-    describe: ({ name, from, to, others }) => ({
-      severity: 'critical',
-      title: `The IP address of ${name} has changed, and it cannot find the other replicas.`,
-      impact:
-        'The other replicas still use its old address, and their addresses may have changed too. No data is lost, so do not start a quorum recovery.',
-      evidence: `${name} moved from ${from} to ${to}; it is searching for ${formatList(others)} at the old addresses and in its own subnet`,
-      remedy: `Run "quorated address set ${others.map((other) => `${other}=ADDRESS`).join(' ')}" as root on this host. The replicas share the new addresses, so you need to run the command on only one host. Alternatively, give the hosts their old addresses again.`,
-      subject: name,
-    }),
-  }),
-  ADDRESS_MISSING: defineCheck<{ readonly name: string; readonly formerUrl: string | null; readonly isAlone: boolean }>(
-    {
-      guide: 'guides/host-networking#automatic-address-detection',
-      example: { name: 'quorate-0', formerUrl: null, isAlone: false },
-      find: (view) =>
-        view.address?.state === 'missing'
-          ? [{ ...view.address, name: selfName(view), isAlone: listOthers(view).length === 0 }]
-          : [],
-      describe: ({ name, formerUrl, isAlone }) => ({
-        severity: isAlone ? 'info' : 'critical',
+    find: (view) => {
+      const others = view.members.filter(({ isSelf }) => !isSelf).map(memberLabel);
+      if (view.address === null || (view.address.state === 'moved' && others.length === 0)) return [];
+      return [{ ...view.address, name: selfName(view), others }];
+    },
+    describe: ({ name, others, ...address }) => {
+      if (address.state === 'moved')
+        return {
+          severity: 'critical',
+          title: `The IP address of ${name} has changed, and it cannot find the other replicas.`,
+          impact:
+            'The other replicas still use its old address, and their addresses may have changed too. No data is lost, so do not start a quorum recovery.',
+          evidence: `${name} moved from ${address.from} to ${address.to}; it is searching for ${formatList(others)} at the old addresses and in its own subnet`,
+          remedy: `Run "quorated address set ${others.map((other) => `${other}=ADDRESS`).join(' ')}" as root on this host. The replicas share the new addresses, so you need to run the command on only one host. Alternatively, give the hosts their old addresses again.`,
+          subject: name,
+        };
+      if (address.state === 'refused')
+        return {
+          severity: 'warning',
+          title: `The cluster rejected the new address of ${name}.`,
+          impact: 'The other replicas still use its old address. The update is retried automatically.',
+          evidence: `${address.url}: ${address.reason}`,
+          remedy: 'If two hosts have the same IP address or the same etcd.peer_url, change one of them.',
+          subject: name,
+        };
+      return {
+        severity: others.length === 0 ? 'info' : 'critical',
         title: `${name} is waiting for an IP address.`,
-        impact: isAlone
-          ? 'The replica is reachable only from its own host, so no other replica can join.'
-          : 'The other replicas cannot reach this replica. Its data is intact, and it reconnects automatically when the host gets an address.',
-        evidence: `${formerUrl === null ? 'the replica has never had a routable address' : `the previous peer URL was ${formerUrl}`}; etcd.peer_url is auto`,
+        impact: 'Other replicas cannot reach this replica until its host has an address. Its data is intact.',
+        evidence: `${address.formerUrl === null ? 'the replica has never had a routable address' : `the previous peer URL was ${address.formerUrl}`}; etcd.peer_url is auto`,
         remedy: 'Check the network configuration of the host with "ip address".',
         subject: name,
-      }),
+      };
     },
-  ),
-  ADDRESS_REFUSED: defineCheck<{ readonly name: string; readonly url: string; readonly reason: string }>({
-    guide: 'guides/host-networking#if-the-replicas-cannot-find-each-other',
-    example: { name: 'quorate-0', url: 'https://10.0.0.2:2380', reason: 'n1 is running at that address' },
-    find: (view) => (view.address?.state === 'refused' ? [{ ...view.address, name: selfName(view) }] : []),
-    describe: ({ name, url, reason }) => ({
-      severity: 'warning',
-      title: `The cluster rejected the new address of ${name}.`,
-      impact: 'The other replicas still use its old address. The update is retried automatically.',
-      evidence: `${url}: ${reason}`,
-      remedy:
-        'If two hosts have the same IP address or the same etcd.peer_url, change one of them. Otherwise, wait for the next retry.',
-      subject: name,
-    }),
   }),
   VIRTUAL_IP_FAILING: defineCheck<{ readonly name: string; readonly reason: string }>({
     guide: 'guides/virtual-ip#troubleshooting',
@@ -98,7 +82,7 @@ export const configurationChecks = {
     },
     find: ({ settings }) => settings?.SETTINGS_DIFFER ?? [],
     describe: ({ key, replicas }) => ({
-      severity: 'warning',
+      severity: 'info',
       title: `The replicas disagree about the setting ${key}.`,
       impact: 'The behavior of the cluster depends on which replica handles a request.',
       evidence: replicas
@@ -126,7 +110,7 @@ export const configurationChecks = {
   }),
   /**
    * `offsetMs` is positive if the clock is ahead of the cluster time. `others` names the replicas that it was compared
-   * with, and `isOutvoted` is true if they form a majority.
+   * with, and `isOutvoted` is true if they form a majority. A single replica is compared with its latest event.
    */
   CLOCK_SKEW: defineCheck<{
     readonly name: string;
@@ -136,60 +120,42 @@ export const configurationChecks = {
   }>({
     guide: 'concepts/failure-scenarios#clock-errors',
     example: { name: 'quorate-1', offsetMs: -5_000, others: ['quorate-0'], isOutvoted: false },
-    find: ({ members, clocks }) => {
-      const voters = members.filter(({ role }) => role === 'voter').length;
-      return clocks.flatMap(({ memberId, offsetMs, errorMs }) => {
-        const member = members.find(({ id }) => id === memberId);
-        if (member === undefined || Math.abs(offsetMs) - errorMs <= CLOCK_WARN_MS) return [];
-        const others = members
-          .filter((other) => other !== member && clocks.some((clock) => clock.memberId === other.id))
-          .map(memberLabel);
-        return [
-          {
-            name: memberLabel(member),
-            offsetMs,
-            others,
-            isOutvoted: voters > 2 || member.role !== 'voter',
+    find: ({ members, clocks, latestEventAtMs, nowMs }) =>
+      members.flatMap((member) => {
+        const name = memberLabel(member);
+        if (members.length === 1) {
+          const offsetMs = nowMs - (latestEventAtMs ?? nowMs);
+          return offsetMs <= -BEHIND_DATA_MS ? [{ name, offsetMs, others: [], isOutvoted: false }] : [];
+        }
+        const clock = clocks.find(({ memberId }) => memberId === member.id);
+        if (clock === undefined || Math.abs(clock.offsetMs) - clock.errorMs <= CLOCK_WARN_MS) return [];
+        const others = members.filter(
+          (other) => other !== member && clocks.some(({ memberId }) => memberId === other.id),
+        );
+        const isOutvoted = member.role !== 'voter' || members.filter(({ role }) => role === 'voter').length > 2;
+        return [{ name, offsetMs: clock.offsetMs, others: others.map(memberLabel), isOutvoted }];
+      }),
+    describe: ({ name, offsetMs, others, isOutvoted }) =>
+      others.length === 0 && offsetMs <= -BEHIND_DATA_MS
+        ? {
+            severity: 'warning',
+            title: `The clock of ${name} is ${formatOffset(offsetMs)} behind the latest timestamp in its data.`,
+            impact:
+              'Either the clock is behind now, or it was ahead when the data was written. Backups that are dated in the future do not count as recent, and retention keeps them until that date. Tokens and delayed jobs from that time expire or run late.',
+            evidence: 'compared with the latest event',
+            remedy: `Run "date -u" on ${name}. If the clock is wrong, run "timedatectl set-ntp true". If it is right, back up the cluster and the VMs again, and then delete the backups and revoke the tokens that are dated in the future.`,
+            subject: name,
+          }
+        : {
+            severity: 'warning',
+            title: `The clock of ${name} is ${formatOffset(offsetMs)} ${offsetMs > 0 ? 'ahead' : 'behind'}.`,
+            impact: isOutvoted
+              ? 'Schedules, sessions and tokens use the time of the majority and are not affected. However, each host validates certificates with its own clock, so a large clock skew breaks TLS connections between replicas.'
+              : 'With only two clocks, Quorate cannot determine which one is correct. Schedules, sessions and tokens use the clock of the other replica, which may be the wrong one.',
+            evidence: `compared with ${others.length === 1 ? 'the clock' : 'the clocks'} of ${formatList(others)}`,
+            remedy: `${isOutvoted ? '' : `Run "date" on ${name} and on ${formatList(others)} to find out which clock is wrong. `}Enable time synchronization on ${isOutvoted ? name : 'that host'} with "timedatectl set-ntp true", or run "chronyc makestep" if it uses chrony. No restart is needed.`,
+            subject: name,
           },
-        ];
-      });
-    },
-    describe: ({ name, offsetMs, others, isOutvoted }) => ({
-      severity: 'warning',
-      title: `The clock of ${name} is ${formatOffset(offsetMs)} ${offsetMs > 0 ? 'ahead' : 'behind'}.`,
-      impact: isOutvoted
-        ? 'Schedules, sessions and tokens use the time of the majority and are not affected. However, each host validates certificates with its own clock, so a large clock skew breaks TLS connections between replicas.'
-        : 'With only two clocks, Quorate cannot determine which one is correct. Schedules, sessions and tokens use the clock of the other replica, which may be the wrong one.',
-      evidence: `compared with ${others.length === 1 ? 'the clock' : 'the clocks'} of ${formatList(others)}`,
-      remedy: `${isOutvoted ? '' : `Run "date" on ${name} and on ${formatList(others)} to find out which clock is wrong. `}Enable time synchronization on ${isOutvoted ? name : 'that host'} with "timedatectl set-ntp true", or run "chronyc makestep" if it uses chrony. No restart is needed.`,
-      subject: name,
-    }),
-  }),
-  /** `latestAt` is the time of the latest event, in ISO 8601 format. */
-  CLOCK_BEHIND_DATA: defineCheck<{ readonly name: string; readonly behindMs: number; readonly latestAt: string }>({
-    guide: 'concepts/failure-scenarios#clock-errors',
-    example: { name: 'quorate-0', behindMs: 40 * 86_400_000, latestAt: '2026-02-11T03:04:05.000Z' },
-    find: ({ members, latestEventAtMs, nowMs }) => {
-      const [only, ...others] = members;
-      if (only === undefined || others.length > 0 || !latestEventAtMs || latestEventAtMs - nowMs < BEHIND_DATA_MS)
-        return [];
-      return [
-        {
-          name: memberLabel(only),
-          behindMs: latestEventAtMs - nowMs,
-          latestAt: new Date(latestEventAtMs).toISOString(),
-        },
-      ];
-    },
-    describe: ({ name, behindMs, latestAt }) => ({
-      severity: 'warning',
-      title: `The clock of ${name} is ${formatOffset(behindMs)} behind the latest timestamp in its data.`,
-      impact:
-        'Either the clock is behind now, or it was ahead when the data was written. Backups that are dated in the future do not count as recent, and retention keeps them until that date. Tokens and delayed jobs from that time expire or run late.',
-      evidence: `the latest event is dated ${formatTime(latestAt)}`,
-      remedy: `Run "date -u" on ${name}. If the clock is wrong, run "timedatectl set-ntp true". If it is right, back up the cluster and the VMs again, and then delete the backups and revoke the tokens that are dated in the future.`,
-      subject: name,
-    }),
   }),
   /** `problem` completes a sentence that starts with the path: "has mode 0644". `command` fixes the problem. */
   FILE_PERMISSIONS_UNSAFE: defineCheck<{
@@ -242,5 +208,3 @@ const formatOffset = (ms: number): string => {
   if (seconds < 5_400) return `${Math.round(seconds / 60)} min`;
   return seconds < 172_800 ? `${Math.round(seconds / 3_600)} hours` : `${Math.round(seconds / 86_400)} days`;
 };
-
-const listOthers = ({ members }: HealthView): string[] => members.filter(({ isSelf }) => !isSelf).map(memberLabel);

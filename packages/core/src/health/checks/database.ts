@@ -17,15 +17,6 @@ export const DATABASE_WARN_RATIO = 0.8;
 const DATABASE_WARN_FULL_MS = 3 * 86_400_000;
 /** Below this fraction of the quota, the forecast is ignored, because early growth says little about the trend. */
 const DATABASE_FORECAST_RATIO = 0.3;
-const EXAMPLE_DISK: Disk = {
-  use: 'data',
-  path: '/var/lib/quorate',
-  totalBytes: 20_000_000_000,
-  freeBytes: 500_000_000,
-  freeFiles: null,
-  isReadOnly: false,
-  fullInMs: null,
-};
 
 export const databaseChecks = {
   /**
@@ -68,20 +59,6 @@ export const databaseChecks = {
       subject: name,
     }),
   }),
-  ALARM_CORRUPT: defineCheck<{ readonly message: string }>({
-    guide: 'troubleshooting/full-or-corrupt-database#rebuild-a-member-with-inconsistent-data',
-    example: { message: 'm' },
-    find: (view) => findAlarm(view, 'CORRUPT'),
-    describe: ({ message }) => ({
-      severity: 'critical',
-      title: 'etcd detected data corruption on a member.',
-      impact:
-        'The data hashes of the members differ, so etcd raised the CORRUPT alarm and rejects all writes. Reads still work, but may return corrupt data.',
-      evidence: message,
-      remedy:
-        'Identify the corrupt member, remove it from the cluster, move its data directory to a backup location, and join it again.',
-    }),
-  }),
   ALARM_NOSPACE: defineCheck<{ readonly message: string }>({
     guide: 'troubleshooting/full-or-corrupt-database#recover-from-a-full-database',
     example: { message: 'm' },
@@ -96,44 +73,43 @@ export const databaseChecks = {
         'Run "quorate cluster defrag" to compact and defragment every member and disarm the alarm. If the database is still too large, the command temporarily adds some space. Then delete the largest items that the command lists, or raise etcd.quota_backend_bytes.',
     }),
   }),
-  DISK_NEARLY_FULL: defineCheck<{ readonly name: string; readonly disk: Disk }>({
+  DISK_UNHEALTHY: defineCheck<{ readonly name: string; readonly disk: Disk }>({
     guide: 'troubleshooting/full-or-corrupt-database#fix-a-full-or-read-only-disk',
-    example: { name: 'quorate-1', disk: EXAMPLE_DISK },
-    find: ({ disks }) => disks.filter(({ disk }) => !['fine', 'read-only'].includes(evaluateDisk(disk))),
+    example: {
+      name: 'quorate-1',
+      disk: {
+        use: 'data',
+        path: '/var/lib/quorate',
+        totalBytes: 20_000_000_000,
+        freeBytes: 500_000_000,
+        freeFiles: null,
+        isReadOnly: false,
+        fullInMs: null,
+      },
+    },
+    find: ({ disks }) => disks.filter(({ disk }) => evaluateDisk(disk) !== 'fine'),
     describe: ({ name, disk }) => {
       const { use, path, freeBytes, totalBytes, freeFiles, fullInMs } = disk;
-      const isFull = evaluateDisk(disk) === 'full';
+      const verdict = evaluateDisk(disk);
+      const space = `${formatBytes(freeBytes)} of ${formatBytes(totalBytes)} free`;
+      const inodes = freeFiles !== null && freeFiles < FEW_INODES ? `, ${pluralize(freeFiles, 'inode')} free` : '';
       const forecast = fullInMs === null ? '' : `; full in ${formatHours(fullInMs)} at the current growth rate`;
       return {
-        severity: isFull && use === 'data' ? 'critical' : 'warning',
-        title: `The ${use === 'data' ? 'data' : 'backup'} disk on ${name} is ${isFull ? 'full' : 'nearly full'}.`,
+        severity: (verdict === 'full' || disk.isReadOnly) && use === 'data' ? 'critical' : 'warning',
+        title: `The ${use === 'data' ? 'data' : 'backup'} disk on ${name} is ${verdict.replace('nearly-', 'nearly ')}.`,
         impact:
           use === 'data'
             ? 'etcd stops when it cannot write to disk, which reduces failure tolerance by one.'
-            : 'Backups fail when the disk is full.',
-        evidence: `${path}: ${formatBytes(freeBytes)} of ${formatBytes(totalBytes)} free${freeFiles !== null && freeFiles < FEW_INODES ? `, ${pluralize(freeFiles, 'inode')} free` : ''}${forecast}`,
-        remedy: `Free up disk space on ${name}, or enlarge the disk. ${use === 'data' ? 'etcd restarts automatically.' : 'To keep fewer backups, run "quorate backup policy set --retention N". If workers.backup.retention is set in the configuration file, change it there.'}`,
+            : 'Backups fail when they cannot be written to the disk.',
+        evidence: disk.isReadOnly ? `${path} is on a read-only file system` : `${path}: ${space}${inodes}${forecast}`,
+        remedy: disk.isReadOnly
+          ? `Run "dmesg" on ${name} to check for disk errors, then remount the file system read-write. The replica recovers automatically.`
+          : `Free up disk space on ${name}, or enlarge the disk. ${use === 'data' ? 'etcd restarts automatically.' : 'To keep fewer backups, run "quorate backup policy set --retention N". If workers.backup.retention is set in the configuration file, change it there.'}`,
         subject: name,
       };
     },
   }),
-  DISK_READ_ONLY: defineCheck<{ readonly name: string; readonly disk: Disk }>({
-    guide: 'troubleshooting/full-or-corrupt-database#fix-a-full-or-read-only-disk',
-    example: { name: 'quorate-1', disk: EXAMPLE_DISK },
-    find: ({ disks }) => disks.filter(({ disk }) => evaluateDisk(disk) === 'read-only'),
-    describe: ({ name, disk: { use, path } }) => ({
-      severity: use === 'data' ? 'critical' : 'warning',
-      title: `The ${use === 'data' ? 'data' : 'backup'} disk on ${name} is read-only.`,
-      impact:
-        use === 'data'
-          ? 'etcd stops when it cannot write to disk, which reduces failure tolerance by one.'
-          : 'Backups cannot be written to this disk.',
-      evidence: `${path} is on a read-only file system`,
-      remedy: `Run "dmesg" on ${name} to check for disk errors, then remount the file system read-write. The replica recovers automatically.`,
-      subject: name,
-    }),
-  }),
-  MEMBER_CORRUPT: defineCheck<HealthView['corrupt'][number]>({
+  MEMBER_CORRUPT: defineCheck<HealthView['corrupt'][number] | { readonly message: string }>({
     guide: 'troubleshooting/full-or-corrupt-database#rebuild-a-member-with-inconsistent-data',
     example: {
       name: 'quorate-1',
@@ -142,16 +118,28 @@ export const databaseChecks = {
       majorityHash: '00000002',
       majority: ['quorate-0', 'quorate-2'],
     },
-    find: ({ corrupt }) => corrupt,
-    describe: ({ name, revision, hash, majorityHash, majority }) => ({
-      severity: 'critical',
-      title: `The data on ${name} is corrupt, and its etcd was stopped.`,
-      impact:
-        'The database of this replica differs from the majority, so etcd would have returned wrong values. The other replicas keep running, with failure tolerance reduced by one.',
-      evidence: `at revision ${revision}, the hash is ${hash} on ${name} but ${majorityHash} on ${formatList(majority)}`,
-      remedy: `Check the disk and memory of the host. Then run "quorate cluster member rebuild ${name}" on another replica. The command removes the member, moves its data to the set-aside directory and joins it again.`,
-      subject: name,
-    }),
+    find: (view) => [...findAlarm(view, 'CORRUPT'), ...view.corrupt],
+    describe: (facts) => {
+      if ('message' in facts)
+        return {
+          severity: 'critical',
+          title: 'etcd detected data corruption on a member.',
+          impact:
+            'The data hashes of the members differ, so etcd raised the CORRUPT alarm and rejects all writes. Reads still work, but may return corrupt data.',
+          evidence: facts.message,
+          remedy: 'Identify the corrupt member, and run "quorate cluster member rebuild NAME" on another replica.',
+        };
+      const { name, revision, hash, majorityHash, majority } = facts;
+      return {
+        severity: 'critical',
+        title: `The data on ${name} is corrupt, and its etcd was stopped.`,
+        impact:
+          'The database of this replica differs from the majority, so etcd would have returned wrong values. The other replicas keep running, with failure tolerance reduced by one.',
+        evidence: `at revision ${revision}, the hash is ${hash} on ${name} but ${majorityHash} on ${formatList(majority)}`,
+        remedy: `Check the disk and memory of the host. Then run "quorate cluster member rebuild ${name}" on another replica. The command removes the member, moves its data to the set-aside directory and joins it again.`,
+        subject: name,
+      };
+    },
   }),
   FILES_UNDER_REPLICATED: defineCheck<{
     readonly name: string;

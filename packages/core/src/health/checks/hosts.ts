@@ -33,7 +33,7 @@ export const hostChecks = {
         title: `Host ${name} is down.${vms.length === 0 ? '' : ` ${downVms}`}`,
         impact: describeImpact(host, 'do not fail over, but keep running if only quorated or the network has failed'),
         evidence: describeEvidence(host),
-        remedy: `Check the power and the network of ${name}, and that quorated is running. If the host cannot be repaired, replace it.`,
+        remedy: `Check the power and the network of ${name}, and that quorated is running. ${describeReplacement(name)}`,
         subject: name,
       };
     },
@@ -48,7 +48,7 @@ export const hostChecks = {
       title: `Node ${host.name} is not ready.`,
       impact: describeImpact(host, 'may still be running, but cannot be managed'),
       evidence: describeEvidence(host),
-      remedy: `Check the log on ${host.name}, and that the node can reach port 8443 on the replicas. If the host no longer runs VMs, run "quorate node delete ${host.name}".`,
+      remedy: `Run "journalctl -u quorate-agent" on ${host.name}, and check that the node can reach port 8443 on the replicas. If the host no longer runs VMs, run "quorate node delete ${host.name}".`,
       subject: host.name,
     }),
   }),
@@ -236,3 +236,7 @@ const findSilentReplicas = ({ nodes, members, peerErrors, rejoins, quorum, nowMs
     const isOverdue = since === null || nowMs - Date.parse(since) >= REPLICA_DOWN_MS;
     return isOverdue ? [{ name, since, vms: [] }] : [];
   });
+
+/** Returns the remedy for a host that stays down. The replacement covers its vote, its VMs and its part of the storage. */
+export const describeReplacement = (host = 'HOST'): string =>
+  `If the host cannot be repaired, run "quorate host replace ${host}".`;

@@ -3,7 +3,7 @@
 import { type BoundWork, describeBoundWork } from '../../jobs/waits-for';
 import { formatBytes, pluralize } from '../../text/format';
 import { defineCheck, definePublishedCheck } from '../declaration';
-import { describeFirst } from '../format-list';
+import { describeFirst, formatList } from '../format-list';
 import { formatTimeAgo } from '../format-time';
 import type { HealthView } from '../health-view';
 
@@ -22,7 +22,6 @@ type StalledJobs = {
 
 /** Jobs without a timeout that have held all slots for this long may never finish. */
 const JOB_STALLED_MS = 10 * 60_000;
-const MAX_LISTED_NAMES = 5;
 const STALL_REMEDIES = {
   paused: 'Resume a paused queue with "quorate queue resume NAME".',
   limited: 'Raise the limit of the queue with "quorate queue set NAME".',
@@ -55,39 +54,34 @@ export const jobChecks = {
     }),
   }),
   /** `jobId` is null if a schedule could not create its job, and `schedule` is null for a job without a schedule. */
-  JOBS_FAILING: definePublishedCheck<{
-    readonly kind: string;
-    readonly schedule: string | null;
-    readonly jobId: string | null;
-    readonly reason: string;
-  }>({
+  JOBS_FAILING: definePublishedCheck<
+    | {
+        readonly kind: string;
+        readonly schedule: string | null;
+        readonly jobId: string | null;
+        readonly reason: string;
+      }
+    | { readonly queue: string; readonly quarantined: number }
+  >({
     guide: 'guides/jobs#failed-jobs',
-    button: { label: 'View jobs', href: '/jobs?phase=failed' },
+    button: { label: 'View jobs', href: '/jobs' },
     example: [{ kind: 'http.request', schedule: 'nightly', jobId: '01jobofnightly', reason: 'TIMEOUT' }],
     describe: (failures) => ({
       severity: 'warning',
-      title: `${pluralize(failures.length, 'job')} failed without a later success.`,
+      title: `${pluralize(
+        failures.reduce((sum, entry) => sum + ('queue' in entry ? entry.quarantined : 1), 0),
+        'job',
+      )} failed without a later success.`,
       impact:
-        'The latest run of a schedule, or of a job that Quorate starts automatically, did not do its work. Or a job that must finish keeps failing, and blocks its resource.',
-      evidence: describeFirst(failures, ({ kind, schedule, jobId, reason }) => {
+        'The latest run of a schedule, or of a job that Quorate starts automatically, did not do its work. A job that must finish blocks its resource while it fails. A job that repeatedly loses its worker is quarantined, and does not run again.',
+      evidence: describeFirst(failures, (entry) => {
+        if ('queue' in entry) return `${pluralize(entry.quarantined, 'quarantined job')} in queue ${entry.queue}`;
+        const { kind, schedule, jobId, reason } = entry;
         const work = schedule === null ? kind : `schedule ${schedule}`;
         return `${work} (${jobId === null ? 'no job was created' : `job ${jobId}`}): ${reason}`;
       }),
       remedy:
-        'Run "quorate job show ID" or "quorate schedule list", and fix the cause. The check passes when a later run succeeds, or when you retry or delete the failed job.',
-    }),
-  }),
-  JOBS_QUARANTINED: definePublishedCheck<{ readonly queue: string; readonly count: number }>({
-    guide: 'guides/jobs#failed-jobs',
-    button: { label: 'View jobs', href: '/jobs?phase=quarantined' },
-    example: [{ queue: 'vms', count: 1 }],
-    describe: (queues) => ({
-      severity: 'warning',
-      title: 'Quarantined jobs are waiting for an operator.',
-      impact:
-        'A job is quarantined if it repeatedly loses its worker or if its record is unreadable. It does not run again.',
-      evidence: describeFirst(queues, ({ queue, count }) => `${pluralize(count, 'job')} in queue ${queue}`),
-      remedy: 'Run "quorate job list --phase quarantined". Fix the cause, and then retry, cancel or delete each job.',
+        'Run "quorate job show ID", "quorate job list --phase quarantined" or "quorate schedule list", and fix the cause. The check passes when a later run succeeds, or when you retry or delete the failed job.',
     }),
   }),
   /** Ready jobs that wait for a paused queue, or for running jobs of which none has ended recently. */
@@ -119,34 +113,27 @@ export const jobChecks = {
       };
     },
   }),
-  /** The unfinished jobs of users, and their budget. */
-  JOB_BACKLOG_HIGH: defineCheck<NonNullable<HealthView['jobBacklog']>>({
+  JOB_BUDGET_HIGH: defineCheck<NonNullable<HealthView['jobBacklog'] | HealthView['keyShare']>>({
     guide: 'guides/jobs#backpressure',
     button: { label: 'View queues', href: '/jobs?tab=queues' },
     example: { bytes: 650 * 2 ** 20, limitBytes: 716 * 2 ** 20, largestQueue: 'mail' },
-    find: ({ jobBacklog }) => (jobBacklog ? [jobBacklog] : []),
-    describe: ({ bytes, limitBytes, largestQueue }) => ({
-      severity: 'warning',
-      title: bytes < limitBytes ? 'The job backlog is nearly full.' : 'The job backlog is full.',
-      impact: 'At the limit, new jobs are rejected and schedules skip their runs. VM operations and backups continue.',
-      evidence: `unfinished jobs use ${formatBytes(bytes)} of ${formatBytes(limitBytes)}; largest queue: ${largestQueue}`,
-      remedy:
-        'Run "quorate queue list". Add workers, resume paused queues, or cancel jobs. To raise the limit, increase etcd.quota_backend_bytes on every replica.',
-    }),
-  }),
-  /** The records of one kind of idempotency key, and their share of the budget. */
-  IDEMPOTENCY_BUDGET_HIGH: defineCheck<NonNullable<HealthView['keyShare']>>({
-    guide: 'guides/api-and-automation#how-long-idempotency-keys-last',
-    example: { keyKind: 'chosen', bytes: 80 * 2 ** 20, limitBytes: 96 * 2 ** 20 },
-    find: ({ keyShare }) => (keyShare ? [keyShare] : []),
-    describe: ({ keyKind, bytes, limitBytes }) => ({
-      severity: 'warning',
-      title: `The budget for idempotency keys is ${bytes < limitBytes ? 'nearly full' : 'full'}.`,
-      impact: `At the limit, new jobs and key-value changes with ${keyKind} keys are rejected until records expire.`,
-      evidence: `the records of ${keyKind} keys use ${formatBytes(bytes)} of ${formatBytes(limitBytes)}`,
-      remedy:
-        'Let the client library generate the keys, and reuse one client for many requests. To raise the limit, increase etcd.quota_backend_bytes on every replica.',
-    }),
+    find: ({ jobBacklog, keyShare }) => [jobBacklog, keyShare].flatMap((budget) => budget ?? []),
+    describe: ({ bytes, limitBytes, ...budget }) => {
+      const isKeys = 'keyKind' in budget;
+      const use = `use ${formatBytes(bytes)} of ${formatBytes(limitBytes)}`;
+      return {
+        severity: 'warning',
+        title: `The budget for ${isKeys ? 'idempotency keys' : 'unfinished jobs'} is ${bytes < limitBytes ? 'nearly full' : 'full'}.`,
+        impact: isKeys
+          ? `At the limit, new jobs and key-value changes with ${budget.keyKind} keys are rejected until records expire.`
+          : 'At the limit, new jobs are rejected and schedules skip their runs. VM operations and backups continue.',
+        evidence: isKeys
+          ? `the records of ${budget.keyKind} keys ${use}`
+          : `unfinished jobs ${use}; largest queue: ${budget.largestQueue}`,
+        remedy: `${isKeys ? 'Let the client library generate the keys, and reuse one client for many requests.' : 'Run "quorate queue list". Add workers, resume paused queues, or cancel jobs.'} To raise the limit, increase etcd.quota_backend_bytes on every replica.`,
+        subject: isKeys ? 'idempotency-keys' : 'backlog',
+      };
+    },
   }),
 };
 
@@ -160,17 +147,12 @@ const describeStall = (stall: StalledJobs): string => {
   return `${waiting}: ${cause}, with ${running}${timeout}`;
 };
 
-const listNames = (names: readonly string[]): string => {
-  const omitted = names.length - MAX_LISTED_NAMES;
-  return `${names.slice(0, MAX_LISTED_NAMES).join(', ')}${omitted > 0 ? ` and ${omitted} more` : ''}`;
-};
-
 /** Compares the waiting jobs with what the connected workers request. */
 const describeMismatch = (mismatch: BoundWork['mismatch']): string => {
   if (mismatch === undefined) return '';
   const { queues, workerKinds, workerQueues } = mismatch;
-  const location = ` in the queue${queues.length === 1 ? '' : 's'} ${listNames(queues)}`;
-  if (workerQueues.length > 0) return `${location}; the workers for this kind read only ${listNames(workerQueues)}`;
-  if (workerKinds.length > 0) return `${location}; the connected workers run only ${listNames(workerKinds)}`;
+  const location = ` in the queue${queues.length === 1 ? '' : 's'} ${formatList(queues)}`;
+  if (workerQueues.length > 0) return `${location}; the workers for this kind read only ${formatList(workerQueues)}`;
+  if (workerKinds.length > 0) return `${location}; the connected workers run only ${formatList(workerKinds)}`;
   return `${location}; no external worker has requested jobs`;
 };

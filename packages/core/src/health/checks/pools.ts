@@ -49,7 +49,12 @@ export const poolChecks = {
         'Enlarge the file system, delete VMs, snapshots or VM backups that you do not need, or migrate VMs to another pool. Run "quorate pool show NAME" to see what uses the space.',
     }),
   }),
-  POOL_UNUSABLE: definePublishedCheck<{ readonly pool: string; readonly node: string; readonly reason: string }>({
+  POOL_UNUSABLE: definePublishedCheck<{
+    readonly pool: string;
+    readonly node: string;
+    readonly reason: string;
+    readonly storesFiles?: boolean;
+  }>({
     guide: 'guides/storage-pools#health-checks',
     button: BUTTONS.storage,
     example: [{ pool: 'nas', node: 'host-4', reason: 'its file system may not be mounted' }],
@@ -59,8 +64,16 @@ export const poolChecks = {
       impact:
         'A node cannot start VMs from a storage pool that it cannot access, and its running VMs may hang or be paused. Its HA VMs wait too, unless another node can use the pool and the pool is on Ceph, NFS 4.1 or NFS 4.2.',
       evidence: describeFirst(directories, (entry) => `${describeDirectory(entry)}: ${shorten(entry.reason)}`),
-      remedy:
-        "On the node, check that the pool's file system is mounted and responds, and that Quorate can access the directory. For an RBD pool, check Ceph's status, the key and the node's packages. The pool then becomes usable automatically.",
+      remedy: [
+        ...new Set(
+          directories.map(({ storesFiles = true }) =>
+            !storesFiles
+              ? 'Check that the node can reach Ceph over the storage network. For replicated storage, "quorate storage status" shows the cause.'
+              : "On the node, check that the pool's file system is mounted and responds, and that Quorate can access the directory.",
+          ),
+        ),
+        'The pool then becomes usable automatically.',
+      ].join(' '),
     }),
   }),
   /** `isCertain` is false if a node that may have a copy did not respond. */

@@ -2,11 +2,12 @@
 
 import { isUp } from '../../cluster/member';
 import { describeNewerGenerationRemedy } from '../../cluster-backups/recovery/generation';
-import { formatTime } from '../../text/format';
+import { formatTime, pluralize } from '../../text/format';
 import { defineCheck } from '../declaration';
 import { formatList } from '../format-list';
-import { type HealthView, memberLabel, selfName } from '../health-view';
+import { type HealthView, memberLabel } from '../health-view';
 import { RESTORE_OVERDUE_MS } from '../thresholds';
+import { describeReplacement } from './hosts';
 
 export const LOCAL_ETCD_REMEDY =
   'quorated restarts etcd automatically if it exits. If the problem persists, run "journalctl -u quorated" on that host, and check its disk and CPU load.';
@@ -70,84 +71,53 @@ export const quorumChecks = {
       };
     },
   }),
-  NO_LEADER: defineCheck<{ readonly reachable: number; readonly voters: number }>({
-    guide: 'getting-started/requirements#timers',
-    example: { reachable: 3, voters: 3 },
-    find: ({ quorum, hasLeader }) => (quorum.voters > 0 && quorum.hasQuorum && !hasLeader ? [quorum] : []),
-    describe: ({ reachable, voters }) => ({
-      severity: 'critical',
-      title: 'The cluster has no leader, so writes are blocked.',
-      impact: 'A leader election is in progress or is failing. An election usually takes one or two election timeouts.',
-      evidence: `${reachable} of ${voters} voters are up, but none is the leader`,
-      remedy:
-        'Wait a few seconds. If the problem persists, check the network between the replicas, and their clocks and disks.',
-    }),
-  }),
   TOLERANCE_ZERO: defineCheck<{
     readonly voters: number;
     readonly reachable: number;
     readonly down: readonly string[];
+    readonly recovered?: HealthView['recovered'];
   }>({
     guide: 'getting-started/add-replicas',
     example: { voters: 3, reachable: 2, down: ['quorate-1'] },
-    find: (view) =>
-      view.quorum.voters > 0 && view.quorum.hasQuorum && view.quorum.toleranceNow === 0
-        ? [{ ...view.quorum, down: listDownVoters(view) }]
-        : [],
-    describe: ({ voters, reachable, down }) =>
-      voters === 1
-        ? {
-            severity: 'info',
-            title: 'The cluster has only one replica and is not highly available.',
-            impact:
-              'If this replica fails, the cluster will be unavailable. If its disk fails, the cluster data will be lost.',
-            evidence: '1 voter',
-            remedy:
-              'Add two replicas. Run "quorate cluster join-token create --max-uses 2", then run "quorated join" on each new host.',
-          }
-        : {
-            severity: 'warning',
-            title: 'One more voter failure will cause a loss of quorum.',
-            impact: 'Only the minimum number of voters is up. Without quorum, the cluster cannot accept writes.',
-            evidence: `${reachable} of ${voters} voters are up${down.length > 0 ? `; down: ${formatList(down)}` : ''}`,
-            remedy:
-              down.length > 0
-                ? `Restart or replace ${formatList(down)}.`
-                : 'Add a replica. Run "quorate cluster join-token create", then run "quorated join" on the new host.',
-          },
+    find: (view) => {
+      const { quorum, recovered } = view;
+      if (quorum.voters === 0 || !quorum.hasQuorum || quorum.toleranceNow > 0) return [];
+      return [{ ...quorum, recovered, down: listDownVoters(view) }];
+    },
+    describe: ({ voters, reachable, down, recovered }) => {
+      if (down.length > 0)
+        return {
+          severity: 'warning',
+          title: 'One more voter failure will cause a loss of quorum.',
+          impact: 'Only the minimum number of voters is up. Without quorum, the cluster cannot accept writes.',
+          evidence: `${reachable} of ${voters} voters are up; down: ${formatList(down)}`,
+          remedy: `Start ${formatList(down)}. ${describeReplacement(down[0])}`,
+        };
+      const recovery = recovered
+        ? `; recovered from generation ${recovered.fromGeneration} at ${formatTime(recovered.atMs)}`
+        : '';
+      return {
+        severity: 'info',
+        title: `The cluster has only ${voters === 1 ? 'one replica' : 'two replicas'} and is not highly available.`,
+        impact:
+          voters === 1
+            ? 'If this replica fails, the cluster will be unavailable. If its disk fails, the cluster data will be lost.'
+            : 'If either replica fails, the cluster loses its quorum and cannot accept writes.',
+        evidence: `${pluralize(voters, 'voter')}${recovery}`,
+        remedy: `Add ${voters === 1 ? 'two replicas' : 'a replica'}. Run "quorate cluster join-token create${voters === 1 ? ' --max-uses 2' : ''}", then run "quorated join" on each new host.${recovered ? ' A former replica needs the option --force.' : ''}`,
+      };
+    },
   }),
   EVEN_VOTERS: defineCheck<{ readonly voters: number; readonly toleranceNominal: number }>({
     guide: 'getting-started/requirements#number-of-replicas',
     example: { voters: 4, toleranceNominal: 1 },
-    find: ({ quorum }) => (quorum.voters > 0 && quorum.hasQuorum && quorum.voters % 2 === 0 ? [quorum] : []),
+    find: ({ quorum }) => (quorum.voters > 2 && quorum.hasQuorum && quorum.voters % 2 === 0 ? [quorum] : []),
     describe: ({ voters, toleranceNominal }) => ({
       severity: 'info',
       title: 'The cluster has an even number of voters.',
       impact: `${voters} voters tolerate no more failures than ${voters - 1}, but every write needs one more acknowledgment.`,
       evidence: `${voters} voters, failure tolerance ${toleranceNominal}`,
       remedy: 'Add or remove one replica.',
-    }),
-  }),
-  RECOVERED_SINGLE_REPLICA: defineCheck<{
-    readonly name: string;
-    readonly at: string;
-    readonly fromGeneration: number;
-  }>({
-    guide: 'troubleshooting/lost-quorum#6-add-replicas',
-    example: { name: 'quorate-1', at: '2026-03-01T11:00:00.000Z', fromGeneration: 1 },
-    find: (view) => {
-      const { recovered, quorum } = view;
-      if (recovered === null || quorum.voters !== 1) return [];
-      return [{ ...recovered, name: selfName(view), at: new Date(recovered.atMs).toISOString() }];
-    },
-    describe: ({ name, at, fromGeneration }) => ({
-      severity: 'warning',
-      title: `${name} is the only replica after a quorum recovery.`,
-      impact: 'The cluster has no redundancy. If the disk of this replica fails, the cluster data will be lost.',
-      evidence: `recovered from generation ${fromGeneration} at ${formatTime(at)}; 1 voter`,
-      remedy:
-        'Add replicas now. Run "quorate cluster join-token create", then run "quorated join --invite qri_… --force" on each new or old host.',
-      subject: name,
     }),
   }),
   /** `other` is the name or URL of a replica that runs another generation of the same cluster. */

@@ -7,6 +7,7 @@ import { BUTTONS, type CheckMessages, defineCheck } from '../declaration';
 import { formatList } from '../format-list';
 import { formatTimeAgo } from '../format-time';
 import { type HealthView, memberLabel, selfName } from '../health-view';
+import { describeReplacement } from './hosts';
 import { LOCAL_ETCD_REMEDY } from './quorum';
 
 /** A join that was rolled back is reported for one hour. */
@@ -49,7 +50,7 @@ export const replicaChecks = {
                 : `last seen at ${formatTime(lastContactAt)}`),
             remedy:
               report?.remedy ??
-              `Check that quorated is running on ${name} and that its replica port is open. If its data is intact, the replica reconnects automatically, even after a long outage. If its data is corrupt, it requests to rejoin, and a health check reports the request.`,
+              `Check that quorated is running on ${name} and that its replica port is open. The replica then reconnects automatically, even after a long outage. ${describeReplacement(name)}`,
             subject: name,
           },
   }),
@@ -96,55 +97,42 @@ export const replicaChecks = {
       subject: name,
     }),
   }),
-  LEARNER_STALLED: defineCheck<{ readonly name: string; readonly reason: string }>({
+  /** `learnerId` is null if the join was rolled back. */
+  JOIN_INCOMPLETE: defineCheck<{ readonly name: string; readonly reason: string; readonly learnerId: string | null }>({
     guide: 'troubleshooting/failed-join#stalled-or-dangling-learner',
     button: BUTTONS.replicas,
-    example: { name: 'quorate-1', reason: 'r' },
-    find: ({ members }) =>
-      members
-        .filter(({ role, join, phase }) => role === 'learner' && join !== null && phase === 'stalled')
-        .map((member) => ({ name: memberLabel(member), reason: member.join?.stallReason ?? 'no progress' })),
-    describe: ({ name, reason }) => ({
-      severity: 'warning',
-      title: `The join of ${name} has stalled.`,
+    example: { name: 'quorate-1', reason: 'no contact for 20 s', learnerId: '8e9e05c52164694d' },
+    find: ({ members, undoneJoins, nowMs }) => {
+      const learners = members
+        .filter(({ role, join, phase }) => role === 'learner' && (join === null || phase === 'stalled'))
+        .map(({ id, name, join, peerUrls }) => ({
+          name: name || id,
+          reason: join
+            ? (join.stallReason ?? 'no progress')
+            : `member ${id} at ${peerUrls.join(', ')} has no join record`,
+          learnerId: id,
+        }));
+      const rolledBack = undoneJoins
+        .filter(
+          ({ name, atMs }) =>
+            nowMs - atMs <= ROLLED_BACK_JOIN_REPORT_MS && !learners.some((learner) => learner.name === name),
+        )
+        .map(({ name, reason, atMs }) => ({
+          name,
+          reason: `${reason || 'no reason was recorded'}; ${formatTimeAgo(nowMs - atMs)}`,
+          learnerId: null,
+        }));
+      return [...learners, ...rolledBack];
+    },
+    describe: ({ name, reason, learnerId }) => ({
+      severity: learnerId === null ? 'info' : 'warning',
+      title: `The join of ${name} ${learnerId === null ? 'was rolled back' : 'has stalled'}.`,
       impact:
-        'Replicas join one at a time, so other joins are blocked. The learner will be evicted if it continues to make no progress.',
+        learnerId === null
+          ? 'The cluster membership is unchanged, and the attempt does not count toward the usage limit of the join token.'
+          : 'Replicas join one at a time, so other joins are blocked. Quorate evicts a learner that makes no progress.',
       evidence: reason,
-      remedy: `Check the quorated log on ${name}. Run the same "quorated join" command to resume the join, or to start over after an eviction.`,
-      subject: name,
-    }),
-  }),
-  LEARNER_DANGLING: defineCheck<{ readonly id: string; readonly name: string; readonly peerUrl: string }>({
-    guide: 'troubleshooting/failed-join#stalled-or-dangling-learner',
-    button: BUTTONS.replicas,
-    example: { id: 'a1', name: '', peerUrl: 'https://10.0.0.11:2380' },
-    find: ({ members }) =>
-      members
-        .filter(({ role, join }) => role === 'learner' && join === null)
-        .map(({ id, name, peerUrls }) => ({ id, name, peerUrl: peerUrls.join(', ') })),
-    describe: ({ id, name, peerUrl }) => ({
-      severity: 'warning',
-      title: `Learner ${name || id} is not part of any active join.`,
-      impact: 'A dangling learner does not affect quorum, but it blocks other joins until it is removed or promoted.',
-      evidence: `member ${id} at ${peerUrl} has no join record`,
-      remedy: `Run "quorate cluster member remove ${id}". Otherwise, the learner will be evicted automatically if it makes no progress.`,
-      subject: name || id,
-    }),
-  }),
-  JOIN_ROLLED_BACK: defineCheck<{ readonly name: string; readonly reason: string; readonly agoMs: number }>({
-    guide: 'troubleshooting/failed-join#the-join-was-rolled-back',
-    example: { name: 'quorate-1', reason: '', agoMs: 0 },
-    find: ({ undoneJoins, nowMs }) =>
-      undoneJoins
-        .map((join) => ({ ...join, agoMs: Math.max(0, nowMs - join.atMs) }))
-        .filter(({ agoMs }) => agoMs <= ROLLED_BACK_JOIN_REPORT_MS),
-    describe: ({ name, reason, agoMs }) => ({
-      severity: 'warning',
-      title: `The join of ${name} was rolled back.`,
-      impact:
-        'The cluster membership is unchanged, and the attempt does not count toward the usage limit of the join token.',
-      evidence: `${reason || 'no reason was recorded'}; ${formatTimeAgo(agoMs)}`,
-      remedy: `Run the same "quorated join" command on ${name} again. The command repeats every check and prints the fix for each one that fails.`,
+      remedy: `Run the same "quorated join" command on ${name} again. It repeats every check and prints the fix for each one that fails.${learnerId === null ? '' : ` To give up, run "quorate cluster member remove ${learnerId}".`}`,
       subject: name,
     }),
   }),

@@ -3,6 +3,7 @@
 import { formatBytes, pluralize } from '../../text/format';
 import { BUTTONS, definePublishedCheck, type PublishedFactsOf } from '../declaration';
 import { formatList } from '../format-list';
+import { describeReplacement } from './hosts';
 
 type DegradedData = {
   readonly hosts: readonly string[];
@@ -95,16 +96,20 @@ export const replicatedStorageChecks = {
       remedy: describeHealing(first),
     }),
   }),
-  STORAGE_MONITOR_DOWN: definePublishedCheck<{ readonly down: readonly string[]; readonly inQuorum: number }>({
+  STORAGE_MONITOR_DOWN: definePublishedCheck<{
+    readonly down: readonly string[];
+    readonly offline: readonly string[];
+    readonly inQuorum: number;
+  }>({
     guide: 'guides/replicated-storage#health-checks',
     button: BUTTONS.storage,
-    example: [{ down: ['host-4'], inQuorum: 2 }],
-    describe: ([first = { down: [], inQuorum: 0 }]) => ({
+    example: [{ down: ['host-4'], offline: ['host-4'], inQuorum: 2 }],
+    describe: ([first = { down: [], offline: [], inQuorum: 0 }]) => ({
       severity: 'warning',
       title: 'Replicated storage has fewer than three working monitors.',
       impact: 'If another monitor fails, all VMs in the pool can hang until it returns.',
       evidence: `${pluralize(first.inQuorum, 'monitor')} in the quorum${first.down.length > 0 ? `; down: ${formatList(first.down)}` : ''}`,
-      remedy: `Start the host, and check its network, its clock and the free space on its system disk. If the host is lost, run "quorate storage remove-host ${first.down[0] ?? 'HOST'}", and ${ADD_DISKS} on another host.`,
+      remedy: describeMonitorRepair(first.down[0], first.offline[0]),
     }),
   }),
   STORAGE_DISK_DOWN: definePublishedCheck<DownDisk>({
@@ -129,17 +134,22 @@ export const replicatedStorageChecks = {
     readonly safeBytes: number;
     readonly fullestPercent: number;
     readonly isUrgent: boolean;
+    readonly isReserveReleased?: boolean;
   }>({
     guide: 'guides/replicated-storage#health-checks',
     button: BUTTONS.storage,
     example: [{ usedBytes: 780 * 2 ** 30, safeBytes: 850 * 2 ** 30, fullestPercent: 78, isUrgent: false }],
     describe: ([first = { usedBytes: null, safeBytes: 0, fullestPercent: 0, isUrgent: false }]) => ({
       severity: first.isUrgent ? 'critical' : 'warning',
-      title: `Replicated storage is ${first.isUrgent ? 'nearly full' : 'running low on space'}.`,
-      impact:
-        'After a failure, Ceph may lack the space to restore three copies. When one disk is full, all VMs in the pool hang.',
+      title:
+        first.isReserveReleased && !first.isUrgent
+          ? 'The reserve of replicated storage is released.'
+          : `Replicated storage is ${first.isUrgent ? 'nearly full' : 'running low on space'}.`,
+      impact: first.isReserveReleased
+        ? 'If the pool fills up again, all VMs in it hang, and no reserve is left to let them continue.'
+        : 'After a failure, Ceph may lack the space to restore three copies. When one disk is full, all VMs in the pool hang.',
       evidence: `the fullest disk is ${first.fullestPercent}% full${first.usedBytes === null ? '' : `; ${formatBytes(first.usedBytes)} used, and ${formatBytes(first.safeBytes)} fit after a failure`}`,
-      remedy: `Delete VMs or snapshots, move VMs to another pool, or ${ADD_DISKS}. With three hosts, each host needs more space.`,
+      remedy: `Delete VMs or snapshots, move VMs to another pool, or ${ADD_DISKS}. With three hosts, each host needs more space.${first.isReserveReleased ? ' Then run "quorate storage restore-reserve".' : ''}`,
     }),
   }),
   STORAGE_FULL: definePublishedCheck<{ readonly isReserveReleased: boolean }>({
@@ -181,24 +191,12 @@ export const replicatedStorageChecks = {
         'If the original storage hosts still exist, add them to the cluster and run "quorate storage attach". Otherwise, run "quorate storage enable" to create the pool again, empty. Then delete its VMs, and restore them with "quorate vm backup restore".',
     }),
   }),
-  STORAGE_RESERVE_RELEASED: definePublishedCheck<{ readonly fullPercent: number }>({
-    guide: 'guides/replicated-storage#health-checks',
-    button: BUTTONS.storage,
-    example: [{ fullPercent: 97 }],
-    describe: ([first]) => ({
-      severity: 'warning',
-      title: 'The reserve of replicated storage is released.',
-      impact: 'If the pool fills up again, no reserve is left to let the VMs continue.',
-      evidence: `writes stop when a disk is ${first?.fullPercent}% full`,
-      remedy: 'Free up space or add disks. Then run "quorate storage restore-reserve".',
-    }),
-  }),
   STORAGE_RELEASE_UNSUPPORTED: definePublishedCheck<{ readonly version: string; readonly notice: string }>({
     guide: 'guides/replicated-storage#health-checks',
     button: BUTTONS.storage,
     example: [{ version: '18.2.7', notice: 'The Ceph project no longer supports Ceph 18.' }],
     describe: ([first]) => ({
-      severity: 'warning',
+      severity: 'info',
       title: 'Replicated storage runs a release of Ceph that has reached its end of life.',
       impact: first?.notice ?? '',
       evidence: `Ceph ${first?.version}`,
@@ -232,7 +230,7 @@ const describeDownHosts = (hosts: readonly string[]): string =>
 const describeHealing = ({ hosts, isPlanned, canHeal }: DegradedData): string => {
   if (isPlanned) return 'Finish the maintenance. Ceph then updates the copies on the host automatically.';
   if (!canHeal)
-    return `Three copies require working disks on three hosts. Start the host or replace its disk, or ${ADD_DISKS} on another host. Ceph then restores the copies automatically.`;
+    return `Three copies require working disks on three hosts. Repair ${hosts.length > 0 ? formatList(hosts) : 'the missing host'}, or ${ADD_DISKS} on another host. Ceph then restores the copies automatically.`;
   const delay = hosts.length > 0 ? ', after it has waited some minutes for the disks to return' : '';
   return `Ceph restores the copies automatically${delay}. Keep the other hosts running. "quorate storage status" shows the progress.`;
 };
@@ -240,6 +238,15 @@ const describeHealing = ({ hosts, isPlanned, canHeal }: DegradedData): string =>
 const describeDiskRepair = (disks: readonly DownDisk[]): string => {
   const disk = disks.find(({ isOnline }) => isOnline);
   return disk === undefined
-    ? `Start the host. If the host is lost, run "quorate storage remove-host ${disks[0]?.host}", and ${ADD_DISKS} on another host.`
-    : `Check the disk with "quorate host disk list ${disk.host}". If it has failed, connect a new disk and run "quorate storage replace-disk ${disk.osd}".`;
+    ? describeHostRepair(disks[0]?.host)
+    : `Host ${disk.host} is running, so check its storage network first, and then the disk with "quorate host disk list ${disk.host}". Only if the disk has failed, connect a new one and run "quorate storage replace-disk ${disk.osd}".`;
 };
+
+const describeMonitorRepair = (down: string | undefined, offline: string | undefined): string => {
+  if (offline !== undefined) return describeHostRepair(offline);
+  if (down === undefined) return `Three monitors require three storage hosts, so ${ADD_DISKS} on another host.`;
+  return `Host ${down} is running, so check its storage network, its clock and the free space on its system disk.`;
+};
+
+const describeHostRepair = (host = 'HOST'): string =>
+  `Check the power and the network of ${host}. ${describeReplacement(host)}`;

@@ -139,7 +139,7 @@ export const versionChecks = {
       return [{ name: selfName(view), version, endOfLife }];
     },
     describe: ({ name, version, endOfLife }) => ({
-      severity: 'warning',
+      severity: 'info',
       title: `${name} runs Node.js ${version}, which has reached its end of life.`,
       impact: 'This Node.js version no longer receives security fixes, and the replica uses it for TLS connections.',
       evidence: `support ended on ${endOfLife}`,

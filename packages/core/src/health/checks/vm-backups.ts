@@ -31,19 +31,26 @@ export const vmBackupChecks = {
       };
     },
   }),
-  VM_BACKUP_MAINTENANCE_UNAVAILABLE: definePublishedCheck<{ readonly replica: string }>({
-    guide: 'guides/vm-backup-repositories#trusted-hosts',
-    example: [{ replica: 'quorate-0' }],
-    describe: (replicas) => ({
+  /** An entry is a repository whose daily check is late, or a replica that finds no trusted host with restic. */
+  VM_BACKUP_MAINTENANCE_FAILING: definePublishedCheck<
+    { readonly id: string; readonly location: string } | { readonly replica: string }
+  >({
+    guide: 'guides/vm-backup-repositories#check-a-repository',
+    button: BUTTONS.vmBackups,
+    example: [{ id: '3fa85f645717', location: 'the object store' }],
+    describe: (entries) => ({
       severity: 'warning',
-      title: 'No trusted host can maintain the repositories of VM backups.',
-      impact: 'Backups and restores work, but prunes, checks and copies fail, so deleted backups keep using space.',
-      evidence: describeFirst(
-        replicas,
-        ({ replica }) => `restic is missing on replica ${replica} and all trusted nodes`,
+      title: 'A repository of VM backups is not being checked or pruned.',
+      impact:
+        'Corruption of older backups stays unnoticed until a restore needs them, and deleted backups may keep using space.',
+      evidence: describeFirst(entries, (entry) =>
+        'replica' in entry
+          ? `restic is missing on replica ${entry.replica} and all trusted nodes`
+          : `repository ${entry.id} in ${entry.location} has not been checked for two days`,
       ),
-      remedy:
-        'Run "apt install restic" on every replica, or trust a node that has restic with "quorate node trust NAME".',
+      remedy: entries.some((entry) => 'replica' in entry)
+        ? 'Run "apt install restic" on every replica, or trust a node that has restic with "quorate node trust NAME".'
+        : 'Run "quorate job list --kind vm.backup-scrub" to see whether the jobs fail or wait, and make the destination reachable. If the destination no longer exists, delete its backups from the list.',
     }),
   }),
   SITE_BACKUP_INCOMPLETE: definePublishedCheck<{ readonly kind: 'file' | 'image'; readonly name: string }>({
@@ -90,18 +97,6 @@ export const vmBackupChecks = {
           `${vm} was due at ${formatTime(dueAtMs)} (${'policy' in source ? `policy ${source.policy}` : `schedule ${source.schedule}`})`,
       ),
       remedy: `Run "quorate job list --kind vm.backup" to see whether the jobs fail or wait. To back up the VM now, run "quorate vm backup create ${toVmArgument(vms)}".`,
-    }),
-  }),
-  VM_BACKUP_CHECK_OVERDUE: definePublishedCheck<{ readonly id: string; readonly location: string }>({
-    guide: 'guides/vm-backup-repositories#check-a-repository',
-    example: [{ id: '3fa85f645717', location: 'the object store' }],
-    describe: (repositories) => ({
-      severity: 'warning',
-      title: 'A repository of VM backups has not been checked for two days.',
-      impact: 'Without the daily check, corruption of older backups stays unnoticed until a restore needs them.',
-      evidence: describeFirst(repositories, ({ id, location }) => `repository ${id} in ${location}`),
-      remedy:
-        'Run "quorate job list --kind vm.backup-scrub" to see whether the jobs fail or wait, and make the destination reachable. If the destination no longer exists, delete its backups from the list.',
     }),
   }),
   /** `nodes` have the repository's directory, and are not trusted. */

@@ -20,7 +20,7 @@ export const vmChecks = {
     example: { name: 'host-4' },
     find: ({ nodes = [] }) => nodes.filter(({ hasSharedUser }) => hasSharedUser),
     describe: ({ name }) => ({
-      severity: 'warning',
+      severity: 'info',
       title: `VMs on node ${name} run as the same user as the daemon.`,
       impact: "A guest that exploits a flaw in QEMU could read the daemon's keys and use its admin socket.",
       evidence: 'the daemon is not running as root, or is not allowed to start processes as another user',
@@ -93,7 +93,7 @@ export const vmChecks = {
     button: BUTTONS.hosts,
     example: [{ node: 'host-4', vms: ['web1', 'web2'] }],
     describe: (nodes) => ({
-      severity: 'warning',
+      severity: 'info',
       title: `The cluster cannot restart all HA VMs if ${nodes.length === 1 ? `node ${nodes[0]?.node}` : `one of ${nodes.length} nodes`} fails.`,
       impact:
         'An HA VM can fail over only to a ready node that has its storage pools, satisfies its placement rules and has enough capacity.',
@@ -111,7 +111,7 @@ export const vmChecks = {
     button: BUTTONS.hosts,
     example: [{ node: 'host-4', reason: '/dev/kvm does not exist' }],
     describe: (nodes) => ({
-      severity: 'warning',
+      severity: 'info',
       title: `VMs cannot use KVM on ${nodes.length === 1 ? `node ${nodes[0]?.node}` : `${nodes.length} nodes`}.`,
       impact:
         'Without KVM, VMs are emulated and many times slower. A node on which KVM has worked does not fall back to emulation, so its VMs may fail to start.',
@@ -187,7 +187,7 @@ export const vmChecks = {
     button: { label: 'View projects', href: '/projects' },
     example: [{ project: 'shop', quota: 'memory', used: '80 GiB', limit: '64 GiB' }],
     describe: (quotas) => ({
-      severity: 'warning',
+      severity: 'info',
       title: 'A project uses more than its quota.',
       impact: "The project's VMs keep running, but every request that needs more of the resource fails.",
       evidence: describeFirst(

@@ -25,7 +25,6 @@ export type PeerReport = {
 /** The parts of the health view that `buildClusterStatus` derives. It passes the others on unchanged. */
 type DerivedFact =
   | 'quorum'
-  | 'hasLeader'
   | 'members'
   | 'recentlySlow'
   | 'etcdErrors'

@@ -217,7 +217,6 @@ describe('the leader', () => {
   it('is null while the local etcd has no leader, regardless of earlier peer reports', () => {
     const status = buildStatus({ etcd: makeEtcdStatus({ leaderId: 0n }) });
     expect(status.leaderId).toBeNull();
-    expect(healthCheckCodes(status)).toContain('NO_LEADER');
   });
 
   it('comes from a fresh report of another voter while the local etcd is down', () => {
@@ -280,11 +279,11 @@ describe('a learner', () => {
       phase: 'stalled',
       join: { stallReason: expect.stringContaining('999 log entries behind') },
     });
-    expect(healthCheckCodes(status)).toContain('LEARNER_STALLED');
+    expect(healthCheckCodes(status)).toContain('JOIN_INCOMPLETE');
   });
 
   it('fails a health check if it has no join record', () => {
-    expect(healthCheckCodes(withLearner({ joins: [] }))).toContain('LEARNER_DANGLING');
+    expect(healthCheckCodes(withLearner({ joins: [] }))).toContain('JOIN_INCOMPLETE');
   });
 });
 
@@ -351,7 +350,7 @@ describe('join progress', () => {
     const status = buildStatus({ joins: [undone, makeLiveJoin(2, { phase: 'promoted' })] });
     expect(status.joins).toEqual([]);
     expect(status.healthChecks).toMatchObject([
-      { code: 'JOIN_ROLLED_BACK', evidence: expect.stringContaining('no progress for 300 s') },
+      { code: 'JOIN_INCOMPLETE', evidence: expect.stringContaining('no progress for 300 s') },
     ]);
   });
 
@@ -370,14 +369,14 @@ describe('health checks of the local replica', () => {
       'ETCD_RESTARTING',
     ],
     ['a configured mode that is ignored because data exists', { modeIgnored: true }, 'MODE_IGNORED'],
-    ['a missing CA key', { hasCaKey: false }, 'CA_KEY_MISSING'],
-    ['a missing cluster key', { hasClusterKey: false }, 'CLUSTER_KEY_MISSING'],
+    ['a missing CA key', { hasCaKey: false }, 'KEY_MISSING'],
+    ['a missing cluster key', { hasClusterKey: false }, 'KEY_MISSING'],
     [
       'a certificate that expires soon',
       { certificates: [{ file: 'peer.crt', notAfter: new Date(NOON_MS + 86_400_000), isRenewed: true }] },
       'CERTIFICATE_EXPIRING',
     ],
-    ['TLS files that cannot be used', { tlsFilesProblem: 'cannot read own.key (ENOENT)' }, 'TLS_FILES_INVALID'],
+    ['TLS files that cannot be used', { tlsFilesProblem: 'cannot read own.key (ENOENT)' }, 'CERTIFICATE_FAILING'],
     ['records that cannot be read', { unreadableKeys: ['/quorate/v1/joins/x'] }, 'RECORD_UNREADABLE'],
     ['a database that is nearly full', { quotaBytes: 24_000 }, 'DATABASE_NEARLY_FULL'],
     ['an etcd alarm', { etcd: makeEtcdStatus({ errors: ['memberID:10 alarm:NOSPACE '] }) }, 'ALARM_NOSPACE'],

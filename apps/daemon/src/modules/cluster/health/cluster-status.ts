@@ -60,7 +60,7 @@ export const buildClusterStatus = (facts: ClusterFacts): ClusterStatus => {
     links: describeLinks(facts, members),
     joins,
     incidents: [],
-    healthChecks: evaluateHealthChecks(toHealthView(facts, { quorum, members, leaderId }), facts.published),
+    healthChecks: evaluateHealthChecks(toHealthView(facts, { quorum, members }), facts.published),
     // Voters are listed first, because a learner reports to the first replica that responds and only a voter can
     // promote it.
     replicaUrls: [
@@ -76,11 +76,10 @@ export const buildClusterStatus = (facts: ClusterFacts): ClusterStatus => {
 /** Assembles the input of the health checks. */
 const toHealthView = (
   facts: ClusterFacts,
-  { quorum, members, leaderId }: Pick<ClusterStatus, 'quorum' | 'members' | 'leaderId'>,
+  { quorum, members }: Pick<ClusterStatus, 'quorum' | 'members'>,
 ): HealthView => ({
   ...facts,
   quorum,
-  hasLeader: leaderId !== null,
   members,
   recentlySlow: [...facts.recentlySlow],
   etcdErrors: facts.etcd?.errors ?? [],

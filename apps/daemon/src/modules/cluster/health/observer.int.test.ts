@@ -176,10 +176,20 @@ describe('polling the cluster', () => {
     await writeJoin({ phase: 'undone', memberId: null, undoneReason: 'gave up', updatedAtMs: NOON_MS });
     const observer = createTestObserver();
     await observer.poll(NEVER);
-    expect(observer.feed.get().healthChecks.map(({ code }) => code)).toContain('JOIN_ROLLED_BACK');
+    expect(
+      observer.feed
+        .get()
+        .healthChecks.map(({ title }) => title)
+        .join(),
+    ).toContain('was rolled back');
     await clock.advance(3_600_000);
     await observer.poll(NEVER);
-    expect(observer.feed.get().healthChecks.map(({ code }) => code)).not.toContain('JOIN_ROLLED_BACK');
+    expect(
+      observer.feed
+        .get()
+        .healthChecks.map(({ title }) => title)
+        .join(),
+    ).not.toContain('was rolled back');
   });
 
   it('rejects with the abort reason and leaves the status unchanged', async () => {

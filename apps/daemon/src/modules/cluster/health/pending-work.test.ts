@@ -123,7 +123,8 @@ it('reports quarantined jobs and the failed jobs of schedules', async () => {
     queues: async () => [{ ...queue('default', null, 0), counts: { ...NO_JOBS, failed: 1, quarantined: 2 } }],
   });
   await monitor.poll(NEVER);
-  const { JOBS_FAILING, JOBS_QUARANTINED } = monitor.failedJobs();
-  expect(buildHealthCheck('JOBS_FAILING', JOBS_FAILING).evidence).toBe('schedule nightly (job job1): TIMEOUT');
-  expect(buildHealthCheck('JOBS_QUARANTINED', JOBS_QUARANTINED).evidence).toBe('2 jobs in queue default');
+  expect(buildHealthCheck('JOBS_FAILING', monitor.failedJobs().JOBS_FAILING)).toMatchObject({
+    title: '3 jobs failed without a later success.',
+    evidence: 'schedule nightly (job job1): TIMEOUT; 2 quarantined jobs in queue default',
+  });
 });

@@ -5,6 +5,7 @@
 
 import type { HealthCheckFacts } from '@quorate/core/health/catalog';
 import { getDatabaseBudgets } from '@quorate/core/health/database-space';
+import type { HealthView } from '@quorate/core/health/health-view';
 import type { SettledJob } from '@quorate/core/jobs/settled-job';
 import type { BoundWork } from '@quorate/core/jobs/waits-for';
 import type { RejoinRecord } from '@quorate/core/join/rejoin';
@@ -19,6 +20,8 @@ import { readClaims, readWorkerList } from '../../jobs/store/worker-store';
 import type { WithJobsStores } from '../../jobs/stores';
 import type { WithClusterStores } from '../stores';
 import { createWaitingJobsTracker, type WaitingJobsDeps } from './waiting-jobs';
+
+type JobBacklog = NonNullable<HealthView['jobBacklog']> | null;
 
 export type PendingWorkDeps = WaitingJobsDeps & {
   readonly schedules: Pick<SchedulesStore, 'follow'>;
@@ -41,9 +44,9 @@ export type PendingWorkMonitor = {
    * have had no worker for a while.
    */
   readonly boundWork: () => readonly BoundWork[];
-  readonly failedJobs: () => Pick<HealthCheckFacts, 'JOBS_FAILING' | 'JOBS_QUARANTINED' | 'JOBS_STALLED'>;
+  readonly failedJobs: () => Pick<HealthCheckFacts, 'JOBS_FAILING' | 'JOBS_STALLED'>;
   /** Returns the backlog if it is nearly full, and otherwise null. */
-  readonly highBacklog: () => HealthCheckFacts['JOB_BACKLOG_HIGH'] | null;
+  readonly highBacklog: () => JobBacklog;
   /** Returns a share of the idempotency budget that is nearly full, and otherwise null. */
   readonly highKeyShare: () => KeyShare | null;
   /** Returns true if ready jobs are held back, even if that is not reported yet. */
@@ -72,7 +75,7 @@ export const createPendingWorkMonitor = (deps: PendingWorkDeps): PendingWorkMoni
   const scheduled = new Map<string, string | null>();
   const failed = createFailureTracker(deps);
   let waiting = 0;
-  let backlog: HealthCheckFacts['JOB_BACKLOG_HIGH'] | null = null;
+  let backlog: JobBacklog = null;
   let keyShare: KeyShare | null = null;
   let jobs: ReadonlyMap<string, number> = new Map();
   let rejoins: readonly RejoinRecord[] = [];
@@ -123,12 +126,12 @@ export const createPendingWorkMonitor = (deps: PendingWorkDeps): PendingWorkMoni
 const createFailureTracker = ({ failures }: Pick<PendingWorkDeps, 'failures'>) => {
   const bySchedule = new Map<string, { readonly kind: string; readonly reason: string }>();
   let jobs: HealthCheckFacts['JOBS_FAILING'] = [];
-  let quarantined: HealthCheckFacts['JOBS_QUARANTINED'] = [];
+  let quarantined: HealthCheckFacts['JOBS_FAILING'] = [];
   return {
     bySchedule,
     poll: async (queues: readonly QueueCounts[], signal: AbortSignal): Promise<void> => {
       quarantined = sumClasses(queues).flatMap(({ record, counts }) =>
-        counts.quarantined > 0 ? [{ queue: record.name, count: counts.quarantined }] : [],
+        counts.quarantined > 0 ? [{ queue: record.name, quarantined: counts.quarantined }] : [],
       );
       jobs = (await failures(signal)).map(({ id, kind, createdBy, reason }) => {
         const schedule = /^schedule:([^/]+)/.exec(createdBy)?.[1] ?? null;
@@ -136,16 +139,16 @@ const createFailureTracker = ({ failures }: Pick<PendingWorkDeps, 'failures'>) =
       });
     },
     get: () => ({
-      JOBS_FAILING: [...jobs, ...[...bySchedule].map(([schedule, problem]) => ({ ...problem, schedule, jobId: null }))],
-      JOBS_QUARANTINED: quarantined,
+      JOBS_FAILING: [
+        ...jobs,
+        ...[...bySchedule].map(([schedule, problem]) => ({ ...problem, schedule, jobId: null })),
+        ...quarantined,
+      ],
     }),
   };
 };
 
-const findHighBacklog = (
-  queues: readonly QueueCounts[],
-  limitBytes: number,
-): HealthCheckFacts['JOB_BACKLOG_HIGH'] | null => {
+const findHighBacklog = (queues: readonly QueueCounts[], limitBytes: number): JobBacklog => {
   const bytes = sumUserBacklog(queues);
   if (bytes < HIGH_BACKLOG_RATIO * limitBytes) return null;
   const [largest] = sumClasses(queues).toSorted((left, right) => getBacklog(right) - getBacklog(left));

@@ -17,7 +17,7 @@ import {
   type UpgradeView,
 } from './upgrade-plan';
 
-const BLOCKING_CHECKS: readonly HealthCheckCode[] = ['ALARM_NOSPACE', 'ALARM_CORRUPT', 'MEMBER_CORRUPT'];
+const BLOCKING_CHECKS: readonly HealthCheckCode[] = ['ALARM_NOSPACE', 'MEMBER_CORRUPT'];
 
 /** Requests a new report from every replica, because the cached cluster status can miss a restart. */
 const observeReplicas = async ({ observer, upgrades }: OperationsDeps, signal: AbortSignal): Promise<UpgradeView> => {

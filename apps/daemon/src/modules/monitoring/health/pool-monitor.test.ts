@@ -50,7 +50,9 @@ it('keeps reporting an unusable pool while its node does not respond, until the 
   await checkAfter(0);
   for (const node of ['n1', 'n2']) responses.set(node, new AppError('NODE_UNREACHABLE', { message: 'link closed' }));
   await checkAfter(60_000);
-  expect(monitor.getProblems().POOL_UNUSABLE).toEqual([{ pool: 'nas', node: 'n1', reason: 'not mounted' }]);
+  expect(monitor.getProblems().POOL_UNUSABLE).toEqual([
+    { pool: 'nas', node: 'n1', reason: 'not mounted', storesFiles: true },
+  ]);
   monitor.setPools([{ ...NAS, nodes: ['n2'] }]);
   expect(monitor.getProblems()).toEqual(NO_PROBLEMS);
 });

@@ -7,6 +7,7 @@ import type { NodeInfo } from '@quorate/core/nodes/node';
 import { isTrustedNode, type NodeTrust } from '@quorate/core/nodes/node-trust';
 import { findHaProblem, findMountProblem } from '@quorate/core/nodes/pool-file-system';
 import { type PoolSpace, poolCalls } from '@quorate/core/storage/pool-calls';
+import { getPoolCapabilities } from '@quorate/core/storage/pool-types';
 import type { PoolLocation } from '@quorate/core/vms/vm';
 import { withTimeout } from '@quorate/kit/abort';
 import type { Clock } from '@quorate/kit/clock';
@@ -123,7 +124,13 @@ export const createPoolMonitor = ({ links, clock }: MonitorDeps) => {
       const nearlyFull = new Map<string, PublishedFacts['POOL_NEARLY_FULL'][number]>();
       const unusable: PublishedFacts['POOL_UNUSABLE'][number][] = [];
       for (const { pool, node, state } of targets.values())
-        if (state.problem !== null) unusable.push({ pool: pool.name, node, reason: state.problem });
+        if (state.problem !== null)
+          unusable.push({
+            pool: pool.name,
+            node,
+            reason: state.problem,
+            storesFiles: getPoolCapabilities(pool).storesFiles,
+          });
       for (const { key, pool, isShared, node, space } of listMeasured()) {
         if (evaluatePoolSpace(space) === 'fine') continue;
         const isFull = evaluatePoolSpace(space) === 'full';

@@ -119,7 +119,6 @@ export const startComputeHealth = (context: HealthContext, deps: HealthDeps) => 
       publish({ VM_HA_CAPACITY_LOW: await findCapacityProblems(cluster) });
     }
     publish(await findRepositoryProblems(context, { nodes, pools }, runSignal));
-    publish({ VM_BACKUP_MAINTENANCE_UNAVAILABLE: await findMissingMaintenance(context, nodes, runSignal) });
     publish({ PROJECT_OVER_QUOTA: await findExceededQuotas(context.resources, runSignal) });
     if (clock.monotonic() < overdueDueAtMs) return;
     publish({ VM_BACKUP_OVERDUE: await findOverdue(runSignal) });
@@ -139,17 +138,18 @@ export const startComputeHealth = (context: HealthContext, deps: HealthDeps) => 
 };
 
 /**
- * Returns the repositories with backups that are corrupt or failed their last check, whose daily check is late, or
+ * Returns the repositories with backups that are corrupt or failed their last check, that are not maintained, or
  * that a node which is not trusted can delete.
  */
 const findRepositoryProblems = async (
-  { clock, resources }: HealthContext,
+  context: HealthContext,
   { nodes, pools }: { readonly nodes: readonly NodeInfo[]; readonly pools: readonly KnownPool[] },
   signal: AbortSignal,
 ) => {
+  const { clock, resources } = context;
   const exposed: PublishedFacts['VM_BACKUP_REPOSITORY_EXPOSED'][number][] = [];
   const corrupt: PublishedFacts['VM_BACKUP_REPOSITORY_CORRUPT'][number][] = [];
-  const unchecked: PublishedFacts['VM_BACKUP_CHECK_OVERDUE'][number][] = [];
+  const unchecked: PublishedFacts['VM_BACKUP_MAINTENANCE_FAILING'][number][] = [];
   for (const { value } of await createRepositoriesStore(resources.etcd).all(signal)) {
     const entries = await getVmBackupIndex(resources).listInRepository(value.id, signal);
     if (entries.length === 0) continue;
@@ -167,7 +167,7 @@ const findRepositoryProblems = async (
   }
   return {
     VM_BACKUP_REPOSITORY_CORRUPT: corrupt,
-    VM_BACKUP_CHECK_OVERDUE: unchecked,
+    VM_BACKUP_MAINTENANCE_FAILING: [...(await findMissingMaintenance(context, nodes, signal)), ...unchecked],
     VM_BACKUP_REPOSITORY_EXPOSED: exposed,
   };
 };

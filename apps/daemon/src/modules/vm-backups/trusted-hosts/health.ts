@@ -10,7 +10,7 @@ export const findMissingMaintenance = async (
   { resources, searchPath, self }: Pick<ServiceContext, 'resources' | 'searchPath' | 'self'>,
   nodes: readonly NodeInfo[],
   signal: AbortSignal,
-): Promise<PublishedFacts['VM_BACKUP_MAINTENANCE_UNAVAILABLE']> => {
+): Promise<PublishedFacts['VM_BACKUP_MAINTENANCE_FAILING']> => {
   const connected = nodes.filter(({ isAlive }) => isAlive).map(({ name }) => name);
   if (chooseTrustedHost(nodes, { connected }) !== THIS_REPLICA || findRestic(searchPath) !== undefined) return [];
   return (await createRepositoriesStore(resources.etcd).all(signal)).length === 0 ? [] : [{ replica: self().name }];
