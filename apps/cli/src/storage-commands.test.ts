@@ -169,7 +169,14 @@ describe('quorate storage status', () => {
 
   it('shows the health, the recovery, the capacity, the disks and the remedies', async () => {
     const { storage } = await serveEnabled();
-    const disk = { osd: 1, id: 'S1\u001b[2J', state: 'down', sizeBytes: 2 ** 40, usedBytes: null } as const;
+    const disk = {
+      osd: 1,
+      id: 'S1\u001b[2J',
+      state: 'down',
+      sizeBytes: 2 ** 40,
+      usedBytes: null,
+      latencyMs: null,
+    } as const;
     storage.setStatus({
       health: 'degraded',
       recovery: { percent: 62, remainingSeconds: 300 },
@@ -190,8 +197,8 @@ describe('quorate storage status', () => {
       Pool             replicated
       Ceph             18.2.7 (no longer supported upstream)
 
-      HOST          MONITOR  OSD  DISK    STATE   SIZE  USED
-      n2 (offline)  down     1    S1 [2J  down   1 TiB     -
+      HOST          MONITOR  OSD  DISK    STATE   SIZE  USED  LATENCY
+      n2 (offline)  down     1    S1 [2J  down   1 TiB     -        -
 
       warning: A disk is down.
         to fix: Start the host.
@@ -220,6 +227,14 @@ describe('changes of disks and hosts', () => {
     expect(await listRemoving()).toEqual(['SERIAL-B0', 'SERIAL-B2']);
     await quorate('storage keep-disk osd.0');
     expect(await listRemoving()).toEqual(['SERIAL-B2']);
+  });
+
+  it('restarts a daemon', async () => {
+    await serveEnabled();
+    expect((await quorate('storage restart-daemon 1')).err).toContain('osd.NUMBER');
+    expect((await quorate('storage status')).out).toMatch(/SERIAL-B1 +up .* 2 ms/);
+    await quorate('storage restart-daemon osd.1');
+    expect((await quorate('storage status')).out).toMatch(/SERIAL-B1 +down/);
   });
 
   it('waits for a removal, also while Ceph does not respond', async () => {

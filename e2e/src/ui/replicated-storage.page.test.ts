@@ -214,6 +214,16 @@ test.describe('replicated storage', () => {
     await expect(getDiskRow(page, 'SERIAL-B2')).toContainText('Being removed');
   });
 
+  test('shows the latency of a disk, and restarts daemons', async ({ page }) => {
+    await resetAndGoTo(page, '/storage');
+    await expect(getDiskRow(page, 'SERIAL-B1')).toContainText('2 ms');
+    await selectAction(page, 'host quorate-1', 'Restart monitor…');
+    expect(await submit(page, 'Restart')).toContain('"daemon":"mon.quorate-1"');
+    await selectAction(page, 'OSD 1', 'Restart OSD…');
+    await submit(page, 'Restart');
+    await expect(getDiskRow(page, 'SERIAL-B1')).toContainText('Down');
+  });
+
   test('attaches, changes the reserve and acknowledges the release', async ({ page }) => {
     const enabled = storage.setStatus({});
     storage.setStatus({ state: 'lost', health: null, capacity: null, hosts: [], release: null });

@@ -4,7 +4,7 @@ import { startCephVmCluster } from '../cluster/ceph-vms';
 import { startCluster } from '../cluster/cluster';
 import { untilTask } from '../cluster/tasks';
 import { createVm, installVms, runVmJob, untilNoLeftovers, untilRunning } from '../cluster/vms';
-import { cutPower, isolate } from '../faults';
+import { cutPower, freezeProcess, isolate } from '../faults';
 import { sleep } from '../kernel/world';
 import { cephClusters } from '../models/ceph/cluster';
 import { installHostService } from '../models/host-service/install';
@@ -61,4 +61,66 @@ scenario('an HA VM on replicated storage migrates, fails over and is deleted wit
   assert.ok(await runVmJob(cluster, 'stop', () => vms.stop.mutate({ name, force: true })));
   assert.ok(await runVmJob(cluster, 'delete', () => vms.delete.mutate({ name, confirm: name })));
   await untilNoLeftovers(cluster);
+});
+
+const startStorageCluster = async () => {
+  const cluster = await startCluster({ install: [installVms, installHostService] });
+  await enableStorage(cluster);
+  const [ceph = assert.fail()] = cephClusters.values();
+  const findDaemon = (index: number, kind: string) => cluster.host(index).findProcesses(`ceph-${kind}`)[0];
+  const listRestarts = async () =>
+    (await cluster.api.events.list.query({ type: 'storage.daemon-restarted' })).events
+      .map(({ subject, detail }) => `${subject}: ${detail}`)
+      .sort();
+  // A host service kills only a process that it has seen working.
+  await sleep(25 * SECOND);
+  return { cluster, ceph, findDaemon, listRestarts };
+};
+
+scenario('a host restarts its frozen Ceph daemons', async () => {
+  const { cluster, findDaemon, listRestarts } = await startStorageCluster();
+  const frozen = ['mon', 'mgr', 'osd'].map((kind) => findDaemon(0, kind) ?? assert.fail());
+  for (const process of frozen) freezeProcess(process);
+  await until('the daemons are killed', () => frozen.every(({ exit }) => exit !== null), 45 * SECOND);
+  await untilStorageIsHealthy(cluster);
+  await until('the restarts are recorded', async () => (await listRestarts()).length >= 3, 70 * SECOND);
+  const expected = ['mgr.host-0', 'mon.host-0', 'osd.0'].map((name) => `host-0: ${name} had stopped responding`);
+  assert.deepEqual(await listRestarts(), expected);
+});
+
+scenario('a host kills no Ceph daemon that is isolated, kept down or still starting', async () => {
+  const { cluster, ceph, findDaemon, listRestarts } = await startStorageCluster();
+  const daemons = ['mon', 'mgr', 'osd'].map((kind) => findDaemon(1, kind) ?? assert.fail());
+  const repairLink = isolate(cluster.host(1), 'both', { network: 'storage' });
+  await sleep(50 * SECOND);
+  ceph.flags.set('osd.1', 'noup');
+  repairLink();
+  await sleep(50 * SECOND);
+  assert.ok(daemons.every(({ exit }) => exit === null));
+
+  await cluster.api.storage.restartDaemon.mutate({ daemon: 'osd.1' });
+  const starting = await until('the OSD starts', () => findDaemon(1, 'osd'));
+  const thaw = freezeProcess(starting);
+  ceph.flags.delete('osd.1');
+  await sleep(50 * SECOND);
+  assert.equal(starting.exit, null);
+  thaw();
+  await untilStorageIsHealthy(cluster);
+  assert.deepEqual(await listRestarts(), ['host-1: osd.1 was restarted on request']);
+});
+
+scenario('an administrator restarts a Ceph daemon only if the storage can do without it', async () => {
+  const { cluster, findDaemon } = await startStorageCluster();
+  const restart = (daemon: string) => cluster.api.storage.restartDaemon.mutate({ daemon });
+  for (const [kind, id] of Object.entries({ mon: 'host-1', mgr: 'host-1', osd: '1' })) {
+    const before = findDaemon(1, kind);
+    await restart(`${kind}.${id}`);
+    assert.notEqual(findDaemon(1, kind), before);
+    await untilStorageIsHealthy(cluster);
+  }
+  await assert.rejects(restart('mon.host-7'), /no host of the replicated storage/);
+  cutPower(cluster.host(2));
+  await sleep(20 * SECOND);
+  await assert.rejects(restart('mon.host-1'), /lose their quorum/);
+  await assert.rejects(restart('osd.1'), /fewer than two copies/);
 });

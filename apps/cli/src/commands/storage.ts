@@ -1,5 +1,10 @@
 /** Implements `quorate storage`, which manages the Ceph cluster that Quorate runs on the hosts' own disks. */
-import { AttachStorageInputSchema, DEFAULT_STORAGE_POOL, StorageHostInputSchema } from '@quorate/core/api/storage';
+import {
+  AttachStorageInputSchema,
+  DEFAULT_STORAGE_POOL,
+  RestartDaemonInputSchema,
+  StorageHostInputSchema,
+} from '@quorate/core/api/storage';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type StorageStatus, StorageStatusSchema } from '@quorate/core/storage/schemas';
 import type { Api, CallOptions } from '../client';
@@ -132,6 +137,20 @@ const removeHostCommand: CommandFactory = (run) =>
       }),
     );
 
+const restartDaemonCommand: CommandFactory = (run) =>
+  defineCommand('restart-daemon', 'Restart a Ceph daemon, unless the storage would stop working without it.', [
+    'quorate storage restart-daemon osd.4',
+    'quorate storage restart-daemon mon.n2',
+  ])
+    .argument('<daemon>', 'osd.NUMBER for a disk, mon.HOST for a monitor, or mgr.HOST for a manager')
+    .action(
+      run(async (session, _, [daemon = '']) => {
+        const input = validateInput(RestartDaemonInputSchema, { daemon }, 'storage restart-daemon');
+        const status = await requestStatus(session, (api, call) => api.storage.restartDaemon.mutate(input, call));
+        printStatus(session, status, [`Restarting ${daemon}. Follow it with "quorate storage status --watch".`]);
+      }),
+    );
+
 const attachCommand: CommandFactory = (run) =>
   defineCommand(
     'attach',
@@ -193,6 +212,7 @@ export const storageCommand = defineCommandGroup('storage', "Manage replicated s
   removeDiskCommand,
   keepDiskCommand,
   removeHostCommand,
+  restartDaemonCommand,
   attachCommand,
   releaseReserveCommand,
   restoreReserveCommand,

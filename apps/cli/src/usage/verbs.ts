@@ -26,7 +26,7 @@ const VERBS: Readonly<Record<Impact, string>> = {
   changes: `accept acknowledge add adopt approve attach clone confirm confirm-import console copy cordon check-updates create enable end enqueue fetch finish grant import keep-disk label login logout mount-nfs mute password port-forward promote
     prune put recovery-codes release-reserve rename renew resize restore-reserve resume retry run scan set set-rules ssh start test transfer trust uncordon undelete unlock unmute unset upload use`,
   interrupts: `abort cancel connect-lan defrag demote deny detach disable drain install-updates migrate move move-vms pause rebalance reboot
-    change-password reset-password restart rotate shutdown stop suspend take-over unlink unmount-nfs untrust upgrade`,
+    change-password reset-password restart restart-daemon rotate shutdown stop suspend take-over unlink unmount-nfs untrust upgrade`,
   forces: `confirm-off poweroff reset`,
   destroys: `add-disk apply create-pool delete delete-pool discard rebuild remove remove-disk remove-host replace replace-disk restore restore-records revert revoke undo undo-records wipe`,
 };

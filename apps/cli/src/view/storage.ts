@@ -70,6 +70,11 @@ const formatHosts = (hosts: readonly Host[], display: DisplayOptions): string =>
         cell: ({ disk }) => (typeof disk?.usedBytes === 'number' ? formatBytes(disk.usedBytes) : '-'),
         align: 'right',
       },
+      {
+        title: 'LATENCY',
+        cell: ({ disk }) => (typeof disk?.latencyMs === 'number' ? `${disk.latencyMs} ms` : '-'),
+        align: 'right',
+      },
     ],
     hosts.flatMap((host): DiskRow[] => (host.disks.length > 0 ? host.disks : [null]).map((disk) => ({ host, disk }))),
     display,

@@ -116,6 +116,7 @@ export const EVENT_STYLES: Readonly<Record<EventType, EventStyle>> = {
   'storage.disk-removed': { icon: HardDrive, before: 'A disk of', after: 'was removed from the replicated storage' },
   'storage.monitor-added': { icon: HardDrive, before: 'Host', after: 'received a Ceph monitor' },
   'storage.monitor-removed': { icon: HardDrive, before: 'The Ceph monitor of', after: 'was removed' },
+  'storage.daemon-restarted': { icon: HardDrive, before: 'Host', after: 'restarted a Ceph daemon' },
   'storage.bypassed': { icon: HardDrive, before: 'Replicated storage stopped using', after: '' },
   'storage.returned': { icon: HardDrive, before: 'Replicated storage uses', after: 'again' },
   'storage.address-changed': { icon: HardDrive, before: 'Ceph on', after: 'has a new address' },

@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { DiskSelectionSchema } from '../hosts/disks';
 import { CheckSchema } from '../plans/check';
+import { CephDaemonNameSchema } from '../storage/ceph';
 import { CandidateDiskSchema, CephReleaseSchema, StorageCapacitySchema } from '../storage/schemas';
 import { ComputeNameSchema } from '../vms/vm';
 
@@ -64,6 +65,9 @@ export type AddStorageDisksInput = z.output<typeof AddStorageDisksInputSchema>;
 
 export const StorageDiskInputSchema = z.strictObject({ osd: OsdSchema });
 export const StorageHostInputSchema = z.strictObject({ name: MemberNameSchema.describe('The name of the host.') });
+export const RestartDaemonInputSchema = z.strictObject({
+  daemon: CephDaemonNameSchema.describe('A disk, a monitor or a manager: `osd.NUMBER`, `mon.HOST` or `mgr.HOST`.'),
+});
 export const AttachStorageInputSchema = z.strictObject({ pool: PoolNameSchema });
 export const StorageReserveInputSchema = z.strictObject({
   isReleased: z.boolean().describe('Lets a full pool use 2% more of each disk, so that you can free space.'),

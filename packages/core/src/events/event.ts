@@ -123,6 +123,7 @@ export const EVENT_TYPES = [
   'storage.monitor-added',
   'storage.monitor-removed',
   'storage.address-changed',
+  'storage.daemon-restarted',
   'storage.bypassed',
   'storage.returned',
 ] as const;

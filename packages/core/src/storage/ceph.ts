@@ -23,6 +23,10 @@ const MAX_PEERS = 4_096;
 const OsdUuidSchema = z.uuid();
 const CountSchema = z.number().int().min(0);
 
+export const CephDaemonNameSchema = z
+  .string()
+  .regex(/^((mon|mgr)\.[\w.-]{1,63}|osd\.(0|[1-9]\d{0,5}))$/, 'the daemon must be osd.NUMBER, mon.HOST or mgr.HOST');
+
 const OsdSchema = z.object({
   id: CountSchema,
   uuid: OsdUuidSchema,
@@ -260,6 +264,13 @@ export const cephCalls = {
     z.object({ isSafe: z.boolean() }),
     READ_TIMEOUT_MS,
   ),
+  /**
+   * Kills a daemon of the host, which then starts again, and waits briefly until Ceph has noticed that. The caller must
+   * check that the storage can do without the daemon.
+   */
+  restartCephDaemon: hostCall(ClusterSchema.extend({ daemon: CephDaemonNameSchema }), DoneSchema, 45_000),
+  /** Returns the frozen daemons that the host has restarted since the previous call. */
+  takeCephRestarts: hostCall(ClusterSchema, z.object({ daemons: z.array(CephDaemonNameSchema).max(MAX_OSDS) })),
   /** Returns the settings of the user that may access only the pool. */
   readCephConnection: hostCall(ClusterSchema, CephConnectionSchema, READ_TIMEOUT_MS),
 };

@@ -16,6 +16,13 @@ const StorageDiskSchema = z.object({
     .describe('`incomplete` means that the disk has never started. The data of a `removing` disk is being moved.'),
   sizeBytes: z.number(),
   usedBytes: z.number().nullable(),
+  latencyMs: z
+    .number()
+    .nullable()
+    .default(null)
+    .describe(
+      'The mean time that a write took in the last seconds. It is 0 for an idle disk, and null if it is unknown.',
+    ),
 });
 export type StorageDisk = z.infer<typeof StorageDiskSchema>;
 

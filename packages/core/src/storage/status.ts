@@ -253,10 +253,18 @@ const describeRecovery = ({ data }: CephState): StorageStatus['recovery'] => {
   };
 };
 
-const describeDisk = ({ id, diskId, hasStarted, isUp, isRemoving, sizeBytes, usedBytes }: Osd): StorageDisk => {
+const describeDisk = (osd: Osd): StorageDisk => {
+  const { id, diskId, hasStarted, isUp, isRemoving, sizeBytes, usedBytes, latencyMs } = osd;
   const unlessStarted = hasStarted ? 'down' : 'incomplete';
   const unlessRemoving = isUp ? 'up' : unlessStarted;
-  return { osd: id, id: diskId ?? UNKNOWN, state: isRemoving ? 'removing' : unlessRemoving, sizeBytes, usedBytes };
+  return {
+    osd: id,
+    id: diskId ?? UNKNOWN,
+    state: isRemoving ? 'removing' : unlessRemoving,
+    sizeBytes,
+    usedBytes,
+    latencyMs,
+  };
 };
 
 const describeHosts = (view: CephView): StorageStatus['hosts'] => {

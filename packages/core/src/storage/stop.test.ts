@@ -1,12 +1,25 @@
 import { describe, expect, it } from 'vitest';
 import { exampleCephState, exampleOsd } from './example-state';
-import { describePendingRecovery, findStopBlockers, predictOutage, predictPartition } from './stop';
+import { describePendingRecovery, findRestartRisk, findStopBlockers, predictOutage, predictPartition } from './stop';
 
 const DEGRADED = { clean: 0, degraded: 32 };
 const healthy = exampleCephState();
 const withoutN3 = exampleCephState({ down: ['n3'], data: DEGRADED });
 const catchingUp = exampleCephState({ data: { clean: 24, degraded: 8, recovering: 8 } });
 const FIVE = ['n1', 'n2', 'n3', 'n4', 'n5'];
+
+it.each([
+  ['mon.n1', 'n1', 'healthy', healthy, null],
+  ['osd.0', 'n1', 'healthy', healthy, null],
+  ['mon.n1', 'n1', 'without n3', withoutN3, 'quorum'],
+  ['osd.0', 'n1', 'without n3', withoutN3, 'fewer than two copies'],
+  ['mgr.n1', 'n1', 'without n3', withoutN3, null],
+  ['mon.n3', 'n3', 'without n3', withoutN3, null],
+  ['osd.2', 'n3', 'without n2 and n3', exampleCephState({ down: ['n2', 'n3'], data: DEGRADED }), null],
+  ['osd.0', 'n1', 'catching up', catchingUp, 'fewer than two copies'],
+])('rates the restart of %s on %s in a cluster that is %s', (...[daemon, host, , state, risk]) => {
+  expect(findRestartRisk(state, { host, daemon })).toEqual(risk && expect.stringContaining(risk));
+});
 
 describe('findStopBlockers', () => {
   it('lets any one host of a healthy cluster stop', () => {

@@ -75,7 +75,23 @@ export const describePendingRecovery = (state: CephState | null): string | null 
 export const predictOutage = (state: CephState | null, failedHosts: readonly string[]): string | null => {
   if (state === null) return 'replicated storage does not respond';
   if (!keepsQuorum(state, failedHosts)) return 'the monitors of replicated storage would have no quorum';
-  const { data, osds } = state;
+  return predictDataOutage(state, failedHosts);
+};
+
+/**
+ * Returns a clause that says why a daemon of a host, such as `osd.2`, must not restart now, or null if it may. A manager
+ * and a daemon that is down can always restart.
+ */
+export const findRestartRisk = (
+  state: CephState,
+  { host, daemon }: { readonly host: string; readonly daemon: string },
+): string | null => {
+  if (!listDaemons(state, host).some(({ name, isUp }) => name === daemon && isUp)) return null;
+  if (daemon.startsWith('osd.')) return predictDataOutage(state, [host]);
+  return keepsQuorum(state, [host]) ? null : "Ceph's monitors would lose their quorum";
+};
+
+const predictDataOutage = ({ data, osds }: CephState, failedHosts: readonly string[]): string | null => {
   const mayBeDegraded = data === null || data.degraded > 0;
   const missing = osds.filter((osd) => isDown(osd) && (mayBeDegraded || (osd.isIn && !osd.isRemoving)));
   const failing = osds.filter(({ host, isUp }) => isUp && host !== null && failedHosts.includes(host));

@@ -11,6 +11,8 @@ import { PYTHON, RADOS_SCRIPT } from './script';
 /** `name` is that of an object or an image. Versions are decimal strings. */
 export type RadosRequest =
   | { readonly op: 'command'; readonly command: { readonly prefix: string; readonly detail?: string } }
+  | { readonly op: 'list_images' }
+  | { readonly op: 'test_login' }
   | { readonly op: 'blocklist'; readonly address: string; readonly seconds: number }
   | { readonly op: 'read' | 'remove'; readonly name: string }
   | { readonly op: 'write'; readonly name: string; readonly version: string; readonly text: string }
@@ -72,6 +74,18 @@ def list_keys(pool, name, key):
             page = [found for found, _ in entries]
         if not page: return keys
         keys += page
+def list_images(pool): return rbd.RBD().list(pool)
+def test_login(pool):
+    try:
+        connection = connect_to_any(client_mount_timeout='4', rados_osd_op_timeout='2')
+        try:
+            with connection.open_ioctx(pool.name) as other:
+                namespace = pool.get_namespace()
+                if namespace and not rbd.RBD().namespace_exists(other, namespace): return False
+                other.set_namespace(namespace)
+                return list_images(other) is not None
+        finally: connection.shutdown()
+    except Exception: return False
 def list_watchers(pool, name):
     try:
         with rbd.Image(pool, name, read_only=True) as image: return [each['addr'] for each in image.watchers_list()]
@@ -88,27 +102,30 @@ def serve(id, op, path=None, **arguments):
             response = {'result': globals()[op](pool, **arguments)}
     except Exception as error: response = {'error': str(error)}
     with printing: print(json.dumps({'id': id, **response}), flush=True)
-def attempt(**settings):
-    try:
-        connection = connect(
-            sys.argv[2], client_mount_timeout='${CONNECT_TIMEOUT_SECONDS}', ms_connection_idle_timeout='10',
-            mon_client_ping_interval='1', rbd_blocklist_on_break_lock='false', rbd_cache='false', **settings)
-    except Exception as error:
-        if not settings: outcomes.put(error)
-        return
-    if first.acquire(False): outcomes.put(connection)
-    else: connection.shutdown()
 def start(target, **arguments): threading.Thread(target=target, kwargs=arguments, daemon=True).start()
-outcomes = queue.Queue()
-first = threading.Lock()
-start(attempt)
-try: cluster = outcomes.get(timeout=2)
-except queue.Empty:
-    with open(sys.argv[2]) as file: monitors = re.search('mon_host = (.*)', file.read())[1].split(',')
-    for monitor in monitors if len(monitors) > 1 else []: start(attempt, mon_host_override=monitor)
-    cluster = outcomes.get()
-if isinstance(cluster, Exception):
-    print(cluster, file=sys.stderr, flush=True)
+def connect_to_any(**settings):
+    outcomes = queue.Queue()
+    first = threading.Lock()
+    def attempt(**override):
+        try: outcome = connect(sys.argv[2], **{**SETTINGS, **settings, **override})
+        except Exception as error:
+            if override: return
+            outcome = error
+        if first.acquire(False): outcomes.put(outcome)
+        elif not isinstance(outcome, Exception): outcome.shutdown()
+    start(attempt)
+    try: outcome = outcomes.get(timeout=2)
+    except queue.Empty:
+        with open(sys.argv[2]) as file: monitors = re.search('mon_host = (.*)', file.read())[1].split(',')
+        for monitor in monitors if len(monitors) > 1 else []: start(attempt, mon_host_override=monitor)
+        outcome = outcomes.get()
+    if isinstance(outcome, Exception): raise outcome
+    return outcome
+SETTINGS = dict(client_mount_timeout='${CONNECT_TIMEOUT_SECONDS}', ms_connection_idle_timeout='10', mon_client_ping_interval='1',
+    rbd_blocklist_on_break_lock='false', rbd_cache='false')
+try: cluster = connect_to_any()
+except Exception as error:
+    print(error, file=sys.stderr, flush=True)
     os._exit(1)
 printing = threading.Lock()
 for line in sys.stdin: start(serve, **json.loads(line))

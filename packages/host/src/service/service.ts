@@ -46,7 +46,7 @@ const startTopics = async (context: HostContext): Promise<HostHandlers> => {
   const system = await createSystem(context);
   const updates = await startUpdates(context);
   const listLinks = async () => (await network.observe()).links;
-  const ceph = createCeph(createSystemdRuntime({ eraseDisk: disks.eraseDisk, listLinks }), context.signal);
+  const ceph = createCeph(createSystemdRuntime({ eraseDisk: disks.eraseDisk, listLinks }), context);
   const { findNeededDisks: findDiskUses, deactivateDisks } = disks;
   const kernel = { ...createKernelWriter(context), findOpenFiles, findDiskUses, deactivateDisks, listLinks };
   const devices = startDevices(context, kernel);

@@ -19,6 +19,8 @@ import { CephError, type Client, type Pool } from './pool';
 /** The monitors commit their changes at most once per `paxos_propose_interval`. This is Ceph's default. */
 const COMMIT_MS = [50, 1_000] as const;
 
+const LOGIN_TIMEOUT_MS = 4_000;
+
 const applyToObject = (pool: Pool, request: Extract<RadosRequest, { name: string }>): unknown => {
   const { name } = request;
   const { version = 0, text = '', keys = [] } = pool.objects.get(name) ?? {};
@@ -45,6 +47,12 @@ const serve = async (client: Client, request: RadosRequest | RawCommandRequest):
   const { pool, process } = client;
   if (request.op === 'raw_command') return serveRawCommand(client, request);
   if ('name' in request) return pool.request(client, request.name, () => applyToObject(pool, request));
+  if (request.op === 'list_images') return pool.request(client, 'rbd_directory', () => [...pool.images.keys()]);
+  if (request.op === 'test_login') {
+    const works = () =>
+      pool.ceph.listReachable(process.host, { isRead: true }).length > 0 && pool.ceph.locate('rbd_directory').isActive;
+    return (await poll(LOGIN_TIMEOUT_MS, works)) === true;
+  }
   const isQuery = request.op === 'command';
   if (!isQuery) await sleep(world.random.between(...COMMIT_MS));
   await poll(Number.POSITIVE_INFINITY, () => pool.ceph.listReachable(process.host, { isRead: isQuery })[0]);

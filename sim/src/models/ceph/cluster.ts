@@ -97,6 +97,11 @@ export class CephCluster {
     return this.#isConnected(process) ? process : undefined;
   }
 
+  /** Returns the hosts of the active manager and the standbys. Unlike in Ceph, a silent one has no grace period. */
+  listManagers(): string[] {
+    return [...this.managers].flatMap(([{ name }, process]) => (this.#isConnected(process) ? name : []));
+  }
+
   /** Returns the monitors that respond to a client on this host. Reads continue until the next tick ends the quorum. */
   listReachable(host: Host, { isRead = false } = {}): Monitor[] {
     const running = this.quorum.filter((monitor) => this.#findHost(monitor) !== undefined);

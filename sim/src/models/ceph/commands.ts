@@ -27,12 +27,12 @@ const countGroups = ({ report }: CephCluster, state: RegExp): number =>
   report.filter((group) => state.test(group.state)).length;
 const toAddresses = (address: string, port: number) => ({ addrvec: [{ addr: `${address}:${port}` }] });
 
-const describeOsd = ({ id, uuid, isUp, isIn, isDestroyed, location }: Osd) => {
+const describeOsd = ({ id, uuid, isUp, isIn, isDestroyed, location }: Osd, flag: string | undefined) => {
   const addresses = toAddresses(location?.address ?? '0.0.0.0', 6_800 + id);
   return {
     ...{ osd: id, up: Number(isUp), in: Number(isIn), up_from: location === undefined || isDestroyed ? 0 : 1 },
     uuid: isDestroyed ? '00000000-0000-0000-0000-000000000000' : uuid,
-    state: [isDestroyed ? 'destroyed' : 'exists'],
+    state: [isDestroyed ? 'destroyed' : 'exists', ...(flag === undefined ? [] : [flag])],
     public_addr: `${addresses.addrvec[0]?.addr}/1`,
     ...{ public_addrs: addresses, cluster_addrs: addresses },
     ...{ heartbeat_back_addrs: addresses, heartbeat_front_addrs: addresses },
@@ -64,11 +64,12 @@ const READS: Readonly<Record<string, Handler>> = {
     mons: monitors.map(({ address }) => ({ public_addrs: toAddresses(address, 3_300) })),
   }),
   'mgr dump': ({ manager }) => ({ active_addrs: toAddresses(manager?.host.storageAddress ?? '0.0.0.0', 6_900) }),
+  'mgr metadata': (ceph) => ceph.listManagers().map((name) => ({ name })),
   'osd dump': (ceph) => ({
     fsid: ceph.fsid,
     ...Object.fromEntries(Object.entries(ceph.ratios).map(([name, ratio]) => [`${name}_ratio`, ratio])),
     crush_node_flags: Object.fromEntries([...ceph.flags].map(([name, flag]) => [name, [flag]])),
-    osds: ceph.osds.map(describeOsd),
+    osds: ceph.osds.map((osd) => describeOsd(osd, ceph.flags.get(`osd.${osd.id}`))),
     osd_xinfo: ceph.osds.map(({ id, downAtMs }) => ({ osd: id, down_stamp: new Date(EPOCH_MS + downAtMs) })),
     pools: listPools(ceph),
   }),

@@ -52,7 +52,7 @@ const serve = async (self: Process, runtime: CephPlatform): Promise<void> => {
   await mkdir(runDir, { recursive: true });
   const system = await createSystem(context);
   const updates = await startUpdates(context);
-  const ceph = createCeph(runtime, signal);
+  const ceph = createCeph(runtime, context);
   const rejections = Object.keys(HOST_CALLS).map((name) => [
     name,
     () => Promise.reject(unmodeled(`the host service's operation ${name}`)),

@@ -119,6 +119,15 @@ export const createCephTools = (pool: PoolLocation, searchPath: string, getLogin
       const command = { prefix, ...(words.includes('detail') && { detail: 'detail' }) };
       return schema.parse(await send({ op: 'command', command }));
     },
+    /** Returns the names of the pool's images in Ceph. */
+    listImages: async (): Promise<string[]> => NamesSchema.parse(await send({ op: 'list_images' })),
+    /**
+     * Logs in again and reads from the pool, because an open connection outlives a revoked key. Only a failure starts a
+     * process, whose output gives the reason.
+     */
+    requireLogin: async (): Promise<void> => {
+      if ((await send({ op: 'test_login' })) !== true) await rbd(['ls', `${pool.path}`]);
+    },
     /** A missing object has the version "0". */
     readObject: async (name: string, timeoutMs?: number) =>
       ObjectSchema.parse(await send({ op: 'read', name }, timeoutMs)),

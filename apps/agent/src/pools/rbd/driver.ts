@@ -31,6 +31,8 @@ import {
 type RbdContext = Pick<DriverContext, 'nowMs' | 'tool'> & {
   readonly connections: CephConnections;
   readonly fencing: Pick<RbdFencing, 'waitForReleases'>;
+  /** Like the method of the tools, but it starts no further process after it has succeeded once. */
+  readonly requireQemuDriver: (ceph: CephTools) => Promise<void>;
   readonly searchPath: string;
   /** The node's local pool, which stores the temporary files. */
   readonly staging: Pick<PoolDriver, 'scratch' | 'withWorkspace'>;
@@ -76,9 +78,9 @@ export const createRbdDriver = (pool: PoolLocation, rbdContext: RbdContext): Poo
     unmark: () => connections.forget(pool),
     space: () =>
       withPool(async () => {
-        await ceph.requireQemuDriver();
-        // The monitors report the space even if no OSD responds, and an open connection outlives a revoked key.
-        await listNames(context);
+        await rbdContext.requireQemuDriver(ceph);
+        // The monitors report the space even if no OSD responds.
+        await ceph.requireLogin();
         return readSpace(ceph);
       }),
     ping: async () => {

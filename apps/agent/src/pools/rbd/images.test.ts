@@ -11,11 +11,12 @@ it('sweeps an old incomplete image unless a client has it open', async () => {
   const blocklisted: string[] = [];
   const ceph: Partial<CephTools> = {
     toSpec: (name) => name,
+    listImages: async () => [...images],
     listWatchers: async (name) => (name === uploading ? ['192.0.2.1:0/7'] : []),
     blocklist: async (address) => void blocklisted.push(address),
     rbd: async (args) => {
       if (args[0] === 'rm') images.delete(args.at(-1) ?? '');
-      return args[0] === 'ls' ? JSON.stringify([...images]) : '';
+      return '';
     },
   };
   await sweepImages({ pool: { name: 'ceph', type: 'rbd', path: 'vms' }, ceph: ceph as CephTools, nowMs: () => nowMs });

@@ -30,10 +30,8 @@ const ListSchema = z.array(InfoSchema.extend({ image: z.string(), snapshot: z.st
 const UsageSchema = z.object({ images: z.array(z.object({ name: z.string(), used_size: z.number() })) });
 
 /** Returns the sorted names of all volumes. */
-export const listNames = async ({ pool, ceph }: ImageContext): Promise<string[]> => {
-  const output = await ceph.rbd(['ls', '--format=json', `${pool.path}`]);
-  return z.array(z.string()).parse(JSON.parse(output)).map(toVolumeName).sort();
-};
+export const listNames = async ({ ceph }: ImageContext): Promise<string[]> =>
+  (await ceph.listImages()).map(toVolumeName).sort();
 
 /** Returns a volume's size in bytes and its parent, or null if the volume does not exist. */
 export const readInfo = async ({ ceph }: ImageContext, name: string) => {

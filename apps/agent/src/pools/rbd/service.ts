@@ -6,7 +6,7 @@ import type { AgentContext } from '../../context';
 import type { DriverContext, PoolDriver, PoolTypeDriver } from '../driver';
 import type { PoolWatch } from '../watch';
 import { readDaemons, readFsid } from './ceph-status';
-import { createCephTools } from './ceph-tools';
+import { type CephTools, createCephTools } from './ceph-tools';
 import { createCephConnections } from './connections';
 import { createRbdDriver, testRbdPool } from './driver';
 import { createRbdFencing } from './fencing';
@@ -30,6 +30,11 @@ export const createRbdTypeDriver = (context: RbdTypeContext): PoolTypeDriver => 
   };
   const getTools = (pool: PoolLocation) => createCephTools(pool, context.searchPath, () => connections.getLogin(pool));
   const fencing = createRbdFencing(context, connections);
+  let hasQemuDriver = false;
+  const requireQemuDriver = async (ceph: CephTools): Promise<void> => {
+    if (!hasQemuDriver) await ceph.requireQemuDriver();
+    hasQemuDriver = true;
+  };
   context.handle(testRbdPoolCall, ({ pool, connection }) =>
     connections.withTemporaryLogin(connection, async (login) => {
       const ceph = createCephTools(pool, context.searchPath, () => login);
@@ -46,5 +51,9 @@ export const createRbdTypeDriver = (context: RbdTypeContext): PoolTypeDriver => 
   context.handle(arbiterCalls.revoke, async ({ pool, ...request }, { signal }) => ({
     isRevoked: await revokeRuns(getTools(pool), request, signal),
   }));
-  return { open: (pool) => createRbdDriver(pool, { ...context, connections, fencing }), activation: fencing, fencing };
+  return {
+    open: (pool) => createRbdDriver(pool, { ...context, connections, fencing, requireQemuDriver }),
+    activation: fencing,
+    fencing,
+  };
 };

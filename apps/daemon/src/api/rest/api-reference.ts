@@ -200,6 +200,7 @@ const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
   'storage.addDisks': `{"disks":[${STORAGE_DISK}]}`,
   'storage.removeDisk': '{"osd":2}',
   'storage.keepDisk': '{"osd":2}',
+  'storage.restartDaemon': '{"daemon":"osd.2"}',
   'storage.removeHost': '{"name":"n3"}',
   'storage.attach': '{"pool":"replicated"}',
   'storage.setReserve': '{"isReleased":true}',

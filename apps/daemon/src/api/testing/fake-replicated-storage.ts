@@ -41,7 +41,7 @@ const withDisks = (status: StorageStatus, selection: Selection): StorageStatus =
   const first = listDisks(status).length;
   const added = selection.map(({ host, id }, index) => ({
     ...{ host, id, osd: first + index },
-    ...{ state: 'up' as const, sizeBytes: DISK_BYTES, usedBytes: 0 },
+    ...{ state: 'up' as const, sizeBytes: DISK_BYTES, usedBytes: 0, latencyMs: 2 },
   }));
   const all = [...listDisks(status), ...added];
   const hosts = [...new Set(all.map(({ host }) => host))].map((name) => ({
@@ -102,6 +102,10 @@ export const fakeReplicatedStorage = (addTask: AddTask = fakeOperations().add) =
     removeDisk: async (input) => mark('removing', (osd) => osd === input.osd),
     keepDisk: async (input) => mark('up', (osd) => osd === input.osd),
     removeHost: async ({ name }) => mark('removing', (_, host) => host === name),
+    restartDaemon: async ({ daemon }) => {
+      requireEnabled();
+      return daemon.startsWith('osd.') ? mark('down', (osd) => daemon === `osd.${osd}`) : status;
+    },
     attach: async ({ pool }) => {
       const disks = listDisks(status).length > 0 ? [] : CANDIDATES.filter(({ path }) => path === '/dev/sdb');
       return setStatus({ ...withDisks(status, disks), pool, problems: [] });

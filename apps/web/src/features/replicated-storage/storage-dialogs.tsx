@@ -18,6 +18,7 @@ export type StorageDialogRequest =
   | { readonly action: 'add'; readonly replaces?: HostDisk }
   | { readonly action: 'removeDisk' | 'keepDisk'; readonly disk: HostDisk }
   | { readonly action: 'removeHost'; readonly name: string }
+  | { readonly action: 'restartDaemon'; readonly daemon: string; readonly label: string }
   | { readonly action: 'reserve'; readonly isReleased: boolean }
   | { readonly action: 'acknowledge'; readonly release: CephRelease };
 export type OpenDialog = (request: StorageDialogRequest) => void;
@@ -46,6 +47,8 @@ export const StorageDialog = ({ request, ...props }: StatusProps & { readonly re
       return <KeepDiskDialog {...request} {...props} />;
     case 'removeHost':
       return <RemoveHostDialog {...request} {...props} />;
+    case 'restartDaemon':
+      return <RestartDaemonDialog {...request} {...props} />;
     case 'reserve':
       return <ReserveDialog {...request} {...props} />;
     case 'acknowledge':
@@ -146,6 +149,24 @@ const RemoveHostDialog = ({ name, onClose }: Closable & { readonly name: string 
       online, and it stays a node of the cluster.
     </p>
     <p>A working host can be removed only if three hosts with disks remain and the data fits.</p>
+  </ConfirmDialog>
+);
+
+const RestartDaemonDialog = ({ daemon, label, onClose }: Closable & Readonly<Record<'daemon' | 'label', string>>) => (
+  <ConfirmDialog
+    {...COMMON}
+    title={`Restart ${label}?`}
+    verb="Restart"
+    variant="primary"
+    request={(api) => api.storage.restartDaemon.mutate}
+    input={{ daemon }}
+    errorTitle="Failed to restart the daemon"
+    onClose={onClose}
+  >
+    <p>
+      VMs keep running, but their writes can pause for some seconds. Quorate rejects a restart that would stop the
+      storage.
+    </p>
   </ConfirmDialog>
 );
 

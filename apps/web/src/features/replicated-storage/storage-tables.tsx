@@ -3,7 +3,7 @@
 // The hosts and the disks of replicated storage, with their actions.
 
 import type { StorageDisk, StorageStatus } from '@quorate/core/storage/schemas';
-import { Replace, Trash2, Undo2 } from 'lucide-react';
+import { Replace, RotateCw, Trash2, Undo2 } from 'lucide-react';
 import { Meter } from '../../components/compute-components';
 import { HostLink } from '../../components/host-link';
 import { formatBytes } from '../../lib/format';
@@ -80,19 +80,37 @@ const DISK_COLUMNS: readonly Column<HostDisk>[] = [
       ),
     sortValue: ({ usedBytes }) => usedBytes,
   },
+  {
+    header: 'Latency',
+    align: 'right',
+    cell: ({ latencyMs }) => (latencyMs === null ? <span className="text-soft">Unknown</span> : `${latencyMs} ms`),
+    sortValue: ({ latencyMs }) => latencyMs,
+  },
 ];
 
 /** The rows have actions only while the storage is enabled. */
 export const StorageTables = ({ status: { state, hosts }, busyReason: disabledReason, open }: TablesProps) => {
   const disks = hosts.flatMap(({ name, disks }) => disks.map((disk) => ({ ...disk, host: name })));
   const removal = { label: 'Remove…', icon: Trash2, isDanger: true, disabledReason };
-  const renderHostMenu = ({ name }: StorageHost) => (
-    <ActionMenu
-      name={`host ${name}`}
-      actions={[{ ...removal, onSelect: () => open({ action: 'removeHost', name }) }]}
-    />
+  const toRestart = (noun: string, daemon: string, label: string): MenuAction => ({
+    label: `Restart ${noun}…`,
+    icon: RotateCw,
+    onSelect: () => open({ action: 'restartDaemon', daemon, label }),
+  });
+  const listHostActions = ({ name, monitor, disks }: StorageHost): MenuAction[] => {
+    // While Ceph does not respond, the status lists neither monitors nor disks.
+    const mayHaveMonitor = monitor !== null || disks.length === 0;
+    const restarts = [
+      toRestart('monitor', `mon.${name}`, `the Ceph monitor of ${name}`),
+      toRestart('manager', `mgr.${name}`, `the Ceph manager of ${name}`),
+    ];
+    return [...(mayHaveMonitor ? restarts : []), { ...removal, onSelect: () => open({ action: 'removeHost', name }) }];
+  };
+  const renderHostMenu = (host: StorageHost) => (
+    <ActionMenu name={`host ${host.name}`} actions={listHostActions(host)} />
   );
   const listDiskActions = (disk: HostDisk): MenuAction[] => [
+    toRestart('OSD', `osd.${disk.osd}`, `OSD ${disk.osd} of ${disk.host}`),
     { label: 'Replace…', icon: Replace, disabledReason, onSelect: () => open({ action: 'add', replaces: disk }) },
     disk.state === 'removing'
       ? { label: 'Keep…', icon: Undo2, disabledReason, onSelect: () => open({ action: 'keepDisk', disk }) }

@@ -11,6 +11,7 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { run } from '../disks/programs';
 import { callHostService } from '../socket';
 import { type ProcessCephHost, startProcessCephHost } from './process-host';
+import { listDaemonProcesses } from './processes';
 
 const hasCeph = ['ceph-mon', 'ceph-mgr', 'ceph-osd', 'rbd'].every((name) => existsSync(`/usr/bin/${name}`));
 const POLL = { timeout: 150_000, interval: 1_000 };
@@ -112,6 +113,32 @@ describe.skipIf(!hasCeph)('a Ceph of three hosts', { timeout: 400_000 }, () => {
     );
     expect(await call(0, 'checkCephStop', { fsid, host: 'c' })).toEqual({ isSafe: true });
     expect(await readFile(join(root, '0/mon.log'), 'utf8')).not.toContain('Cache kv ratio');
+    await expectData();
+  });
+
+  it('restarts a daemon on request, and the daemons that have frozen', async () => {
+    const listProcesses = (index: number) => listDaemonProcesses({ dir: join(root, `${index}/ceph`) });
+    const listPids = async (index: number) => (await listProcesses(index)).map(({ pid }) => pid);
+    const expectWorking = async (): Promise<void> => {
+      const working = { monitors: Array(3).fill({ isInQuorum: true }), osds: Array(3).fill({ isUp: true }) };
+      await expect.poll(read, POLL).toMatchObject({ ...working, data: { clean: 64 } });
+    };
+    const frozen = await listPids(0);
+    for (const pid of frozen) process.kill(pid, 'SIGSTOP');
+    const restarted: string[] = [];
+    const listRestarted = async () => {
+      restarted.push(...(await call(0, 'takeCephRestarts', { fsid })).daemons);
+      return restarted.toSorted();
+    };
+    await expect.poll(listRestarted, POLL).toEqual(['mgr.a', 'mon.a', 'osd.0']);
+    await expectWorking();
+    await expect.poll(async () => (await listPids(0)).filter((pid) => !frozen.includes(pid)), POLL).toHaveLength(3);
+
+    const before = await listPids(1);
+    await expect(call(1, 'restartCephDaemon', { fsid, daemon: 'osd.0' })).rejects.toMatchObject({ code: 'NOT_FOUND' });
+    await call(1, 'restartCephDaemon', { fsid, daemon: 'osd.1' });
+    await expectWorking();
+    expect((await listProcesses(1)).filter(({ pid }) => !before.includes(pid))).toMatchObject([{ name: 'osd.1' }]);
     await expectData();
   });
 

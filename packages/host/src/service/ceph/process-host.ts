@@ -12,6 +12,7 @@ import type { Disk } from '@quorate/core/hosts/disks';
 import { pathExists } from '@quorate/kit/atomic-file';
 import { systemClock } from '@quorate/kit/clock';
 import { exec } from '@quorate/kit/exec';
+import { silentLogger } from '@quorate/kit/logger';
 import { changedError } from '../disks/erase';
 import { readOsdLabel } from '../disks/osd-disks';
 import { PROGRAM_ENV, run } from '../disks/programs';
@@ -181,7 +182,7 @@ export const startProcessCephHost = async (options: Options) => {
       await runtime.enable(describeDaemon(runtime, 'mon', member));
     for (const osd of member?.osds ?? []) if (osd.isComplete) await runtime.enable(describeOsd(runtime, osd));
     const closing = new AbortController();
-    const ceph = createCeph(runtime, closing.signal);
+    const ceph = createCeph(runtime, { logger: silentLogger, signal: closing.signal });
     const stopServing = await serveHostCalls(serviceDir, {
       ...ceph.handlers,
       observe: async () => ({ ...report, ceph: (await ceph.observe()) ?? undefined }),

@@ -8,7 +8,7 @@ import { createMutex, shareNextRun } from '@quorate/kit/mutex';
 import { freeBytes, measureFsync, nearestDirectory } from '../../disk';
 import { listConnections } from '../../open-connections';
 import { createRadosClient } from '../../rados/client';
-import type { HostHandlers } from '../context';
+import type { HostContext, HostHandlers } from '../context';
 import { run } from '../disks/programs';
 import { applyChange, isSafeToStop, readConnection } from './changes';
 import {
@@ -27,9 +27,11 @@ import {
 import { addMonitor, deleteMonitor, deleteRemovedMonitor, foundCluster } from './monitor';
 import { isStranded, moveMember, readStoredMap } from './move';
 import { createOsd, deleteRemovedOsds } from './osds';
+import { restartDaemon, startWatchdog } from './restarts';
 import { createStateReader, requireNoQuorum } from './state';
 
-export const createCeph = (platform: CephPlatform, signal: AbortSignal) => {
+export const createCeph = (platform: CephPlatform, context: Pick<HostContext, 'logger' | 'signal'>) => {
+  const { signal } = context;
   const runtime: CephRuntime = { ...platform, client: createRadosClient(getConfigPath(platform), signal) };
   const ownChanges = createMutex();
   // The removal of another host's disk must not wait while this host creates a daemon.
@@ -39,6 +41,7 @@ export const createCeph = (platform: CephPlatform, signal: AbortSignal) => {
   const read = <T>(fsid: string, work: () => Promise<T>): Promise<T> => requireMember(runtime, fsid).then(work);
   const readSharedState = shareNextRun(createStateReader(runtime));
   const observe = async (): Promise<CephMembership | null> => describeMembership(runtime, await readMember(runtime));
+  const takeRestarts = startWatchdog(runtime, context);
   const done = () => ({});
 
   const handlers: HostHandlers<keyof typeof cephCalls> = {
@@ -71,6 +74,12 @@ export const createCeph = (platform: CephPlatform, signal: AbortSignal) => {
         isApplied: await clusterChanges(() => applyChange(runtime, input.change), signal),
       })),
     checkCephStop: ({ fsid, host }) => read(fsid, async () => ({ isSafe: await isSafeToStop(runtime, host) })),
+    restartCephDaemon: ({ fsid, daemon }) =>
+      // A restart must not wait for other changes, because the caller's check would then be outdated.
+      requireMember(runtime, fsid).then((member) =>
+        restartDaemon(runtime, { member, name: daemon }, signal).then(done),
+      ),
+    takeCephRestarts: ({ fsid }) => read(fsid, async () => ({ daemons: takeRestarts() })),
     readCephConnection: ({ fsid }) => read(fsid, () => readConnection(runtime)),
   };
   return { handlers, observe };

@@ -25,6 +25,7 @@ const OsdMapSchema = z.object({
   nearfull_ratio: z.number(),
   backfillfull_ratio: z.number(),
   full_ratio: z.number(),
+  flags_set: z.array(z.string()).default([]),
   crush_node_flags: z.record(z.string(), z.array(z.string())),
   osds: z.array(
     z.object({
@@ -63,6 +64,7 @@ const StatusSchema = z.object({
   }),
 });
 const MetadataSchema = z.array(z.object({ id: z.number(), ceph_version_short: z.string().optional() }));
+const ManagersSchema = z.array(z.object({ name: z.string() }));
 const OsdUsageSchema = z.object({ nodes: z.array(z.object({ id: z.number(), kb: z.number(), kb_used: z.number() })) });
 const OsdLatencySchema = z.object({
   osdstats: z.object({
@@ -195,6 +197,32 @@ export const isOnlyPeering = (
 const readOutputs = async (runtime: CephRuntime, ...commands: readonly Command[]): Promise<Buffer[]> => {
   const results = await sendCommands(runtime, commands, { timeoutSeconds: READ_TIMEOUT_SECONDS });
   return commands.map((command, index) => requireSuccess(command, results[index]));
+};
+
+/** A daemon is `held` while Ceph or Quorate keeps it down on purpose, or removes it. */
+export type DaemonState = 'up' | 'down' | 'held';
+
+/**
+ * Returns the states of all daemons by their names, such as `osd.2`. Each monitor's host also has a manager. Throws the
+ * errors of `runCommands`.
+ */
+export const readDaemonStates = async (runtime: CephRuntime): Promise<Map<string, DaemonState>> => {
+  const [quorum, osdMap, keys, managers] = await readOutputs(runtime, QUORUM, OSD_MAP, KEYS, {
+    prefix: 'mgr metadata',
+  });
+  const map = parseOutput(OsdMapSchema, osdMap);
+  const states = new Map<string, DaemonState>();
+  const runningManagers = parseOutput(ManagersSchema, managers).map(({ name }) => name);
+  for (const { name, isInQuorum } of toMonitors(quorum)) {
+    states.set(`mon.${name}`, isInQuorum ? 'up' : 'down');
+    states.set(`mgr.${name}`, runningManagers.includes(name) ? 'up' : 'down');
+  }
+  for (const [index, { id, host, isUp, isRemoving, isDestroyed }] of toOsds(map, keys).entries()) {
+    const flags = [map.flags_set, map.crush_node_flags[`${BUCKET_PREFIX}${host}`], map.osds[index]?.state].flat();
+    const unlessUp = isRemoving || isDestroyed || flags.includes('noup') ? 'held' : 'down';
+    states.set(`osd.${id}`, isUp ? 'up' : unlessUp);
+  }
+  return states;
 };
 
 type Outputs = {

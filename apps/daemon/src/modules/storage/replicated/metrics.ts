@@ -23,9 +23,11 @@ export const renderStorageMetrics = (state: CephState | null): Promise<string> =
   for (const { name, isInQuorum } of state.monitors) monitorUp.labels(name).set(Number(isInQuorum));
   const up = createGauge('disk_up', "Whether the disk's OSD is running.", ['host', 'osd']);
   const used = createGauge('disk_used_ratio', 'Used share of the disk.', ['host', 'osd']);
-  for (const { id, host, isUp, sizeBytes, usedBytes } of state.osds) {
+  const latency = createGauge('disk_latency_seconds', 'Mean time of the latest writes to the disk.', ['host', 'osd']);
+  for (const { id, host, isUp, sizeBytes, usedBytes, latencyMs } of state.osds) {
     const labels = [host ?? '', String(id)];
     up.labels(...labels).set(Number(isUp));
+    if (latencyMs !== null) latency.labels(...labels).set(latencyMs / 1_000);
     if (usedBytes !== null && sizeBytes > 0) used.labels(...labels).set(usedBytes / sizeBytes);
   }
   return registry.metrics();

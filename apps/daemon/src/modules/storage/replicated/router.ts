@@ -6,6 +6,7 @@ import {
   AttachStorageInputSchema,
   EnableStorageInputSchema,
   PlanStorageInputSchema,
+  RestartDaemonInputSchema,
   StorageDiskInputSchema,
   StorageHostInputSchema,
   StoragePlanSchema,
@@ -71,6 +72,12 @@ export const storageRouter = t.router({
     .input(StorageHostInputSchema)
     .output(StorageStatusSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.storage.removeHost(input, toMutationContext(ctx, signal))),
+
+  restartDaemon: adminProcedure
+    .meta({ rest: { ...rest, path: `${PATH}/restart-daemon`, summary: 'Restart a Ceph daemon' } })
+    .input(RestartDaemonInputSchema)
+    .output(StorageStatusSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.storage.restartDaemon(input, toMutationContext(ctx, signal))),
 
   attach: adminProcedure
     .meta({ rest: { ...rest, path: `${PATH}/attach`, summary: 'Attach the replicated storage that the hosts run' } })

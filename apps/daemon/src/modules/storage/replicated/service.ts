@@ -31,6 +31,7 @@ import { planStorage } from './plan';
 import { findStoragePool } from './pool';
 import { createReconciler } from './reconciler';
 import { addStorageDisks, enableStorage, findOsd } from './requests';
+import { createRestartCollector, restartDaemon } from './restarts';
 import { describeStorage, findPoolProblems, toCephView } from './status';
 import type { StorageReader } from './store';
 
@@ -104,6 +105,7 @@ const startLoops = (deps: StorageDeps, observer: CephObserver) => {
   let isObserving = false;
   let silentSinceMs: number | null = null;
   const isConfirmed = createConfirmation();
+  const collectRestarts = createRestartCollector(deps);
   const publish = async (signal: AbortSignal): Promise<void> => {
     await deps.untilServing(signal);
     const isOpen = gate.isOpen();
@@ -111,6 +113,7 @@ const startLoops = (deps: StorageDeps, observer: CephObserver) => {
     const observation = await observer.readRecent(signal);
     hasRecord = observation !== null;
     isObserving = observation !== null && !observation.isAbsent && isOpen;
+    if (observation?.ceph && isLeader(deps)) collectRestarts(observation.ceph);
     silentSinceMs = isObserving && observation?.ceph === null ? (silentSinceMs ?? startedAtMs) : null;
     if (silentSinceMs !== null && deps.clock.monotonic() - silentSinceMs < SILENCE_MS) return;
     const poolProblems = isOpen ? await findPoolProblems(deps, observation, signal) : {};
@@ -191,6 +194,11 @@ const createApi = (deps: StorageDeps, { observer, wake }: { readonly observer: C
         requireNoRisk(`host ${name}`, findHostRemovalRisk(state, name));
         return osds.map(({ uuid }) => ({ kind: 'startRemoval', uuid }));
       }),
+    restartDaemon: async ({ daemon }: { readonly daemon: string }, mutation: Mutation) => {
+      await restartDaemon(deps, { observer, daemon }, mutation);
+      observer.invalidate();
+      return status(mutation.signal);
+    },
     attach: ({ pool }: { readonly pool: string }, mutation: Mutation) =>
       attachStorage(deps, pool, mutation).then(() => afterChange(mutation.signal)),
     setReserve: ({ isReleased }: { readonly isReleased: boolean }, mutation: Mutation) => {
