@@ -43,6 +43,7 @@ export const ALL_PAGES: readonly PageSpec[] = [
     writeAction: { button: /^(Create|Make).*(token|invitation)/, role: 'admin' },
   },
   { name: 'join-pull', path: '/join?way=pull', heading: /^Hosts: Add replica$/, title: /^Add replica · / },
+  { name: 'incidents', path: '/incidents', heading: /^Activity: Incidents$/, title: /^Incidents · / },
   {
     name: 'alerts',
     path: '/alerts',

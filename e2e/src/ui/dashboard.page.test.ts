@@ -39,6 +39,12 @@ test.describe('the dashboard of a single replica', () => {
     expect(page.url()).not.toContain('qrt_');
     await expect(page.getByRole('heading', { name: 'Add replicas for high availability' })).toBeVisible();
     await saveScreenshot(page, 'alone-light');
+    const dismiss = page.getByRole('button', { name: 'Dismiss: ' });
+    const adviceCount = await dismiss.count();
+    await dismiss.first().click();
+    await expect(dismiss).toHaveCount(adviceCount - 1);
+    await page.getByRole('button', { name: 'Show 1 dismissed' }).click();
+    await expect(dismiss).toHaveCount(adviceCount);
     await expectAccessible(page);
     const { invitation, command } = await dashboard.createToken({ note: 'two more', uses: 2 });
     expect(command).toContain(`quorated join --invite ${invitation}`);
@@ -53,11 +59,8 @@ test.describe('the dashboard of three replicas', () => {
 
   test('reports slow replicas, and keeps actions enabled', async ({ page, dashboard, replica }) => {
     replica.setSlow('quorate-1', 'quorate-2');
-    await expect(
-      page
-        .getByRole('status')
-        .filter({ hasText: /Several replicas are responding slowly: quorate-1(,| and) quorate-2/ }),
-    ).toBeVisible();
+    await page.getByText('Failing health checks').click();
+    await expect(page.getByText(/Several replicas are responding slowly: quorate-1(,| and) quorate-2/)).toBeVisible();
     await expect(dashboard.replicaRow('quorate-2')).toContainText('Slow');
     await expect(dashboard.tolerance).toContainText('Survives 1 more failure');
     await expect(page.getByRole('button', { name: 'Add replica' }).first()).toBeEnabled();
@@ -66,7 +69,7 @@ test.describe('the dashboard of three replicas', () => {
     replica.setSlow();
   });
 
-  test('shows an unreachable replica, dismisses a health check, and reports lost quorum after a second failure', async ({
+  test('shows an unreachable replica, and reports lost quorum after a second failure', async ({
     page,
     dashboard,
     replica,
@@ -77,15 +80,6 @@ test.describe('the dashboard of three replicas', () => {
     await expect(page).toHaveTitle(/ · Quorum degraded · Quorate$/);
     await saveScreenshot(page, 'degraded-light');
     await expectAccessible(page);
-    const dismiss = page.getByRole('button', { name: 'Dismiss: ' });
-    const healthChecks = page.getByRole('list', { name: 'Health checks' }).getByRole('listitem');
-    const initialCounts = [await dismiss.count(), await healthChecks.count()] as const;
-    expect(initialCounts[0]).toBeGreaterThan(0);
-    await dismiss.first().click();
-    await expect(healthChecks).toHaveCount(initialCounts[1] - 1);
-    await saveScreenshot(page, 'dismissed-light');
-    await page.getByRole('button', { name: 'Show again' }).click();
-    await expect(healthChecks).toHaveCount(initialCounts[1]);
     replica.setUnreachable('quorate-1', 'quorate-2');
     await expect(page.getByRole('alert').filter({ hasText: 'No quorum: this host' })).toBeVisible();
     await expect(page).toHaveTitle(/ · No quorum · Quorate$/);

@@ -73,9 +73,12 @@ test.describe('cluster operations in the dashboard', { tag: '@extended' }, () =>
     await expect(page.getByText('Test notification sent')).toBeVisible();
     await press(page, 'Test mail');
     await expect(page.getByText('Failed to send the test notification')).toBeVisible();
-    await press(page, /^Mute: quorate-1/);
+    await resetAndGoTo(page, '/incidents?id=3f9a1c0b7e21');
+    await press(page, 'Mute…');
     await press(page, 'Mute');
-    await press(page, /^Unmute: quorate-1/);
+    await expect(page.getByRole('alertdialog')).toBeHidden();
+    await resetAndGoTo(page, '/alerts');
+    await press(page, /^Unmute: Host down \(quorate-2/);
     await expect(page.getByRole('list', { name: 'Muted alerts' }).getByRole('listitem')).toHaveCount(1);
     expect(await page.locator('main').textContent()).not.toMatch(/xyzzy|made-up-secret/);
     await saveScreenshot(page, 'alerts-tested');

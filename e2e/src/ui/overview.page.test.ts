@@ -11,9 +11,11 @@ import { test } from './testing/page-fixtures';
 test.describe('the overview of a cluster with unprotected VMs', () => {
   test('names the gaps and the load of each host, and links to the fixes', async ({ page }) => {
     await resetAndGoTo(page, '/');
-    await expect(createDashboardPage(page).verdict).toContainText(/\d VMs? (is|are) not|is down/);
+    await expect(createDashboardPage(page).verdict).toContainText(/needs? attention/);
     const host = page.getByRole('list', { name: 'Hosts at risk' }).getByRole('listitem', { name: 'quorate-0' });
-    await expect(host).toContainText(/Quorum is kept.*1 VM stays down.*1 VM restarts.*web1: HA is disabled/);
+    await expect(host).toContainText(
+      /Quorum is kept.*1 VM stays down.*1 VM restarts.*web1: HA is disabled.*the disks of db1, web1/,
+    );
     await expect(host.getByRole('progressbar', { name: 'CPU of quorate-0' })).toBeVisible();
     await expect(page.getByRole('listitem', { name: 'rack-4' })).toContainText(/Down now.*Load unknown/);
     const backups = page.getByRole('region', { name: 'VM backups' });

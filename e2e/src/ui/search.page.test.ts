@@ -26,11 +26,11 @@ test.describe('search and overview', { tag: '@extended' }, () => {
     page,
   }) => {
     const height = () => page.evaluate(() => document.documentElement.scrollHeight);
-    for (const name of ['Job summary', 'Cluster backup summary', 'VMs and nodes', 'Replicas', 'Health checks'])
+    for (const name of ['Job summary', 'Cluster backup summary', 'VMs and nodes', 'Replicas'])
       await expect(page.getByRole('region', { name })).toBeVisible();
     await expect(page.getByRole('button', { name: 'Join tokens' })).toBeVisible();
     await saveScreenshot(page, 'overview-1440');
-    for (const name of ['Safety', 'Health checks', 'If a host fails', 'VM backups'])
+    for (const name of ['Safety', 'If a host fails', 'VM backups'])
       await expect(page.getByRole('region', { name, exact: true })).toBeInViewport({ ratio: 1 });
     expect(await height()).toBeLessThanOrEqual(DESKTOP_VIEWPORT.height * 2);
     await page.setViewportSize({ width: 390, height: 844 });

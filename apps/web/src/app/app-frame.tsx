@@ -6,9 +6,10 @@ import type { AccessRule, Role } from '@quorate/core/access/role';
 import { roleAllows } from '@quorate/core/access/role-allows';
 import type { ReactNode } from 'react';
 import { useNow } from '../components/clock';
+import { IncidentMessage } from '../components/incident';
 import { type CurrentUser, type PageContext, PageContextProvider } from '../components/page-context';
 import { RequestWarningsBanner } from '../components/request-warnings-banner';
-import { SuspendedBanner } from '../components/suspended-banner';
+import { SUSPENSION_CODES, SuspendedBanner } from '../components/suspended-banner';
 import { UnconfirmedChangesBanner } from '../components/unconfirmed-changes-banner';
 import { getReadBlockedReason, getWriteBlockedReason, isStaleStatus } from '../lib/live/freshness';
 import { useLive } from '../lib/live/live-context';
@@ -20,15 +21,7 @@ import { ClusterFailure } from './shell/cluster-failure';
 import { toDocumentTitle } from './shell/document-title';
 import { PageHeader, useCurrentView } from './shell/page-header';
 import { PageSkeleton } from './shell/page-skeleton';
-import {
-  HaBanner,
-  HostDownBanner,
-  QuorumBanner,
-  ReadOnlyBanner,
-  RestoreBanner,
-  SlowBanner,
-  StaleBanner,
-} from './shell/status-banner';
+import { QuorumBanner, ReadOnlyBanner, RestoreBanner, StaleBanner } from './shell/status-banner';
 import { useFault } from './shell/use-fault';
 
 type AppFrameProps = {
@@ -42,6 +35,8 @@ type AppFrameProps = {
   readonly ownHeading?: boolean;
   /** Set this for a page below a list, such as one pool. It shows `title` and a link to the list, and no tabs. */
   readonly isDetail?: boolean;
+  /** Set this if the page shows incidents itself, so that the status line omits them. */
+  readonly showsIncidents?: boolean;
   readonly children: (page: PageContext) => ReactNode;
 };
 
@@ -49,7 +44,8 @@ type AppFrameProps = {
  * The common frame of a page: the heading, the status messages, and a placeholder until the first cluster status
  * arrives. It passes the live status and the user's permissions to its children. See apps/web/README.md.
  */
-export const AppFrame = ({ title, description, actions, ownHeading, isDetail = false, children }: AppFrameProps) => {
+export const AppFrame = (props: AppFrameProps) => {
+  const { title, description, actions, ownHeading, isDetail = false, showsIncidents, children } = props;
   const view = useCurrentView()?.view;
   const { status, failure, connection, retry } = useLive();
   const currentUser = useCurrentUser();
@@ -78,10 +74,12 @@ export const AppFrame = ({ title, description, actions, ownHeading, isDetail = f
       {fault === 'restore' && <RestoreBanner />}
       {fault === 'stale' && <StaleBanner status={status} failure={failure} />}
       {fault === 'quorum' && (currentUser.role === 'member' ? <ReadOnlyBanner /> : <QuorumBanner status={status} />)}
-      {fault === null && <HostDownBanner status={status} />}
-      {fault === null && <SlowBanner status={status} />}
+      {fault === null &&
+        !showsIncidents &&
+        status.incidents
+          .filter(({ code }) => !SUSPENSION_CODES.includes(code))
+          .map((incident) => <IncidentMessage key={incident.id} incident={incident} />)}
       {fault === null && <SuspendedBanner healthChecks={status.healthChecks} />}
-      <HaBanner status={status} />
       <UnconfirmedChangesBanner />
       <RequestWarningsBanner />
       {!ownHeading && (

@@ -117,6 +117,7 @@ const GROUPS: readonly (readonly NavEntry[])[] = [
       views: [
         projectView('/events', 'Events'),
         projectView('/events?tab=audit', 'Audit log'),
+        { href: '/incidents', label: 'Incidents' },
         { href: '/alerts', label: 'Alerts' },
       ],
     },

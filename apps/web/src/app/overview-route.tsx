@@ -6,8 +6,7 @@ import type { PageContext } from '../components/page-context';
 import { PageLink } from '../components/page-link';
 import { EventsPanel } from '../features/events/events-panel';
 import { addReplicaDialog } from '../features/join-tokens/token-dialogs';
-import { HealthChecksPanel } from '../features/overview/health-checks-panel';
-import { SafetyVerdictBanner } from '../features/overview/safety-verdict';
+import { AdvicePanel, Problems } from '../features/overview/problems';
 import { TolerancePanel } from '../features/overview/tolerance-panel';
 import { createLazyComponent, type LazyComponent, useDeferredRender, usePreload } from '../lib/lazy-component';
 import { navigate } from '../lib/navigate';
@@ -34,10 +33,11 @@ export const deferredOverviewPanels: Pick<LazyComponent<never>, 'preload' | 'isL
   isLoaded: () => lazyPanels.every(({ isLoaded }) => isLoaded()),
 };
 
-/** The Overview page: problems first, then the protection of the VMs, and then the control plane. */
+/** The Overview page: incidents first, then the protection of the VMs and advice, and then the control plane. */
 export const OverviewRoute = () => (
   <AppFrame
     title="Overview"
+    showsIncidents
     actions={({ disabledReasonFor }) => (
       <Button
         variant="primary"
@@ -76,11 +76,11 @@ const Overview = ({ status, isStale, disabledReasonFor }: PageContext) => {
   );
   return (
     <>
-      <SafetyVerdictBanner />
-      <HealthChecksPanel healthChecks={status.healthChecks} />
+      <Problems />
       <Deferred isShown={isShown} size="h-88">
         <safety.Component />
       </Deferred>
+      <AdvicePanel />
       <div className="grid grid-cols-1 items-start gap-4 xl:grid-cols-12">
         <div className="flex min-w-0 flex-col gap-4 xl:col-span-8">
           <TolerancePanel status={status} isStale={isStale} />

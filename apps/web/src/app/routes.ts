@@ -30,6 +30,7 @@ import {
   PlugZap,
   Server,
   Settings,
+  Siren,
   UserCog,
   Users,
 } from 'lucide-react';
@@ -183,6 +184,14 @@ export const routes: readonly Route[] = [
     key: 'f',
     help: 'guides/key-value-store#replicated-files',
     page: createLazyComponent(() => import('./files/files-route').then((file) => file.FilesRoute)),
+  },
+  {
+    path: '/incidents',
+    label: 'Incidents',
+    icon: Siren,
+    key: 's',
+    help: 'guides/alerts',
+    page: createLazyComponent(() => import('./incidents/incidents-route').then((file) => file.IncidentsRoute)),
   },
   {
     path: '/alerts',

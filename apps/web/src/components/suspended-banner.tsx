@@ -12,6 +12,9 @@ import { TextWithTimes } from './text-with-times';
 
 const takeOverDialog = createLazyDialog(() => import('./take-over-dialog').then((file) => file.TakeOverDialog));
 
+/** The banner replaces the message of these checks' incidents, because it offers the takeover. */
+export const SUSPENSION_CODES: readonly string[] = ['CLONE_SUSPENDED', 'BACKUP_LOCATION_CONFLICT'];
+
 /**
  * The status message on every page while this cluster is suspended because it may be a copy of another cluster. It explains
  * what is paused and offers the takeover that resumes it.
@@ -19,9 +22,7 @@ const takeOverDialog = createLazyDialog(() => import('./take-over-dialog').then(
 export const SuspendedBanner = ({ healthChecks }: Pick<ClusterStatus, 'healthChecks'>) => {
   const { disabledReasonFor } = usePageContext();
   const [isConfirming, setIsConfirming] = useState(false);
-  const healthCheck =
-    healthChecks.find(({ code }) => code === 'CLONE_SUSPENDED') ??
-    healthChecks.find(({ code }) => code === 'BACKUP_LOCATION_CONFLICT');
+  const [healthCheck] = SUSPENSION_CODES.flatMap((code) => healthChecks.filter((check) => check.code === code));
   if (healthCheck === undefined) return null;
   return (
     <>

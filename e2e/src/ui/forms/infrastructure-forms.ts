@@ -168,13 +168,16 @@ export const INFRASTRUCTURE_FORMS: readonly FormCase[] = [
   {
     form: 'alerts/MuteDialog',
     prepare: createUnmanagedVm,
-    path: '/alerts',
-    open: byButton(/^Mute: .*unmanaged/i),
+    path: '/incidents',
+    open: async (page) => {
+      await page.getByRole('link', { name: /^Timeline: .*unmanaged/i }).click();
+      await page.getByRole('button', { name: 'Mute…' }).click();
+    },
     fields: { Reason: 'The VM will be adopted' },
     submit: 'Mute',
     procedure: 'alerts.mute',
   },
-  // This entry adopts the VM that caused the alert of the previous entry.
+  // This entry adopts the VM that caused the incident of the previous entry.
   {
     form: 'nodes/AdoptDialog',
     path: '/hosts',

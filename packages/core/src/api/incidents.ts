@@ -59,8 +59,8 @@ export type Incident = z.infer<typeof IncidentSchema>;
 export const IncidentDetailsSchema = IncidentSchema.extend({
   /** Oldest first. A long timeline keeps its first and its latest entries. */
   timeline: z.array(z.object({ at: z.string(), text: z.string() })),
-  /** The health checks that the cause explains. Any code is accepted, because newer versions have additional codes. */
-  checks: z.array(HealthCheckSchema.extend({ code: z.string() })),
+  /** The health checks that the cause explains. */
+  checks: z.array(HealthCheckSchema),
   isMuted: z.boolean(),
   notifiedChannels: z.array(z.string()),
 });

@@ -4,7 +4,7 @@ import { AlertsPage } from '../../features/alerts/alerts-page';
 import { AppFrame } from '../app-frame';
 
 export const AlertsRoute = () => (
-  <AppFrame title="Alerts" description="View firing and resolved alerts, and configure alert channels.">
+  <AppFrame title="Alerts" description="Each incident sends its alerts to these channels.">
     {() => <AlertsPage />}
   </AppFrame>
 );

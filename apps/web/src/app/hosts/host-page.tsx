@@ -31,7 +31,7 @@ const listSystemTabs = (name: string) => [
 /** Joins what the features know about one host: its node, replica, VMs, graphs and logs. */
 export const HostPage = ({ name }: { readonly name: string }) => {
   const replica = useReplicaMenu();
-  const host = useHostActions();
+  const host = useHostActions(name);
   const renderProblems = useHostProblems();
   const isAdmin = usePageContext().currentUser.role === 'admin';
   usePreload(lazyHostCharts);

@@ -70,45 +70,6 @@ export const QuorumBanner = ({ status }: { readonly status: ClusterStatus }) => 
   );
 };
 
-/** Names each host that is down, with its VMs. */
-export const HostDownBanner = ({ status }: { readonly status: ClusterStatus }) =>
-  status.healthChecks
-    .filter(({ code }) => code === 'HOST_DOWN')
-    .map(({ subject, title }) => (
-      <StatusMessage key={subject} topic="cluster" tone="critical" role="alert" title={title}>
-        <PageLink href="/hosts" className="font-medium text-accent underline underline-offset-4">
-          View hosts
-        </PageLink>
-      </StatusMessage>
-    ));
-
-/** Warns that replicas are responding slowly. It disables nothing, because the cluster still accepts writes. */
-export const SlowBanner = ({ status }: { readonly status: ClusterStatus }) => {
-  const healthCheck = status.healthChecks.find(({ code }) => code === 'REPLICAS_SLOW');
-  if (healthCheck === undefined) return null;
-  return (
-    <StatusMessage topic="cluster" tone="warning" role="status" title={healthCheck.title}>
-      <p>{healthCheck.impact}</p>
-    </StatusMessage>
-  );
-};
-
-/** Reminds the user that HA VMs do not fail over, because HA is suspended or a node has not re-armed. */
-export const HaBanner = ({ status }: { readonly status: ClusterStatus }) => {
-  const healthCheck = status.healthChecks.find(({ code }) => code === 'HA_SUSPENDED' || code === 'HA_NODE_NOT_REARMED');
-  if (healthCheck === undefined) return null;
-  return (
-    <StatusMessage topic="cluster" tone="warning" role="status" title={healthCheck.title}>
-      <p>
-        {healthCheck.impact}{' '}
-        <PageLink href="/hosts" className="font-medium text-accent underline underline-offset-4">
-          View hosts
-        </PageLink>
-      </p>
-    </StatusMessage>
-  );
-};
-
 type StaleBannerProps = { readonly status: ClusterStatus; readonly failure: ApiFailure | null };
 
 /** Warns that the displayed data is stale, with the time of the last update, the cause and links to other replicas. */

@@ -3,8 +3,8 @@
 // The dialogs of the Alerts page, which create, edit and delete an alert channel, and mute an alert.
 
 import type { Channel, ChannelKind } from '@quorate/core/api/alert-channels';
-import type { Alert } from '@quorate/core/api/alerts';
 import { MuteInputSchema, PutChannelInputSchema } from '@quorate/core/api/alerts';
+import type { Incident } from '@quorate/core/api/incidents';
 import type { HealthCheckCode } from '@quorate/core/health/catalog';
 import { BellOff, Trash2 } from 'lucide-react';
 import { useFormContext } from 'react-hook-form';
@@ -241,7 +241,10 @@ export const DeleteChannelDialog = ({ name, onClose }: DialogProps & { readonly 
 const MUTE_DURATIONS = { '1h': '1 hour', '1d': '1 day', '7d': '7 days', '30d': '30 days' } as const;
 
 /** Mutes an alert for a duration that the user selects. */
-export const MuteDialog = ({ alert: { code, subject, title }, onClose }: DialogProps & { readonly alert: Alert }) => {
+export const MuteDialog = ({
+  incident: { code, subject, title },
+  onClose,
+}: DialogProps & { readonly incident: Incident }) => {
   const api = useApi();
   const { form, control } = useApiForm({
     schema: MuteInputSchema,
@@ -261,19 +264,19 @@ export const MuteDialog = ({ alert: { code, subject, title }, onClose }: DialogP
   return (
     <FormDialog
       form={form}
-      title="Mute this alert?"
+      title="Mute this incident?"
       alert
       verb="Mute"
       icon={BellOff}
       rule="operator"
       mutation={mutation}
-      errorTitle="Failed to mute the alert"
+      errorTitle="Failed to mute the incident"
       onSubmit={(input) => mutation.mutate(input)}
       onClose={onClose}
     >
       <p>
-        <span className="font-medium">{title}</span> No notifications are sent for this alert while it is muted. The
-        health check is still shown on the Overview page.
+        <span className="font-medium">{title}</span> No alerts are sent for this cause while it is muted. The dashboard
+        still shows the incident.
       </p>
       <FormSelect control={control} name="span" label="Duration" options={toOptions(MUTE_DURATIONS)} />
       <FormText control={control} name="reason" label="Reason" maxLength={80} />

@@ -1,25 +1,25 @@
-// The queries and labels that the Alerts page and its dialogs share.
+// The queries and labels that the Alerts and Incidents pages and their dialogs share.
 
 import type { ChannelKind } from '@quorate/core/api/alert-channels';
 import { useQueryClient } from '@tanstack/react-query';
 import { type Trpc, useTRPC } from '../../lib/api-context';
 import { ABORT_ON_UNMOUNT } from '../../lib/query-options';
 
-const POLL_MS = 5_000;
+export const POLLING = { ...ABORT_ON_UNMOUNT, refetchInterval: 5_000, refetchIntervalInBackground: false } as const;
 
-/** Polls the alerts, channels and mutes. `search` filters only the channels. */
+/** Polls the channels and mutes. `search` filters only the channels. */
 export const alertsQuery = (trpc: Trpc, search = '') =>
-  trpc.alerts.list.queryOptions(search === '' ? undefined : { search }, {
-    ...ABORT_ON_UNMOUNT,
-    refetchInterval: POLL_MS,
-    refetchIntervalInBackground: false,
-  });
+  trpc.alerts.list.queryOptions(search === '' ? undefined : { search }, POLLING);
 
 /** Returns a function that invalidates the alert queries after a change. */
 export const useInvalidateAlerts = (): (() => Promise<void>) => {
   const queryClient = useQueryClient();
   const trpc = useTRPC();
-  return () => queryClient.invalidateQueries(trpc.alerts.pathFilter());
+  return async () => {
+    await Promise.all(
+      [trpc.alerts, trpc.incidents].map((router) => queryClient.invalidateQueries(router.pathFilter())),
+    );
+  };
 };
 
 export const CHANNEL_KIND_LABELS = {

@@ -1,7 +1,7 @@
 'use client';
 
 import type { Channel } from '@quorate/core/api/alert-channels';
-import type { AlertsOutput, Mute } from '@quorate/core/api/alerts';
+import type { Mute } from '@quorate/core/api/alerts';
 import type { HealthCheckCode } from '@quorate/core/health/catalog';
 import { useQuery } from '@tanstack/react-query';
 import { BellOff, BellPlus } from 'lucide-react';
@@ -14,36 +14,33 @@ import { usePageContext } from '../../components/page-context';
 import { TimeText } from '../../components/time-text';
 import { YamlButton } from '../../components/yaml-view';
 import { useApi, useTRPC } from '../../lib/api-context';
-import { capitalize, capitalizeSentence, formatList } from '../../lib/format';
+import { capitalizeSentence, formatList } from '../../lib/format';
 import { useApiMutation } from '../../lib/use-api-mutation';
 import { useOpenDialog } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
-import { Panel, ViewName } from '../../ui/panel';
+import { Panel } from '../../ui/panel';
 import { StatusLabel } from '../../ui/status-label';
 import { alertsQuery, CHANNEL_KIND_LABELS, SEVERITY_LABELS, useInvalidateAlerts } from './alert-queries';
 import { getMuteTitle } from './describe-mute';
 
 const channelDialog = createLazyDialog(() => import('./alert-dialogs').then((file) => file.ChannelDialog));
 const deleteDialog = createLazyDialog(() => import('./alert-dialogs').then((file) => file.DeleteChannelDialog));
-const muteDialog = createLazyDialog(() => import('./alert-dialogs').then((file) => file.MuteDialog));
 
-type Alert = AlertsOutput['alerts'][number];
 type OpenDialog =
   | { readonly action: 'set'; readonly channel: Channel | null }
-  | { readonly action: 'delete'; readonly channel: Channel }
-  | { readonly action: 'mute'; readonly alert: Alert };
+  | { readonly action: 'delete'; readonly channel: Channel };
 
-/** The Alerts page. Lists the alert channels, the firing and resolved alerts, and the mutes. */
+/** The Alerts page. Lists the alert channels and the mutes. */
 export const AlertsPage = () => {
-  const { disabledReasonFor } = usePageContext();
+  const { status, disabledReasonFor } = usePageContext();
   const query = useQuery(alertsQuery(useTRPC()));
   const search = useSearch();
   const searchQuery = useQuery(alertsQuery(useTRPC(), search));
   const matchingChannels = searchQuery.data?.channels ?? [];
   const [openDialog, setOpenDialog] = useOpenDialog<OpenDialog>({ action: 'set', channel: null });
-  usePreloadDialogs(channelDialog, deleteDialog, muteDialog);
-  const { alerts = [], channels = [], mutes = [] } = query.data ?? {};
+  usePreloadDialogs(channelDialog, deleteDialog);
+  const { channels = [], mutes = [] } = query.data ?? {};
   const close = () => setOpenDialog(null);
   return (
     <>
@@ -74,8 +71,8 @@ export const AlertsPage = () => {
             ) : (
               <Empty icon={BellOff} title="No alert channels">
                 <p className="max-w-prose">
-                  Create a webhook, Slack, ntfy or email channel to be notified when an alert fires and when it is
-                  resolved. Notifications are sent even if the cluster has lost quorum.
+                  Create a webhook, Slack, ntfy or email channel to be notified when an incident opens, gets worse or
+                  ends. Notifications are sent even if the cluster has lost quorum.
                 </p>
               </Empty>
             )
@@ -92,27 +89,11 @@ export const AlertsPage = () => {
           </ul>
         </ListState>
       </Panel>
-      {query.data && (
-        // The title repeats the name of the tab, but it must be visible because another panel comes first.
-        <ViewName value={null}>
-          <Panel title="Alerts" note={describeAlerts(query.data)} flush={alerts.length > 0}>
-            {alerts.length === 0 ? (
-              <NoAlerts channels={channels} />
-            ) : (
-              <ul aria-label="Alerts" className="divide-y divide-line">
-                {alerts.map((alert) => (
-                  <AlertItem key={alert.id} alert={alert} onMute={() => setOpenDialog({ action: 'mute', alert })} />
-                ))}
-              </ul>
-            )}
-          </Panel>
-        </ViewName>
-      )}
       {mutes.length > 0 && (
         <Panel title="Muted alerts" flush>
           <ul aria-label="Muted alerts" className="divide-y divide-line">
             {mutes.map((mute) => (
-              <MuteItem key={`${mute.code} ${mute.subject}`} mute={mute} title={getMuteTitle(mute, alerts)} />
+              <MuteItem key={`${mute.code} ${mute.subject}`} mute={mute} title={getMuteTitle(mute, status.incidents)} />
             ))}
           </ul>
         </Panel>
@@ -125,27 +106,9 @@ export const AlertsPage = () => {
         />
       )}
       {openDialog?.action === 'delete' && <deleteDialog.Component name={openDialog.channel.name} onClose={close} />}
-      {openDialog?.action === 'mute' && <muteDialog.Component alert={openDialog.alert} onClose={close} />}
     </>
   );
 };
-
-const describeAlerts = ({ alerts, channels }: AlertsOutput): string => {
-  const firingCount = alerts.filter(({ until }) => until === null).length;
-  return channels.length === 0 ? 'only outages are tracked' : `${firingCount} firing`;
-};
-
-/** A failing health check raises an alert only if it is an outage, or if a channel receives its severity. */
-const NoAlerts = ({ channels }: { readonly channels: readonly Channel[] }) => (
-  <Empty icon={BellOff} title={channels.length === 0 ? 'No outages recorded' : 'No alerts'}>
-    <p className="max-w-prose">
-      {channels.length === 0
-        ? 'Without a channel, only an unreachable host or a loss of quorum raises an alert.'
-        : 'Apart from outages, a health check raises an alert only if a channel receives its severity.'}{' '}
-      Other health checks may be failing. The Overview page lists them.
-    </p>
-  </Empty>
-);
 
 type ItemProps = {
   readonly title: ReactNode;
@@ -237,51 +200,6 @@ const ChannelItem = ({
         severity !== 'critical' &&
         `, with quiet hours from ${quiet.from} to ${quiet.to} (${quiet.timeZone})`}
       .
-    </Item>
-  );
-};
-
-const AlertItem = ({
-  alert: { title, severity, since, until, notifiedChannels, isMuted },
-  onMute,
-}: {
-  readonly alert: Alert;
-  readonly onMute: () => void;
-}) => {
-  const { disabledReasonFor } = usePageContext();
-  return (
-    <Item
-      title={
-        <>
-          {title}{' '}
-          <StatusLabel tone={until === null ? severity : 'ok'}>
-            {until === null ? capitalize(severity) : 'Resolved'}
-          </StatusLabel>
-        </>
-      }
-      buttons={
-        !isMuted && (
-          <Button
-            size="small"
-            variant="quiet"
-            aria-label={`Mute: ${title}`}
-            disabledReason={disabledReasonFor('operator')}
-            onClick={onMute}
-          >
-            Mute…
-          </Button>
-        )
-      }
-    >
-      {until === null ? 'Firing since' : 'Fired from'} <TimeText at={since} />
-      {until !== null && (
-        <>
-          {' '}
-          to <TimeText at={until} />
-        </>
-      )}
-      . {notifiedChannels.length === 0 ? 'No notifications sent' : `Sent to ${formatList(notifiedChannels)}`}
-      {isMuted && '. Muted'}.
     </Item>
   );
 };

@@ -1,6 +1,6 @@
 'use client';
 
-// Stores which health checks the user has dismissed in this browser.
+// Stores which advice the user has dismissed in this browser.
 
 import type { HealthCheck } from '@quorate/core/health/health-check';
 import { useEffect } from 'react';
@@ -8,8 +8,6 @@ import { createTextPreference, usePreference } from '../../lib/preference';
 
 const dismissedPreference = createTextPreference('quorate.dismissed');
 
-/** Returns true if the health check may be dismissed. Critical checks always stay visible. */
-export const canDismiss = ({ severity }: HealthCheck): boolean => severity !== 'critical';
 /** Identifies a health check. The title is included, so a check reappears when its title changes. */
 const toCheckKey = ({ code, subject, title }: HealthCheck): string => [code, subject ?? '', title].join(' ');
 const write = (keys: readonly string[]): void => dismissedPreference.write(keys.join('\n'));
@@ -26,7 +24,7 @@ export const useDismissed = (healthChecks: readonly HealthCheck[]) => {
     if (hasResolvedChecks) write(activeKeys);
   });
   return {
-    has: (check: HealthCheck): boolean => canDismiss(check) && activeKeys.includes(toCheckKey(check)),
+    has: (check: HealthCheck): boolean => activeKeys.includes(toCheckKey(check)),
     add: (check: HealthCheck): void => write([...activeKeys, toCheckKey(check)]),
     clear: (): void => write([]),
   };

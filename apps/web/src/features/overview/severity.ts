@@ -1,10 +1,9 @@
-// Rates the cluster's failure tolerance and the severity of health checks for display.
+// Rates the cluster's failure tolerance for display.
 
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { findCutLinks, reportPartitionedQuorum } from '@quorate/core/cluster/partitions';
 import { toQuorumMember } from '@quorate/core/cluster/quorum';
 import type { QuorumReport } from '@quorate/core/cluster/reports';
-import type { Severity } from '@quorate/core/health/health-check';
 import type { Tone } from '../../ui/tone';
 
 export type Verdict = { readonly tone: Tone; readonly label: string };
@@ -18,12 +17,6 @@ export const evaluateTolerance = (quorum: QuorumReport): Verdict => {
   if (quorum.toleranceNow < quorum.toleranceNominal) return { tone: 'warning', label: 'Degraded' };
   return { tone: 'ok', label: 'Healthy' };
 };
-
-export const severityVerdicts = {
-  critical: { tone: 'critical', label: 'Critical' },
-  warning: { tone: 'warning', label: 'Warning' },
-  info: { tone: 'neutral', label: 'Advice' },
-} as const satisfies Record<Severity, Verdict>;
 
 /**
  * Describes the failure tolerance with the links that are currently down taken into account. Returns null unless it is

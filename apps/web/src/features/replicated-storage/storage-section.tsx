@@ -9,7 +9,7 @@ import { DocumentLink } from '../../components/document-link';
 import { ReadFailure } from '../../components/failure-notice';
 import { usePageContext } from '../../components/page-context';
 import { OperationCards } from '../../components/tasks/task-details';
-import { useQueryFlag } from '../../lib/use-query-params';
+import { useQueryParams } from '../../lib/use-query-params';
 import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
@@ -24,7 +24,7 @@ import { RecoveryKitNotice, StorageTask, useStorageTask } from './storage-task';
 
 type StateProps = { readonly status: StorageStatus; readonly busyReason: string | null; readonly open: OpenDialog };
 
-/** Shows and manages replicated storage. `?enable=1` opens the wizard. Only administrators may render it. */
+/** Shows and manages replicated storage. Only administrators may render it. */
 export const StorageSection = () => {
   const { data: status, error } = useStorageStatus();
   // A status that could not be refreshed must not claim that the storage is healthy.
@@ -37,14 +37,22 @@ export const StorageSection = () => {
   );
 };
 
+/** `?enable=1` opens the wizard, and `?replace=OSD` the replacement of a disk. */
+const findLinkedRequest = (query: URLSearchParams, { state, hosts }: StorageStatus): StorageDialogRequest | null => {
+  if (query.has('enable') && state === 'disabled') return { action: 'enable' };
+  const disks = hosts.flatMap((host) => host.disks.map((disk) => ({ ...disk, host: host.name })));
+  const replaces = disks.find(({ osd }) => String(osd) === query.get('replace'));
+  return replaces === undefined ? null : { action: 'add', replaces };
+};
+
 const LoadedSection = ({ status }: { readonly status: StorageStatus }) => {
   const { state } = status;
   const { task, isRunning } = useStorageTask(status.taskId);
-  const [isEnabling, setIsEnabling] = useQueryFlag('enable');
+  const [query, updateQuery] = useQueryParams();
   const [openRequest, setOpenRequest] = useState<StorageDialogRequest | null>(null);
-  const request = openRequest ?? (isEnabling && state === 'disabled' ? { action: 'enable' as const } : null);
+  const request = openRequest ?? findLinkedRequest(query, status);
   const close = (): void => {
-    if (isEnabling) setIsEnabling(false);
+    if (query.has('enable') || query.has('replace')) updateQuery({ enable: null, replace: null });
     setOpenRequest(null);
   };
   const adminReason = usePageContext().disabledReasonFor('admin');

@@ -2,6 +2,7 @@
 
 import type { Role } from '@quorate/core/access/role';
 import type { ClusterStatus } from '@quorate/core/api/cluster';
+import type { Incident } from '@quorate/core/api/incidents';
 import type { Disk } from '@quorate/core/cluster/disk';
 import type { Duties } from '@quorate/core/cluster/duties';
 import type { PeerLink } from '@quorate/core/cluster/links';
@@ -67,6 +68,8 @@ export type ClusterFacts = Omit<HealthView, DerivedFact> & {
   readonly maxLagEntries: number;
   /** The lowest role that may admit new hosts. */
   readonly admissionRole: Role;
+  /** The open incidents, as the alert loop has last published them. */
+  readonly incidents?: readonly Incident[] | undefined;
   /** The facts of the health checks that modules publish. */
   readonly published?: Partial<PublishedFacts>;
   /** The state of the virtual IP, or null if this replica has no virtual IP configured. */

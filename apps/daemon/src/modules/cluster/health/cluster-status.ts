@@ -59,7 +59,7 @@ export const buildClusterStatus = (facts: ClusterFacts): ClusterStatus => {
     }),
     links: describeLinks(facts, members),
     joins,
-    incidents: [],
+    incidents: [...(facts.incidents ?? [])],
     healthChecks: evaluateHealthChecks(toHealthView(facts, { quorum, members }), facts.published),
     // Voters are listed first, because a learner reports to the first replica that responds and only a voter can
     // promote it.
