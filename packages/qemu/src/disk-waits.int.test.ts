@@ -15,7 +15,7 @@ import { TINY_GREETING, tinyGuestImage } from './tiny-guest';
 const POLL = { timeout: 60_000 };
 
 describe.skipIf(installedQemu === null)('readDiskActivity', () => {
-  it.each(['virtio', 'scsi'] as const)('sees the write that a %s disk has not completed', async (bus) => {
+  it.each([['virtio', 0], ['scsi', 0], ['sata', 1], ['sata', 5]] as const)('sees the write that a %s disk in slot %i has not completed', async (bus, slot) => {
     const cwd = await mkdtemp(join(tmpdir(), 'quorate-disk-waits-'));
     onTestFinished(() => rm(cwd, { recursive: true, force: true }));
     const start = async (program: string, args: string[], socket: string) => {
@@ -27,10 +27,11 @@ describe.skipIf(installedQemu === null)('readDiskActivity', () => {
     await writeFile(join(cwd, 'disk'), tinyGuestImage());
     const storage = await start('qemu-nbd', ['--format=raw', `--socket=${cwd}/nbd`, 'disk'], 'nbd');
     const volume = { pool: { name: 'pool', type: 'dir', path: cwd }, name: 'disk', format: 'raw' } as const;
-    const disk = { slot: 0, bus, volume, sizeBytes: 2 ** 20, image: null, hasIoThread: true };
+    const disk = { slot, bus, volume, sizeBytes: 2 ** 20, image: null, hasIoThread: true };
     const args = [
       ...'-M q35 -smp 2 -nodefaults -display none -serial stdio -qmp unix:qmp,server=on,wait=off'.split(' '),
-      ...['-blockdev', 'nbd,node-name=disk0,server.type=unix,server.path=nbd', ...buildIoThreadArguments()],
+      ...['-blockdev', `nbd,node-name=disk${slot},server.type=unix,server.path=nbd`, ...buildIoThreadArguments()],
+      ...['-device', 'ich9-ahci,id=sata0,addr=a'],
       ...[...buildRootPorts().slice(0, 1), ...buildDiskDevices({}, disk)].flatMap(deviceOption),
     ];
     const guest = await start(installedQemu?.system ?? '', args, 'qmp');
@@ -40,10 +41,10 @@ describe.skipIf(installedQemu === null)('readDiskActivity', () => {
     });
     const qmp = openQmp(await connectSocket(join(cwd, 'qmp')));
     onTestFinished(qmp.close);
-    const read = async () => (await readDiskActivity(qmp, { slots: [0, 1], cpus: 2 }))[0];
+    const read = async () => (await readDiskActivity(qmp, { slots: [slot, 9], cpus: 2 }))[0];
     await expect.poll(() => output, POLL).toContain(TINY_GREETING);
     const idle = await read();
-    expect(idle).toMatchObject({ slot: 0, hasOpenRequests: false });
+    expect(idle).toMatchObject({ slot, hasOpenRequests: false });
 
     storage.kill('SIGSTOP');
     guest.stdin.write('W');

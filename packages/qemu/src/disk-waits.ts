@@ -1,10 +1,10 @@
 /**
  * Finds out how long a guest has been waiting for its disks. QEMU reports no age of a request, and its statistics cover
- * only completed requests. The number of open requests is available for virtio queues, so SATA disks are not covered.
+ * only completed requests. Open requests are visible in a virtio queue, or in the registers of a SATA controller.
  */
 import { isAppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
-import { diskDeviceId, scsiDiskId } from './hardware/devices';
+import { diskDeviceId, locateSataDisk, scsiDiskId } from './hardware/devices';
 import type { Qmp } from './qmp';
 
 /** The counters cover the requests that have completed since QEMU started. */
@@ -34,12 +34,20 @@ export const STALLED_AFTER_MS = 10_000;
 const BUSY_SHARE = 0.1;
 /** The first two queues of a SCSI controller carry control requests and events. */
 const FIRST_SCSI_QUEUE = 2;
+/** The PCI class of a SATA controller, its register region, and the offsets of the ports' registers (AHCI 1.3.1, 3.3). */
+const AHCI = { class: 0x106, bar: 5, firstPort: 0x100, portBytes: 0x80, activeAndIssued: 0x34 };
 const REQUEST_KINDS = ['rd', 'wr', 'flush', 'unmap'];
 
 const BlockStatsSchema = z.array(z.object({ qdev: z.string().optional(), stats: z.record(z.string(), z.unknown()) }));
+const PciDeviceSchema = z.object({
+  slot: z.number(),
+  class_info: z.object({ class: z.number() }),
+  regions: z.array(z.object({ bar: z.number(), address: z.number() })),
+});
+const PciBusesSchema = z.array(z.object({ devices: z.array(PciDeviceSchema) }));
 const QueueSchema = z.object({ inuse: z.number() });
 
-/** Reads the activity of the virtio and SCSI disks in `slots`. QEMU gives each disk one queue for each vCPU. */
+/** Reads the activity of the disks in `slots`. QEMU gives each disk one queue for each vCPU. */
 export const readDiskActivity = async (
   qmp: Qmp,
   { slots, cpus }: { readonly slots: readonly number[]; readonly cpus: number },
@@ -48,12 +56,10 @@ export const readDiskActivity = async (
   const disks: DiskActivity[] = [];
   for (const slot of slots) {
     const path = `/machine/peripheral/${diskDeviceId(slot)}/virtio-backend`;
-    const device = devices.find(({ qdev }) => qdev === path || qdev === scsiDiskId(slot));
+    const device = devices.find(({ qdev = '' }) => [path, scsiDiskId(slot), diskDeviceId(slot)].includes(qdev));
     if (device === undefined) continue;
     const first = device.qdev === path ? 0 : FIRST_SCSI_QUEUE;
-    let hasOpenRequests = false;
-    for (let queue = first; queue < first + cpus && !hasOpenRequests; queue += 1)
-      hasOpenRequests = await isQueueInUse(qmp, path, queue);
+    const hasOpenRequests = await (device.qdev === diskDeviceId(slot) ? isSataPortBusy(qmp, slot) : isAnyQueueInUse(qmp, { path, first, count: cpus }));
     const sum = (name: string): number =>
       REQUEST_KINDS.reduce((total, kind) => total + Number(device.stats[`${kind}_${name}`] ?? 0), 0);
     const bytes = Number(device.stats['rd_bytes']) + Number(device.stats['wr_bytes']);
@@ -86,8 +92,24 @@ export const trackDiskWait = (
 export const isStalled = ({ atMs, sinceMs }: DiskWait): boolean => atMs - (sinceMs ?? atMs) >= STALLED_AFTER_MS;
 
 /** QEMU rejects the query if the disk has just been removed, or if the guest has not set up the queue. */
-const isQueueInUse = (qmp: Qmp, path: string, queue: number): Promise<boolean> =>
-  qmp.run('x-query-virtio-queue-status', { path, queue }, { timeoutMs: null }).then(
-    (status) => QueueSchema.parse(status).inuse > 0,
-    (error: unknown) => (isAppError(error, 'QEMU_FAILED') ? false : Promise.reject(error)),
-  );
+const isAnyQueueInUse = async (qmp: Qmp, { path, first, count }: { path: string; first: number; count: number }) => {
+  for (let queue = first; queue < first + count; queue += 1) {
+    const status = await qmp
+      .run('x-query-virtio-queue-status', { path, queue }, { timeoutMs: null })
+      .catch((error: unknown) => (isAppError(error, 'QEMU_FAILED') ? { inuse: 0 } : Promise.reject(error)));
+    if (QueueSchema.parse(status).inuse > 0) return true;
+  }
+  return false;
+};
+
+/** Reads PxSACT and PxCI, which have a bit for each open command. The guest chooses their address. */
+const isSataPortBusy = async (qmp: Qmp, slot: number): Promise<boolean> => {
+  const { device, port } = locateSataDisk(slot);
+  const [rootBus] = PciBusesSchema.parse(await qmp.run('query-pci', {}, { timeoutMs: null }));
+  const controller = rootBus?.devices.find((found) => found.slot === device && found.class_info.class === AHCI.class);
+  const base = controller?.regions.find(({ bar }) => bar === AHCI.bar)?.address ?? -1;
+  if (base <= 0) return false;
+  const address = base + AHCI.firstPort + port * AHCI.portBytes + AHCI.activeAndIssued;
+  const output = await qmp.run('human-monitor-command', { 'command-line': `xp /2wx ${address}` }, { timeoutMs: null });
+  return / 0x0*[1-9a-f]/.test(String(output));
+};

@@ -39,6 +39,7 @@ const SPARE_PORTS = 7;
 /** q35's own SATA controller has six ports. The first four are for disks, and the others are for the CD drives. */
 const BUILT_IN_SATA_DISKS = 4;
 const SATA_PORTS = 6;
+const BUILT_IN_SATA_ADDRESS = 0x1f;
 const FIRST_SATA_CONTROLLER_ADDRESS = 0xa;
 
 /** A read waits this long for the agent to serve the backup again, so the guest never sees an outage as an error. */
@@ -91,6 +92,15 @@ const getBootIndex = (vm: SomeVmSettings, kind: VmSettings['bootOrder'][number],
 /** Returns the index of the additional SATA controller for a slot, or -1 for the built-in controller. */
 const getSataController = (slot: number): number => Math.floor((slot - BUILT_IN_SATA_DISKS) / SATA_PORTS);
 
+/** Returns the port of a SATA disk on its controller. */
+const getSataPort = (slot: number): number => (slot < BUILT_IN_SATA_DISKS ? slot : (slot - BUILT_IN_SATA_DISKS) % SATA_PORTS);
+
+/** Returns the PCI device number of a SATA disk's controller on the root bus, and the disk's port. */
+export const locateSataDisk = (slot: number): { readonly device: number; readonly port: number } => ({
+  device: slot < BUILT_IN_SATA_DISKS ? BUILT_IN_SATA_ADDRESS : FIRST_SATA_CONTROLLER_ADDRESS + getSataController(slot),
+  port: getSataPort(slot),
+});
+
 /** Returns the additional controllers that SATA disks in these slots need. */
 const buildSataControllers = (slots: readonly number[]): Properties[] =>
   [...new Set(slots.map(getSataController))]
@@ -117,7 +127,7 @@ export const buildDiskDevices = (vm: SomeVmSettings, disk: DiskDevice): Properti
   const drive = { drive: diskNode(slot), serial, bootindex, ...PAUSE_ON_DISK_ERROR };
   const inRootPort = { bus: `disk-port${slot}`, addr: '0', id, iothread: disk.hasIoThread ? IO_THREAD_ID : undefined };
   const controller = getSataController(slot);
-  const sataBus = controller < 0 ? `ide.${slot}` : `sata${controller}.${(slot - BUILT_IN_SATA_DISKS) % SATA_PORTS}`;
+  const sataBus = `${controller < 0 ? 'ide' : `sata${controller}`}.${getSataPort(slot)}`;
   return {
     virtio: [{ driver: 'virtio-blk-pci', ...inRootPort, ...drive }],
     scsi: [
