@@ -58,7 +58,7 @@ export const replicatedStorageChecks = {
             impact: 'VMs can keep running, but Quorate cannot see missing copies or a pool that fills up.',
             evidence: "Ceph's manager does not run, or has no current report from the disks",
             remedy:
-              'Wait a minute, because a manager restarts automatically. If the problem persists, stop the VMs in the pool, and reboot a host that has a monitor.',
+              'Wait a minute, because a manager restarts automatically. If the problem persists, run "quorate storage restart-daemon mgr.HOST".',
           }
         : {
             severity: 'critical',
@@ -239,13 +239,13 @@ const describeDiskRepair = (disks: readonly DownDisk[]): string => {
   const disk = disks.find(({ isOnline }) => isOnline);
   return disk === undefined
     ? describeHostRepair(disks[0]?.host)
-    : `Host ${disk.host} is running, so check its storage network first, and then the disk with "quorate host disk list ${disk.host}". Only if the disk has failed, connect a new one and run "quorate storage replace-disk ${disk.osd}".`;
+    : `Host ${disk.host} is running, so check its storage network, and try "quorate storage restart-daemon osd.${disk.osd}". Then check the disk with "quorate host disk list ${disk.host}". Only if the disk has failed, connect a new one and run "quorate storage replace-disk ${disk.osd}".`;
 };
 
 const describeMonitorRepair = (down: string | undefined, offline: string | undefined): string => {
   if (offline !== undefined) return describeHostRepair(offline);
   if (down === undefined) return `Three monitors require three storage hosts, so ${ADD_DISKS} on another host.`;
-  return `Host ${down} is running, so check its storage network, its clock and the free space on its system disk.`;
+  return `Host ${down} is running, so check its storage network, its clock and the free space on its system disk. Then try "quorate storage restart-daemon mon.${down}".`;
 };
 
 const describeHostRepair = (host = 'HOST'): string =>
