@@ -1,5 +1,6 @@
 /** A run in which the seed chooses the cluster, the workloads and the faults. */
 import { type Cluster, startCluster } from './cluster/cluster';
+import { type PastFault, untilNoIncidents, watchOutages } from './cluster/incidents';
 import type { Server } from './cluster/server';
 import * as faults from './faults';
 import { createRandom, type Random } from './kernel/random';
@@ -82,18 +83,30 @@ const drawMs = (times: Times, random: Random): number => {
   return 0;
 };
 
+type Injector = {
+  readonly random: Random;
+  readonly pace: Pace;
+  readonly busy: Set<Server> | null;
+  readonly endMs: number;
+  readonly history: PastFault[];
+};
+
 /** Injects one fault after another on hosts that are not in `busy`. Each is repaired before the next one starts. */
-const injectFaults = async (
-  cluster: Cluster,
-  { random, pace, busy, endMs }: { random: Random; pace: Pace; busy: Set<Server> | null; endMs: number },
-) => {
+const injectFaults = async (cluster: Cluster, { random, pace, busy, endMs, history }: Injector) => {
   while (world.nowMs < endMs) {
     const strike = (server: Server | undefined, fault: RandomFault) => {
       if (server === undefined || !server.isOn || busy?.has(server)) return undefined;
       const repair = fault(server, { cluster, random });
       if (!repair) return undefined;
       busy?.add(server);
+      const entry = {
+        server: SITE_FAULTS.includes(fault) ? null : server,
+        sinceMs: world.nowMs,
+        untilMs: Number.POSITIVE_INFINITY,
+      };
+      history.push(entry);
       return (): void => {
+        entry.untilMs = world.nowMs;
         busy?.delete(server);
         // A host that an administrator has retired stays off.
         repair();
@@ -140,13 +153,18 @@ const run = async ({ seed, faultMinutes, nodes, concurrentFaults, pace, workload
     while (world.nowMs < endMs) await sleep(random.between(0, 2 * everyMs)).then(step);
   });
   const busy = concurrentFaults === 1 ? null : new Set<Server>();
+  const history: PastFault[] = [];
+  if (concurrentFaults === 1 && !workloads.some(({ stopsVms }) => stopsVms))
+    for (const name of users.flatMap(({ runningVms = [] }) => runningVms))
+      work.push(watchOutages(cluster, { name, faults: history, endMs }));
   const injectors = Array.from({ length: concurrentFaults }, (_, index) =>
-    injectFaults(cluster, { random: createRandom(seed, `faults ${index}`), pace, busy, endMs }),
+    injectFaults(cluster, { random: createRandom(seed, `faults ${index}`), pace, busy, endMs, history }),
   );
   await Promise.all([...work, Promise.all(injectors).then(() => note('the faults have ended'))]);
   for (const { finish } of users) await finish?.();
   await cluster.untilHealthy(5 * MINUTE);
   for (const { verify } of users) await verify();
+  if (concurrentFaults === 1) await untilNoIncidents(cluster);
 };
 
 /** Chooses the run of a seed. `mayWait` is true if faults overlap, so that the cluster may stop safely and wait. */

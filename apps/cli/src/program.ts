@@ -74,6 +74,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, CommandLoader>>>> 
     file: async () => (await import('./commands/file')).fileCommand,
   },
   'Monitoring:': {
+    incident: async () => (await import('./commands/incident')).incidentCommand,
     alert: async () => (await import('./commands/alert')).alertCommand,
     metrics: async () => (await import('./commands/metrics')).metricsCommand,
     audit: async () => (await import('./commands/audit')).auditCommand,

@@ -9,6 +9,7 @@ import { createServer, type IncomingHttpHeaders } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { type AlertMessage, AlertsOutputSchema } from '@quorate/core/api/alerts';
+import { ListIncidentsOutputSchema } from '@quorate/core/api/incidents';
 import { SMTPServer } from 'smtp-server';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { expectSuccess } from '../harness/run-command';
@@ -58,6 +59,8 @@ describe('alerts', () => {
       ...WAIT,
       description: `"${summary}" (so far: ${alertSummaries().join(', ')})`,
     });
+  const listIncidents = async () =>
+    ListIncidentsOutputSchema.parse(await getCluster().replica(1).query('incidents.list'));
   const listAlerts = async () => AlertsOutputSchema.parse(await getCluster().replica(1).query('alerts.list'));
   /**
    * Waits until all alerts are resolved and every replica sees all voters, so that any duplicate would have arrived.
@@ -65,7 +68,7 @@ describe('alerts', () => {
   const waitUntilResolved = async () => {
     for (const via of getCluster().replicas)
       await getCluster().waitVoters(via, ['quorate-0', 'quorate-1', 'quorate-2'], WAIT.timeoutMs);
-    await waitFor(async () => (await listAlerts()).alerts.every(({ until }) => until !== null), {
+    await waitFor(async () => (await listIncidents()).incidents.every(({ until }) => until !== null), {
       ...WAIT,
       description: 'all alerts to be resolved',
     });
@@ -117,15 +120,14 @@ describe('alerts', () => {
   it('fire once and resolve once for a killed replica, even if that replica was the sender', async () => {
     const victim = getCluster().replica(0);
     const before = await outages();
-    const memberAlerts = () => hooks().filter(({ code }) => code !== 'ALERTS_FAILING' && code !== 'HOST_DOWN');
+    const memberAlerts = () => hooks().filter(({ code }) => code !== 'ALERTS_FAILING');
     requests.length = 0;
     const killedAtMs = Date.now();
     await victim.killAll();
-    const raised = await waitForAlert(`raised MEMBER_UNREACHABLE ${victim.name}`);
+    const raised = await waitForAlert(`raised HOST_DOWN ${victim.name}`);
     process.stderr.write(`alert delivered ${raised.atMs - killedAtMs} ms after the kill\n`);
-    expect(await waitForAlert(`raised HOST_DOWN ${victim.name}`)).toMatchObject({ severity: 'critical' });
     victim.start();
-    await waitForAlert(`resolved MEMBER_UNREACHABLE ${victim.name}`);
+    await waitForAlert(`resolved HOST_DOWN ${victim.name}`);
     await waitUntilResolved();
     expect(memberAlerts()).toMatchObject([
       { cluster: { quorum: 'does not survive another failure' } },

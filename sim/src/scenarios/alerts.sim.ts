@@ -1,6 +1,9 @@
 import assert from 'node:assert/strict';
 import type { AlertMessage } from '@quorate/core/api/alerts';
+import { DEFAULT_STORAGE_POOL } from '@quorate/core/api/storage';
+import { startCephVmCluster } from '../cluster/ceph-vms';
 import { startCluster } from '../cluster/cluster';
+import { untilNoIncidents } from '../cluster/incidents';
 import { startReceiver } from '../cluster/receiver';
 import { createVm, runVmJob, startVmCluster } from '../cluster/vms';
 import { cutPower } from '../faults';
@@ -20,10 +23,7 @@ scenario(
     const { hooks, pages } = receiver;
     const { admin } = cluster.host(1);
     const listAlerts = () => admin.alerts.list.query();
-    const findOpenAlert = async () =>
-      (await listAlerts()).alerts.find(({ code, until: endedAt }) => code === 'MEMBER_UNREACHABLE' && endedAt === null);
     const repairs = [cutPower(cluster.host(2))];
-    await untilAlert(hooks, 'raised MEMBER_UNREACHABLE host-2');
     await untilAlert(hooks, 'raised HOST_DOWN host-2');
     await sleep(5 * SECOND);
     repairs.push(cutPower(cluster.host(0)));
@@ -34,7 +34,7 @@ scenario(
     for (const repair of repairs) repair();
     assert.equal((await untilAlert(hooks, 'resolved NO_QUORUM')).id, lost.id);
     await cluster.untilHealthy();
-    await untilEqual(findOpenAlert, undefined);
+    await untilNoIncidents(cluster, MINUTE);
     await untilAlert(hooks, 'resolved HOST_DOWN host-2');
     await sleep(10 * SECOND);
     const { events } = await admin.events.list.query({ limit: 200 });
@@ -50,19 +50,19 @@ scenario(
     assert.ok(outages.every(({ type, at }) => !type.endsWith('lost') || Date.parse(at) <= reportedAtMs));
     assert.deepEqual(hooks.map(summarize), [...new Set(hooks.map(summarize))]);
 
-    const muted = { code: 'MEMBER_UNREACHABLE', subject: 'host-2' } as const;
-    for (const alert of [muted, { code: 'HOST_DOWN' } as const])
-      await admin.alerts.mute.mutate({ ...alert, for: '1h' });
+    const muted = { code: 'HOST_DOWN', subject: 'host-2' } as const;
+    await admin.alerts.mute.mutate({ ...muted, for: '1h' });
     hooks.length = 0;
     cutPower(cluster.host(2));
     await sleep(MINUTE);
-    assert.deepEqual([(await findOpenAlert())?.isMuted, hooks], [true, []]);
+    const [open] = (await admin.cluster.status.query()).incidents;
+    assert.deepEqual([(await admin.incidents.get.query({ id: open?.id ?? '' })).isMuted, hooks], [true, []]);
     receiver.isHookBroken = true;
     await admin.alerts.putChannel.mutate({ name: 'other', kind: 'slack', url: 'http://10.0.0.2/chat' });
     await admin.alerts.unmute.mutate(muted);
     await until('the failure is reported', () => pages.some((page) => page.includes('delivered to channel hook')));
     receiver.isHookBroken = false;
-    await untilAlert(hooks, 'raised MEMBER_UNREACHABLE host-2');
+    await untilAlert(hooks, 'raised HOST_DOWN host-2');
     await untilEqual(async () => (await listAlerts()).channels.map(({ failure }) => failure), [null, null, null]);
   },
 );
@@ -76,5 +76,43 @@ scenario('a critical alert names the VMs of a dead host', async () => {
   await sleep(MINUTE);
   const reports = pages.filter((page) => page.includes('host-1'));
   assert.equal(reports.length, 1);
-  assert.match(reports.join(), /\[critical\] Host host-1 is down\. 1 VM is down: db\./);
+  assert.match(reports.join(), /\[critical\] Host host-1 is down\. 1 VM without HA is down: db\./);
 });
+
+scenario(
+  'a dead host with replicated storage is one incident, with one alert at its start and one at its end',
+  async () => {
+    const cluster = await startCephVmCluster();
+    const { hooks } = await startReceiver(cluster);
+    const victim = cluster.leader ?? cluster.host(0);
+    const survivors = cluster.hosts.filter((host) => host !== victim);
+    await createVm(cluster, 'web', { ha: true, pool: DEFAULT_STORAGE_POOL, node: victim.name });
+    for (const name of ['db', 'mail']) await createVm(cluster, name, { pool: DEFAULT_STORAGE_POOL, node: victim.name });
+    await untilNoIncidents(cluster, MINUTE);
+    const earlier = (await cluster.api.incidents.list.query()).incidents.length;
+    const repair = cutPower(victim);
+    await sleep(3 * MINUTE);
+    for (const { admin } of survivors) {
+      const { incidents } = await admin.cluster.status.query();
+      assert.deepEqual(
+        incidents.map(({ severity, cause, title, nextStep }) => [severity, cause.kind, title, nextStep.action]),
+        [['critical', 'host', `Host ${victim.name} is down.`, 'replace-host']],
+      );
+      assert.match(incidents[0]?.effect ?? '', /^2 VMs without HA are down: db, mail\. .*fewer than three copies/);
+      assert.match(incidents[0]?.response ?? '', /^web restarted on host-\d after [12]\d s\.$/);
+    }
+
+    repair();
+    await untilNoIncidents(cluster, 2 * MINUTE);
+    await sleep(MINUTE);
+    const { incidents } = await cluster.api.incidents.list.query();
+    assert.equal(incidents.length, earlier + 1, JSON.stringify(incidents));
+    const { id, title, severity, timeline } = await cluster.api.incidents.get.query({ id: incidents[0]?.id ?? '' });
+    assert.deepEqual([title, severity], [`Host ${victim.name} is down.`, 'critical']);
+    assert.match(timeline.map(({ text }) => text).join(' '), /is down\..*web restarted.*ended/);
+    assert.deepEqual(
+      hooks.map((hook) => [hook.id, hook.state, hook.severity, hook.title]),
+      ['raised', 'resolved'].map((state) => [id, state, 'critical', title]),
+    );
+  },
+);

@@ -31,6 +31,7 @@ export const cephVms: Workload = {
       return state === 'running';
     };
     return {
+      runningVms: guests.map(({ name }) => name),
       step: async () => void (await (random.next() < 0.5 ? migrate() : toggle())),
       verify: async () => {
         await until(`VM ${switched.name} runs`, ensureRunning, 10 * MINUTE);

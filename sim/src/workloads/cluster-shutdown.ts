@@ -31,6 +31,7 @@ export const isShutdownFinished = async (cluster: Cluster): Promise<boolean> =>
 
 export const clusterShutdown: Workload = {
   name: 'cluster shutdown',
+  stopsVms: true,
   everyMs: 20 * SECOND,
   install: [installHostService],
   start: async (cluster, random) => {

@@ -23,6 +23,7 @@ export const haVms: Workload = {
     await prepareVms(cluster);
     for (const name of NAMES) await createVm(cluster, name, { ha: true });
     return {
+      runningVms: NAMES,
       step: async () => {
         const page = await attempt(null, () => cluster.api.vms.list.query({}));
         for (const name of NAMES)

@@ -10,11 +10,15 @@ export type Workload = {
   readonly everyMs: number;
   /** What the workload needs on every host. */
   readonly install?: ClusterOptions['install'];
+  /** True if the workload stops the VMs of the other workloads on purpose. */
+  readonly stopsVms?: boolean;
   /** Prepares the workload on a cluster without faults. */
   readonly start: (cluster: Cluster, random: Random) => Promise<RunningWorkload>;
 };
 
 export type RunningWorkload = {
+  /** The VMs that should run all the time. An incident must name each one that does not. */
+  readonly runningVms?: readonly string[];
   /** Runs one operation while faults are active. A call may fail, but an error that escapes fails the run. */
   readonly step: () => Promise<void>;
   /** Finishes what an administrator has begun. It runs when the faults have ended, before anything is verified. */

@@ -1,4 +1,4 @@
-// Implements `quorate alert`, which lists and mutes alerts and manages the channels that receive notifications.
+// Implements `quorate alert`, which mutes alerts and manages the channels that receive notifications.
 
 import { CHANNEL_KINDS, type Channel, type ChannelKind } from '@quorate/core/api/alert-channels';
 import {
@@ -40,30 +40,6 @@ const fetchAlerts = async (session: Session, search?: string): Promise<AlertsOut
 const NO_CHANNELS_MESSAGE =
   'No alert channels are configured, so alerts are not sent. Create one with "quorate alert channel set".\n';
 
-const formatAlertList = ({ alerts, channels, mutes }: AlertsOutput, { terminal }: Session): string => {
-  const rows = formatTable<AlertsOutput['alerts'][number]>(
-    [
-      { title: 'STATE', cell: ({ until, severity }) => (until === null ? severity : 'resolved') },
-      { title: 'HEALTH CHECK', cell: ({ code }) => code },
-      { title: 'SUBJECT', cell: ({ subject }) => subject ?? '-' },
-      { title: 'STARTED', cell: ({ since }) => formatTime(since) },
-      { title: 'RESOLVED', cell: ({ until }) => (until === null ? '-' : formatTime(until)), extra: 1 },
-      {
-        title: 'NOTIFIED',
-        cell: ({ notifiedChannels, isMuted }) =>
-          [...notifiedChannels, ...(isMuted ? ['(muted)'] : [])].join(', ') || '-',
-      },
-    ],
-    alerts,
-    terminal,
-  );
-  return [
-    alerts.length === 0 ? 'No alerts found.\n' : rows,
-    ...(mutes.length === 0 ? [] : [formatMutes({ mutes })]),
-    ...(channels.length === 0 ? [NO_CHANNELS_MESSAGE] : []),
-  ].join('\n');
-};
-
 const formatMutes = ({ mutes }: Pick<AlertsOutput, 'mutes'>): string =>
   mutes
     .map(
@@ -93,27 +69,25 @@ const formatChannels = (channels: readonly Channel[], { terminal }: Session): st
       );
 
 const listCommand: CommandFactory = (run) =>
-  defineCommand(
-    'list',
-    'List firing and recently resolved alerts, their delivery status and active mutes. Works without quorum.',
-    ['quorate alert list', `quorate alert list --json | jq '.alerts[] | select(.until == null)'`],
-  ).action(
+  defineCommand('list', 'List the muted alerts. To list what the alerts report, run "quorate incident list".', [
+    'quorate alert list',
+  ]).action(
     run(async (session) => {
       const response = await fetchAlerts(session);
-      printResult(session, response, () => formatAlertList(response, session));
+      printResult(session, response, () => formatMutes(response));
     }),
   );
 
-const CHECK_ARGUMENT = ['<check>', 'health check code, as shown by "quorate status"'] as const;
+const CHECK_ARGUMENT = ['<check>', 'health check code, as shown by "quorate incident show"'] as const;
 const SUBJECT_ARGUMENT = ['[subject]', 'affected resource, usually a replica name (default: all resources)'] as const;
 
 const muteCommand: CommandFactory = (run) =>
   defineCommand(
     'mute',
-    'Mute alert notifications for a health check for a limited time. The failing health check is still displayed.',
+    'Mute the alerts of the incidents that a health check causes, for a limited time. The incidents are still displayed.',
     [
       'quorate alert mute DISK_UNHEALTHY quorate-2 --for 2d --reason "new disk ordered"',
-      'quorate alert mute RECOVERY_KIT_MISSING --for 30d',
+      'quorate alert mute VM_BACKUP_OVERDUE --for 30d',
     ],
   )
     .argument(...CHECK_ARGUMENT)
@@ -298,7 +272,7 @@ const channelDeleteCommand: CommandFactory = (run) =>
       }),
     );
 
-export const alertCommand = defineCommandGroup('alert', 'List and mute alerts, and manage alert channels.', [
+export const alertCommand = defineCommandGroup('alert', 'Mute alerts, and manage alert channels.', [
   listCommand,
   defineCommandGroup('channel', 'Manage alert channels (webhook, Slack, ntfy and email).', [
     channelListCommand,

@@ -9,8 +9,9 @@ import { getErrorDefinition } from '@quorate/core/errors/codes';
 import { toSafetyVerdict } from '@quorate/core/safety/describe-safety';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
+import { formatProblems } from '../view/incident';
 import { formatSafety, formatVerdict } from '../view/safety';
-import { formatClusterStatus, formatHealthChecks } from '../view/status';
+import { formatClusterStatus } from '../view/status';
 import { formatKeyValues } from '../view/table';
 import { type CommandFactory, defineCommand, ExitStatus, printResult } from './command';
 import { MAX_PAGE_SIZE } from './paging';
@@ -80,7 +81,7 @@ const formatSummary = (summary: Summary): string => {
 export const statusCommand: CommandFactory = (run) =>
   defineCommand(
     'status',
-    'Show problems, the effect of a host failure, the load of the hosts and the VMs that lack a backup. Without a quorum, the command shows what it can, and exits with status 75.',
+    'Show the open incidents, the effect of a host failure, the load of the hosts and the VMs that lack a backup. Without a quorum, the command shows what it can, and exits with status 75.',
     ['quorate status', 'quorate status --watch', 'quorate status -o json | jq .safety.vms'],
   )
     .option('--watch', 'keep the output up to date until you press Ctrl-C')
@@ -98,7 +99,7 @@ export const statusCommand: CommandFactory = (run) =>
           const { terminal } = session;
           const sections = [
             formatVerdict(verdict, terminal),
-            formatHealthChecks(cluster.healthChecks, terminal),
+            formatProblems(cluster, terminal),
             compute,
             ...('unavailable' in safety ? [] : formatSafety(safety, 'hosts' in load ? load.hosts : [], terminal)),
             formatClusterStatus({ ...cluster, healthChecks: [] }, terminal),

@@ -8,7 +8,7 @@ import { colorize, type Terminal } from '../terminal';
 import { formatJoinLine, formatMemberTable, formatQuorumLine } from './members';
 import { type DisplayOptions, formatKeyValues } from './table';
 
-const SEVERITY_STYLES = { info: 'bold', warning: 'yellow', critical: 'red' } as const;
+export const SEVERITY_STYLES = { info: 'bold', warning: 'yellow', critical: 'red' } as const;
 
 /**
  * Formats the quorum, the leader, the members, the joins in progress, and the failing health checks with their fixes.
@@ -51,7 +51,7 @@ export const formatHealthChecks = (checks: readonly HealthCheck[], terminal: Dis
     checks.map((check) => formatHealthCheck(check, terminal)),
   );
 
-const formatSection = (title: string, lines: readonly string[]): string =>
+export const formatSection = (title: string, lines: readonly string[]): string =>
   lines.length === 0 ? '' : `${title}\n${lines.join('')}`;
 
 const formatHealthCheck = (check: HealthCheck, terminal: Pick<Terminal, 'hasColor'>): string => {

@@ -34,7 +34,7 @@ const MARKER_KINDS: readonly StoredKind[] = [
   'maintenance/defragmenting',
 ];
 /** Only 0.5.0 has written these records, and nothing reads them. */
-const RETIRED_KINDS: readonly StoredKind[] = ['compute/placement-key', 'restore-review/filters'];
+const RETIRED_KINDS: readonly StoredKind[] = ['alerts/incidents', 'compute/placement-key', 'restore-review/filters'];
 /** The versioned schemas that need no comment, because the schema of a resource or a record includes them. */
 const INCLUDED_SCHEMAS = [
   'credential-rules.ts SshKeysSchema',

@@ -332,7 +332,7 @@ const createReplicaObserver = (
         ...deps.lineage(),
         etcdRestarting: describeRestart(deps.supervisorState()),
         ...reported.getFacts(),
-        published: { ...reported.state.published, ...pendingWork.failedJobs() },
+        published: { ...reported.getPublished(), ...pendingWork.failedJobs() },
         links: sampler.links(),
         lastEventId: newestEvent.id(),
         latestEventAtMs: newestEvent.latestAtMs(),

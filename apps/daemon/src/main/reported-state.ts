@@ -1,3 +1,5 @@
+import { type IncidentFacts, NO_INCIDENT_FACTS } from '@quorate/core/incidents/causes';
+import type { NetworkFault } from '@quorate/core/nodes/network-faults';
 import { createAddressBook } from '../modules/cluster/addresses/address-book';
 import type { ClusterFacts } from '../modules/cluster/health/cluster-facts';
 
@@ -11,6 +13,9 @@ type ReportedState = {
   missingFiles: ClusterFacts['missingFiles'];
   published: ClusterFacts['published'];
   nodes: ClusterFacts['nodes'];
+  networkFaults: readonly NetworkFault[];
+  incidents: ClusterFacts['incidents'];
+  incidentFacts: IncidentFacts;
   virtual: ClusterFacts['virtual'];
   reviewOnHold: ClusterFacts['reviewOnHold'];
   versions: Pick<ClusterFacts, 'incompatibleEtcd' | 'etcdData'>;
@@ -28,12 +33,17 @@ export const createReportedState = (memberId: string) => {
     missingFiles: [],
     published: {},
     nodes: undefined,
+    networkFaults: [],
+    incidents: [],
+    incidentFacts: NO_INCIDENT_FACTS,
     virtual: null,
     reviewOnHold: null,
     versions: { incompatibleEtcd: null, etcdData: null },
   };
+  const getPublished = () => ({ ...state.published, NETWORK_LINK_FAILED: state.networkFaults });
   return {
     state,
+    getPublished,
     getFacts: () => ({
       modeIgnored: state.modeIgnored,
       caRotation: state.caRotation,
@@ -42,6 +52,7 @@ export const createReportedState = (memberId: string) => {
       failingChannels: state.failingChannels,
       missingFiles: state.missingFiles,
       nodes: state.nodes,
+      incidents: state.incidents,
       virtual: state.virtual,
       reviewOnHold: state.reviewOnHold,
       ...state.versions,
@@ -73,9 +84,17 @@ export const createReportedState = (memberId: string) => {
       setComputeProblems: (problems: ReportedState['published']) => {
         state.published = problems;
       },
-      setNodeHealth: (nodes: ReportedState['nodes']) => {
+      setNodeHealth: (nodes: ReportedState['nodes'], networkFaults: readonly NetworkFault[]) => {
         state.nodes = nodes;
+        state.networkFaults = networkFaults;
       },
+      setIncidents: (incidents: ReportedState['incidents']) => {
+        state.incidents = incidents;
+      },
+      setIncidentFacts: (facts: Partial<IncidentFacts>) => {
+        state.incidentFacts = { ...state.incidentFacts, ...facts };
+      },
+      getIncidentFacts: () => ({ ...state.incidentFacts, published: getPublished(), nodes: state.nodes ?? [] }),
       setVirtual: (virtual: ReportedState['virtual']) => {
         state.virtual = virtual;
       },

@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto';
 import { copyFileSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect } from '@playwright/test';
-import { AlertsOutputSchema } from '@quorate/core/api/alerts';
+import { ListIncidentsOutputSchema } from '@quorate/core/api/incidents';
 import { vmKind } from '@quorate/core/api/vms';
 import type { Replica } from '../../harness/replica';
 import { expectSuccess } from '../../harness/run-command';
@@ -35,11 +35,9 @@ const createUnmanagedVm = async (replica: Replica): Promise<undefined> => {
     await replica.waitReady();
   }
   await waitForNode(replica);
-  // Without a channel, only outages raise alerts. Nothing listens on this port.
-  await replica.mutate('alerts.putChannel', { name: 'pager', kind: 'webhook', url: 'http://127.0.0.1:9/alerts' });
-  const listAlertCodes = async () =>
-    AlertsOutputSchema.parse(await replica.query('alerts.list')).alerts.map(({ code }) => code);
-  await expect.poll(listAlertCodes, { timeout: 120_000 }).toContain('VM_UNMANAGED');
+  const listIncidentCodes = async () =>
+    ListIncidentsOutputSchema.parse(await replica.query('incidents.list')).incidents.map(({ code }) => code);
+  await expect.poll(listIncidentCodes, { timeout: 120_000 }).toContain('VM_UNMANAGED');
 };
 
 export const INFRASTRUCTURE_FORMS: readonly FormCase[] = [

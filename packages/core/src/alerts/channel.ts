@@ -4,7 +4,8 @@
 
 import { z } from 'zod';
 import { type Channel, ChannelSchema, type QuietHours } from '../api/alert-channels';
-import { type AlertState, type Incident, isSeverityAtLeast } from './incident';
+import { QUORUM_KEY } from '../incidents/causes';
+import { getNotified, type IncidentRecord, isWithin, SETTLE_MS } from '../incidents/record';
 
 /** The stored record of a channel. `ciphertext` is its `ChannelTarget` as encrypted JSON. */
 // @stored etcd/alerts/channels
@@ -32,10 +33,16 @@ export const MuteRecordSchema = z.object({
 });
 export type MuteRecord = z.infer<typeof MuteRecordSchema>;
 
-/** Returns true if an unexpired mute matches the incident. */
-export const isMuted = ({ code, subject }: Incident, mutes: readonly MuteRecord[], nowMs: number): boolean =>
-  mutes.some(
-    (mute) => mute.code === code && (mute.subject === null || mute.subject === subject) && mute.untilMs > nowMs,
+/** Returns the key of a mute in etcd. */
+export const toMuteKey = ({ code, subject }: Pick<MuteRecord, 'code' | 'subject'>): string =>
+  `${code}${subject === null ? '' : `/${encodeURIComponent(subject)}`}`;
+
+/** Returns true if an unexpired mute matches the check that shows the incident's cause, or has shown it best. */
+export const isMuted = ({ current, summary }: IncidentRecord, mutes: readonly MuteRecord[], nowMs: number): boolean =>
+  [current, summary].some(({ code, subject }) =>
+    mutes.some(
+      (mute) => mute.code === code && (mute.subject === null || mute.subject === subject) && mute.untilMs > nowMs,
+    ),
   );
 
 /**
@@ -53,22 +60,29 @@ export const isQuiet = (quiet: QuietHours | null, nowMs: number): boolean => {
   return quiet.from < quiet.to ? now >= quiet.from && now < quiet.to : now >= quiet.from || now < quiet.to;
 };
 
+/** The first alert waits this long for the best diagnosis. A shorter incident sends no alert. */
+const ALERT_DELAY_MS = 10_000;
+
+export type AlertState = 'raised' | 'worsened' | 'resolved';
+
 /**
- * Returns the notification that the channel should receive about the incident now, or null if there is none. A channel
- * that was notified of a firing alert is always notified of its resolution, even if the alert is muted.
+ * Returns the alert that the channel should receive about the incident now, or null if there is none. A channel that was
+ * alerted of an incident is always alerted of its end, even if the incident is muted.
  */
-export const getPendingNotification = (
+export const getPendingAlert = (
   channel: Channel,
-  incident: Incident,
+  incident: IncidentRecord,
   { mutes, nowMs }: { readonly mutes: readonly MuteRecord[]; readonly nowMs: number },
 ): AlertState | null => {
-  const lastSent = Object.hasOwn(incident.notified, channel.name) ? incident.notified[channel.name] : undefined;
-  const isNewAlert =
-    lastSent === undefined &&
-    incident.untilMs === null &&
-    isSeverityAtLeast(incident.severity, channel.severity) &&
-    !isMuted(incident, mutes, nowMs);
-  if (!isNewAlert && !(lastSent === 'raised' && incident.untilMs !== null)) return null;
-  if (incident.severity !== 'critical' && isQuiet(channel.quiet, nowMs)) return null;
-  return isNewAlert ? 'raised' : 'resolved';
+  const { untilMs, openedMs, scope, current } = incident;
+  const sent = getNotified(incident, channel.name);
+  if (untilMs !== null) {
+    if (sent === undefined || sent === 'resolved' || isWithin(SETTLE_MS, untilMs, nowMs)) return null;
+    return sent === 'warning' && isQuiet(channel.quiet, nowMs) ? null : 'resolved';
+  }
+  if (isMuted(incident, mutes, nowMs)) return null;
+  const isCritical = current.severity === 'critical';
+  if (sent === 'warning' || sent === 'critical') return sent === 'warning' && isCritical ? 'worsened' : null;
+  if (scope.key !== QUORUM_KEY && isWithin(ALERT_DELAY_MS, openedMs, nowMs)) return null;
+  return isCritical || (channel.severity !== 'critical' && !isQuiet(channel.quiet, nowMs)) ? 'raised' : null;
 };

@@ -1,9 +1,10 @@
-/** API schemas for alerts, alert channels and mutes (`/v1/alerts`). */
+/** API schemas for alert channels and mutes (`/v1/alerts`). */
 import { z } from 'zod';
 import { DisplayNameSchema } from '../access/user-name';
-import { HealthCheckCodeSchema, HealthCheckSchema, SeveritySchema } from '../health/health-check';
+import { HealthCheckCodeSchema, type Severity, SeveritySchema } from '../health/health-check';
 import { DurationSchema } from '../text/duration';
 import { ChannelKindSchema, ChannelSchema, QuietHoursSchema } from './alert-channels';
+import type { Incident } from './incidents';
 
 export const CHANNELS_MAX = 32;
 export const MUTES_MAX = 200;
@@ -98,31 +99,14 @@ export const MuteSchema = z.object({
 export type Mute = z.infer<typeof MuteSchema>;
 export const MutesOutputSchema = z.object({ mutes: z.array(MuteSchema) });
 
-/** A firing or resolved alert. Times are in ISO 8601 format (UTC). */
-export const AlertSchema = HealthCheckSchema.extend({
-  /**
-   * The ID is the same in the firing and the resolved notification, regardless of which replica sends them and how
-   * often.
-   */
-  id: z.string(),
-  code: z.string(),
-  since: z.string(),
-  /** The time at which the alert was resolved, or null while it is firing. */
-  until: z.string().nullable(),
-});
-export type Alert = z.infer<typeof AlertSchema>;
-
-export const AlertsOutputSchema = z.object({
-  /** The firing alerts, followed by the most recently resolved alerts. */
-  alerts: z.array(AlertSchema.extend({ isMuted: z.boolean(), notifiedChannels: z.array(z.string()) })),
-  channels: z.array(ChannelSchema),
-  mutes: z.array(MuteSchema),
-});
+export const AlertsOutputSchema = z.object({ channels: z.array(ChannelSchema), mutes: z.array(MuteSchema) });
 export type AlertsOutput = z.infer<typeof AlertsOutputSchema>;
 
-/** The body of a webhook request. */
-export type AlertMessage = Alert & {
-  readonly state: 'raised' | 'resolved' | 'test';
+/** The body of a webhook request. `evidence` has the measurements of the health check that shows the cause. */
+export type AlertMessage = Omit<Incident, 'severity'> & {
+  readonly state: 'raised' | 'worsened' | 'resolved' | 'test';
+  readonly severity: Severity;
+  readonly evidence: string;
   /** `quorum` is a human-readable summary of the quorum, as the sending replica currently sees it. */
   readonly cluster: { readonly id: string; readonly quorum: string; readonly url: string | null };
   readonly sentBy: string;

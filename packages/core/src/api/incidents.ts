@@ -48,8 +48,8 @@ export const IncidentSchema = z.object({
   /** What Quorate has done, such as "web restarted on host-0 after 14 s.", or an empty string. */
   response: z.string(),
   nextStep: NextStepSchema,
-  /** The first 100 VMs that are down or stalled because of the incident. */
-  vms: z.array(z.object({ name: z.string(), state: z.enum(['down', 'stalled']) })),
+  /** The first 500 VMs that the incident affects now. The state is `unknown` if the VM's node does not respond. */
+  vms: z.array(z.object({ name: z.string(), state: z.enum(['down', 'stalled', 'unknown']) })),
   since: z.string(),
   /** Null while the incident is open. */
   until: z.string().nullable(),

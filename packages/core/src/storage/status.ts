@@ -4,6 +4,7 @@ import type { ReplicatedStorageFacts } from '../health/checks/replicated-storage
 import { evaluatePublished } from '../health/evaluate';
 import { pluralize } from '../text/format';
 import { compareNatural } from '../text/natural-order';
+import { describeBypass, findSlowDisk, isBypassed } from './bypass';
 import { computeCapacity, sumByHost } from './capacity';
 import { type CephState, COPIES, DEFAULT_RATIOS, MONITOR_COUNT, type Osd } from './ceph';
 import { listRunningHosts } from './reconcile';
@@ -27,6 +28,8 @@ export const NO_STORAGE_PROBLEMS: ReplicatedStorageFacts = {
   STORAGE_DEGRADED: [],
   STORAGE_MONITOR_DOWN: [],
   STORAGE_DISK_DOWN: [],
+  STORAGE_DISK_SLOW: [],
+  STORAGE_BYPASSED: [],
   STORAGE_NEARLY_FULL: [],
   STORAGE_FULL: [],
   STORAGE_DETACHED: [],
@@ -113,6 +116,8 @@ export const findStorageProblems = (reported: CephView): ReplicatedStorageFacts 
   const { state } = view;
   if (state === null) return { ...NO_STORAGE_PROBLEMS, STORAGE_NOT_RESPONDING: [{ missing: 'monitors' }] };
   const release = findRelease(view);
+  const { bypass } = state;
+  const slowDisk = findSlowDisk(state);
   const isExpected = (host: string | null): boolean => host !== null && state.maintenanceHosts.includes(host);
   const downMonitors = state.monitors.filter(({ isInQuorum }) => !isInQuorum).map(({ name }) => name);
   const lacksMonitors = state.pool !== null && state.monitors.length < MONITOR_COUNT;
@@ -130,17 +135,26 @@ export const findStorageProblems = (reported: CephView): ReplicatedStorageFacts 
           ]
         : [],
     STORAGE_DISK_DOWN: listDownOsds(state)
-      .filter(({ host, isRemoving }) => !isRemoving && !isExpected(host))
-      .map(({ id, host, diskId }) => ({
-        host: host ?? UNKNOWN,
-        isOnline: isOnline(view, host),
-        osd: id,
-        disk: diskId ?? UNKNOWN,
-      })),
+      .filter(
+        (osd) => !osd.isRemoving && !isExpected(osd.host) && (bypass?.kind === 'link' || !isBypassed(bypass, osd)),
+      )
+      .map((osd) => ({ ...toStorageDisk(osd), isOnline: isOnline(view, osd.host) })),
+    STORAGE_DISK_SLOW: slowDisk === null ? [] : [toStorageDisk(slowDisk)],
+    STORAGE_BYPASSED: listBypass(state),
     STORAGE_RELEASE_UNSUPPORTED:
       release?.notice && !release.isAcknowledged ? [{ version: release.version, notice: release.notice }] : [],
     STORAGE_CEPH_WARNING: [...listForeignHosts(state, view), ...listOtherChecks(state)],
   };
+};
+
+const toStorageDisk = ({ id, host, diskId }: Osd) => ({ host: host ?? UNKNOWN, osd: id, disk: diskId ?? UNKNOWN });
+
+const listBypass = (state: CephState): ReplicatedStorageFacts['STORAGE_BYPASSED'] => {
+  const { bypass } = state;
+  if (bypass === null) return [];
+  const osds = state.osds.filter((osd) => isBypassed(bypass, osd));
+  const disk = bypass.kind === 'disk' && osds[0] !== undefined ? toStorageDisk(osds[0]) : null;
+  return [{ name: describeBypass(bypass, state), hosts: listHostsOf(osds), disk }];
 };
 
 /**

@@ -2,7 +2,6 @@ import type { Channel } from '@quorate/core/api/alert-channels';
 import type { AlertsOutput, Mute } from '@quorate/core/api/alerts';
 import type { IncidentDetails } from '@quorate/core/api/incidents';
 import { AppError } from '@quorate/core/errors/app-error';
-import { buildHealthCheck } from '@quorate/core/health/catalog';
 import type { ApiServices } from '../../platform/rpc/services';
 
 const minutesAgo = (minutes: number): string => new Date(Date.now() - minutes * 60_000).toISOString();
@@ -39,24 +38,6 @@ const sampleIncident = (): IncidentDetails => ({
 });
 
 const sampleAlerts = (): AlertsOutput => ({
-  alerts: [
-    {
-      ...buildHealthCheck('DISK_UNHEALTHY'),
-      id: 'a1',
-      since: minutesAgo(42),
-      until: null,
-      isMuted: false,
-      notifiedChannels: ['pager'],
-    },
-    {
-      ...buildHealthCheck('MEMBER_UNREACHABLE'),
-      id: 'a2',
-      since: minutesAgo(300),
-      until: minutesAgo(296),
-      isMuted: false,
-      notifiedChannels: ['mail', 'pager'],
-    },
-  ],
   channels: [
     {
       ...CHANNEL_DEFAULTS,
@@ -88,7 +69,7 @@ const sampleAlerts = (): AlertsOutput => ({
 
 /** Creates an in-memory alerts service that sends nothing. `hasSampleData` adds example alerts, channels and a mute. */
 export const fakeAlerts = (hasSampleData = false): ApiServices['alerts'] => {
-  let state: AlertsOutput = hasSampleData ? sampleAlerts() : { alerts: [], channels: [], mutes: [] };
+  let state: AlertsOutput = hasSampleData ? sampleAlerts() : { channels: [], mutes: [] };
   const channelsExcept = (name: string) => state.channels.filter((existing) => existing.name !== name);
   const replaceMutes = async (
     { code, subject }: { readonly code: string; readonly subject?: string | undefined },
@@ -105,8 +86,8 @@ export const fakeAlerts = (hasSampleData = false): ApiServices['alerts'] => {
   };
   return {
     list: async () => state,
-    listIncidents: async () => ({ incidents: hasSampleData ? [sampleIncident()] : [] }),
-    getIncident: async (id) => ({ ...sampleIncident(), id }),
+    listIncidents: () => ({ incidents: hasSampleData ? [sampleIncident()] : [] }),
+    getIncident: (id) => ({ ...sampleIncident(), id }),
     putChannel: async ({ name, kind, url = 'https://hooks.example.net', from = null, to, severity, quiet, secret }) => {
       const channel = {
         ...CHANNEL_DEFAULTS,

@@ -45,6 +45,8 @@ const ACCEPTED_CHANGES: readonly string[] = [
   ].map((kind) => `etcd/${kind}: was removed`),
   ...['host.network', 'host.replace', 'host.storage'].map((kind) => `${kind}: was removed`),
   'etcd/hosts/storage.job: was removed',
+  // An incident is no longer one health check, and has a new kind of record.
+  'etcd/alerts/incidents: was removed',
   // Retired budgets are ignored, and the defaults of the budgets that replace them apply.
   ...['etcd/compute/projects', 'manifest/Project'].flatMap((schema) =>
     RETIRED_BUDGETS.map((budget) => `${schema}.spec.budgets.${budget}: was removed`),

@@ -1,12 +1,14 @@
-/** Supplies the health checks with the state of each node, and with the VMs of the nodes that do not respond. */
+/** Supplies the health checks with the state of each node, the VMs of silent nodes, and the faults of the network. */
 import type { NodeHealth } from '@quorate/core/health/health-view';
+import { findNetworkFaults, type NetworkFault } from '@quorate/core/nodes/network-faults';
 import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../platform/context';
 import type { KnownNodes } from '../resources/definitions/node';
 import { createVmsStore } from '../resources/definitions/vm';
+import { toNodeInfoWithTrust } from './info';
 
-export type NodeHealthContext = Pick<ServiceContext, 'logger' | 'resources' | 'signal'> & {
-  readonly setNodeHealth: (nodes: readonly NodeHealth[]) => void;
+export type NodeHealthContext = Pick<ServiceContext, 'generation' | 'logger' | 'resources' | 'signal'> & {
+  readonly setNodeHealth: (nodes: readonly NodeHealth[], networkFaults: readonly NetworkFault[]) => void;
 };
 
 /** The VMs of a silent node change when they fail over. Otherwise, only a change of the nodes matters. */
@@ -37,6 +39,7 @@ export const startNodeHealth = (context: NodeHealthContext, getKnown: () => Know
         since: new Date(sinceMs).toISOString(),
         vms: isAlive ? [] : listVms(name),
       })),
+      findNetworkFaults(listNodes().map((node) => toNodeInfoWithTrust(node, context.generation))),
     );
   };
   const everyMs = () => (hasSilentNode() ? INTERVAL_MS.withSilentNode : INTERVAL_MS.otherwise);

@@ -2,7 +2,7 @@
 
 import { type Disk, evaluateDisk } from '../../cluster/disk';
 import { formatBytes, pluralize } from '../../text/format';
-import { defineCheck } from '../declaration';
+import { type CheckMessages, defineCheck } from '../declaration';
 import { formatList } from '../format-list';
 import { formatCoarseDuration } from '../format-time';
 import { type HealthView, memberLabel, selfName } from '../health-view';
@@ -87,8 +87,9 @@ export const databaseChecks = {
         fullInMs: null,
       },
     },
-    find: ({ disks }) => disks.filter(({ disk }) => evaluateDisk(disk) !== 'fine'),
+    find: ({ disks }) => disks.filter(({ disk }) => disk.isHung || evaluateDisk(disk) !== 'fine'),
     describe: ({ name, disk }) => {
+      if (disk.isHung) return describeHungDisk(name, disk);
       const { use, path, freeBytes, totalBytes, freeFiles, fullInMs } = disk;
       const verdict = evaluateDisk(disk);
       const space = `${formatBytes(freeBytes)} of ${formatBytes(totalBytes)} free`;
@@ -184,3 +185,12 @@ const findAlarm = ({ etcdErrors }: HealthView, alarm: string) =>
     .filter((text) => text.includes(`alarm:${alarm}`))
     .slice(0, 1)
     .map((text) => ({ message: text.trim() }));
+
+const describeHungDisk = (name: string, { use, path }: Disk): CheckMessages => ({
+  severity: use === 'data' ? 'critical' : 'warning',
+  title: `The ${use === 'data' ? 'system' : 'backup'} disk of ${name} does not respond.`,
+  impact: 'The host is running, but every service that uses the disk waits for it.',
+  evidence: `writes to ${path} do not finish`,
+  remedy: `Check the disk and its controller on the console of ${name}, and replace the disk or the host if it has failed.`,
+  subject: name,
+});

@@ -1,8 +1,9 @@
 // The health checks about overlay networks and load balancers.
 
+import type { NetworkFault } from '../../nodes/network-faults';
 import { pluralize } from '../../text/format';
 import { BUTTONS, definePublishedCheck, type PublishedFactsOf } from '../declaration';
-import { describeFirst, shorten } from '../format-list';
+import { describeFirst, formatList, shorten } from '../format-list';
 
 /** The nodes whose probes of `node` fail. `endpoint` is the WireGuard socket of `node`. */
 type FailedPath = {
@@ -150,11 +151,25 @@ export const networkChecks = {
         'Run "quorate load-balancer show NAME". Check that the backend VMs run, have matching labels and accept connections on the target port. If another process uses the published port, stop that process or publish a different port.',
     }),
   }),
+  NETWORK_LINK_FAILED: definePublishedCheck<NetworkFault>({
+    guide: 'guides/alerts#causes',
+    button: BUTTONS.hosts,
+    example: [{ networks: ['storage'], fault: 'down', hosts: ['host-4', 'host-5'] }],
+    describe: (faults) => ({
+      severity: 'warning',
+      title: `${faults.length === 1 ? 'A network link is' : `${faults.length} network links are`} faulty.`,
+      impact: 'The hosts are running, but traffic between them is lost or delayed.',
+      evidence: describeFirst(faults, (fault) => describeNetworkFault(fault)),
+      remedy: faults.every(({ fault }) => fault === 'large-frames')
+        ? 'Set the same MTU on the interfaces of the hosts and on the switch ports.'
+        : 'Check the cables, the bonds, the switch ports and the firewalls of these hosts.',
+    }),
+  }),
 };
 
 export type NetworkFacts = Omit<
   PublishedFactsOf<typeof networkChecks>,
-  'LOAD_BALANCER_UNHEALTHY' | 'VM_FIREWALL_NOT_ENFORCED'
+  'NETWORK_LINK_FAILED' | 'LOAD_BALANCER_UNHEALTHY' | 'VM_FIREWALL_NOT_ENFORCED'
 >;
 
 const nameNodes = (items: readonly { readonly node: string }[]): string => {
@@ -164,3 +179,20 @@ const nameNodes = (items: readonly { readonly node: string }[]): string => {
 
 const describeReasons = (items: readonly NodeProblem[]): string =>
   describeFirst(items, ({ node, reason }) => `${node}: ${reason}`);
+
+const FAULT_TEXTS = {
+  down: ['is down', 'are down'],
+  loss: ['loses packets', 'lose packets'],
+  'large-frames': ['drops large frames', 'drop large frames'],
+} as const;
+
+/** Returns a clause such as "The storage link of n1 is down". `owners` are all hosts whose own link has this fault. */
+export const describeNetworkFault = (
+  { networks, fault, hosts }: NetworkFault,
+  owners: readonly string[] = [],
+): string => {
+  const link = `The ${networks.length === 1 ? networks[0] : 'network'} link`;
+  const [singular, plural] = FAULT_TEXTS[fault];
+  if (owners.length > 1) return `${link}s of ${formatList(owners)} ${plural}`;
+  return `${link} ${hosts.length === 2 ? 'between' : 'of'} ${hosts.join(' and ')} ${singular}`;
+};

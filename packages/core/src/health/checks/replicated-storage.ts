@@ -18,6 +18,8 @@ type DownDisk = {
   readonly disk: string;
 };
 
+type StorageDisk = Omit<DownDisk, 'isOnline'>;
+
 const ADD_DISKS = 'add disks with "quorate storage add-disk"';
 const FREE_MONITOR_DISK = 'Free up space on the system disks of the storage hosts, because a monitor stops without it.';
 const CHECK_HARDWARE = 'Check the disks with "quorate host disk list HOST", and the network between the hosts.';
@@ -218,6 +220,35 @@ export const replicatedStorageChecks = {
       impact: 'The VMs in the pool may be slow, or their data may be less safe than it should be.',
       evidence: formatList(checks.map(({ code, message }) => `${code} (${message.slice(0, 200)})`)),
       remedy: [...new Set(checks.map(({ code }) => CEPH_REMEDIES[code] ?? UNKNOWN_CHECK_REMEDY))].join(' '),
+    }),
+  }),
+  STORAGE_DISK_SLOW: definePublishedCheck<StorageDisk>({
+    guide: 'guides/replicated-storage#health-checks',
+    button: BUTTONS.storage,
+    example: [{ host: 'host-4', osd: 2, disk: 'S4EWNX0R' }],
+    describe: ([first]) => ({
+      severity: 'warning',
+      title: 'A disk of replicated storage is very slow.',
+      impact: 'Every write waits for all of its copies, so one slow disk slows down all VMs.',
+      evidence: `OSD ${first?.osd} (${first?.disk} on ${first?.host})`,
+      remedy: `Check the disk with "quorate host disk list ${first?.host}". If it stays slow, run "quorate storage replace-disk ${first?.osd}".`,
+    }),
+  }),
+  /** `name` is a phrase such as "the link between n1 and n2". `disk` is null for a link or a whole host. */
+  STORAGE_BYPASSED: definePublishedCheck<{
+    readonly name: string;
+    readonly hosts: readonly string[];
+    readonly disk: StorageDisk | null;
+  }>({
+    guide: 'guides/replicated-storage#health-checks',
+    button: BUTTONS.storage,
+    example: [{ name: 'the link between host-4 and host-5', hosts: ['host-4', 'host-5'], disk: null }],
+    describe: ([first]) => ({
+      severity: 'warning',
+      title: `Replicated storage does not use ${first?.name} for now.`,
+      impact: 'VMs keep running, but Quorate cannot work around a second fault.',
+      evidence: `Quorate has taken ${first?.name} out of service`,
+      remedy: 'Repair the fault if it still exists. Quorate ends the workaround after some minutes without the fault.',
     }),
   }),
 };

@@ -197,4 +197,17 @@ export const vmChecks = {
       remedy: 'Delete or downsize VMs of the project, or raise the quota with "quorate project set NAME".',
     }),
   }),
+  /** Lists only the VMs that no other check lists. */
+  VM_UNAVAILABLE: definePublishedCheck<{ readonly vm: string; readonly host: string; readonly state: string }>({
+    guide: 'guides/virtual-machines#states',
+    button: BUTTONS.vms,
+    example: [{ vm: 'web1', host: 'host-4', state: 'stalled' }],
+    describe: (vms) => ({
+      severity: 'critical',
+      title: `${countVms(vms, 'is', 'are')} ${vms.every(({ state }) => state === 'stalled') ? 'stalled' : 'unavailable'}.`,
+      impact: 'A VM that should be running has not started yet, waits for its disks, or does not respond.',
+      evidence: describeFirst(vms, ({ vm, host, state }) => `${vm} on ${host} is ${state}`),
+      remedy: `Run "quorate vm show ${toVmArgument(vms)}" for the reason, and check the VM's storage pool.`,
+    }),
+  }),
 };

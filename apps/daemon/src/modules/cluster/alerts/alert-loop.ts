@@ -1,40 +1,33 @@
-/**
- * The alert loop. It tracks the failing health checks in this replica's cluster status, raises and resolves incidents,
- * and notifies the alert channels.
- */
+/** The alert loop. It keeps the incidents up to date, publishes the open ones, and sends their alerts. */
 
-import { type ChannelRecord, getPendingNotification } from '@quorate/core/alerts/channel';
-import {
-  type AlertState,
-  getAlertableChecks,
-  type Incident,
-  isResponsibleFor,
-  isSeverityAtLeast,
-  PLANNED_RESTART_MS,
-  planSteps,
-  SETTLE_MS,
-  toAlertKey,
-} from '@quorate/core/alerts/incident';
+import { isDeepStrictEqual } from 'node:util';
+import { type AlertState, type ChannelRecord, getPendingAlert } from '@quorate/core/alerts/channel';
+import type { Incident } from '@quorate/core/api/incidents';
 import { toAppError } from '@quorate/core/errors/app-error';
-import type { Severity } from '@quorate/core/health/health-check';
 import type { HealthView } from '@quorate/core/health/health-view';
+import { QUORUM_KEY } from '@quorate/core/incidents/causes';
+import { chooseReporter, isResponsibleFor } from '@quorate/core/incidents/plan';
+import { type IncidentRecord, sortIncidents, toIncident } from '@quorate/core/incidents/record';
 import { runLoop } from '@quorate/kit/loop';
 import { getRetryAfterMs } from '@quorate/kit/retry-after';
 import type { ServiceContext } from '../../../platform/context';
-import { createJournal, type Journal, type JournalContext } from './journal';
-import type { AlertsStore, StoredAlerts } from './store';
+import type { Journal } from './journal';
+import type { AlertsStore } from './store';
+import { createTracker, type TrackerContext } from './tracker';
 
-export type AlertLoopContext = JournalContext &
-  Pick<ServiceContext, 'clock' | 'gate' | 'logger' | 'restoreHold' | 'signal'> & {
+export type AlertLoopContext = TrackerContext &
+  Pick<ServiceContext, 'gate' | 'logger' | 'observer' | 'restoreHold' | 'signal'> & {
     readonly setFailingChannels: (failing: HealthView['failingChannels']) => void;
+    readonly setIncidents: (incidents: readonly Incident[]) => void;
   };
 
 type AlertLoopDeps = {
   readonly store: AlertsStore;
+  readonly journal: Journal;
   /** Sends an alert and stores the delivery result in the channel's record. Rejects if the delivery fails. */
   readonly notify: (
     channel: ChannelRecord,
-    notification: { readonly incident: Incident; readonly state: AlertState },
+    notification: { readonly incident: IncidentRecord; readonly state: AlertState },
     signal: AbortSignal,
   ) => Promise<void>;
 };
@@ -43,39 +36,41 @@ type AlertLoopDeps = {
  * The loop interval. Changes of the status or the stored state wake the loop, so the interval matters only for
  * time-based changes, such as the end of a grace period, a mute or quiet hours.
  */
-const LOOP_INTERVAL_MS = { unsettled: 500, otherwise: 10_000 };
+const LOOP_INTERVAL_MS = { unsettled: 1_000, otherwise: 10_000 };
 const RETRY_MS = { first: 1_000, longest: 60_000 };
 /** Alerts are urgent, so a receiver's Retry-After header delays them by ten minutes at most. */
 const MAX_RETRY_AFTER_MS = 600_000;
 
 /** Starts the alert loop and a watch on the stored alert state. Both run until the context's signal is aborted. */
-export const startAlertLoop = (context: AlertLoopContext, { store, notify }: AlertLoopDeps): void => {
-  const { clock, observer, signal } = context;
+export const startAlertLoop = (context: AlertLoopContext, { store, journal, notify }: AlertLoopDeps): void => {
+  const { observer, signal } = context;
   const logger = context.logger.child({ component: 'alerts' });
-  const journal = createJournal(context, store);
-  const tracker = createCheckTracker(clock);
+  const tracker = createTracker(context, journal);
   const dispatcher = createDispatcher(context, { journal, notify, wake: () => loop.wake() });
 
+  const publish = (): void => {
+    const open = sortIncidents(journal.incidents().filter(({ untilMs }) => untilMs === null)).map(toIncident);
+    if (isDeepStrictEqual(open, observer.feed.get().incidents)) return;
+    context.setIncidents(open);
+    observer.rebuildStatus();
+  };
   const run = async (runSignal: AbortSignal): Promise<void> => {
-    const stored = journal.stored();
-    if (stored === null) return;
+    if (journal.stored() === null) return;
     const etcd = observer.etcdStatus();
-    const view = { status: observer.feed.get(), hasLeader: etcd !== null && etcd.leaderId !== 0n };
-    const flush = async (): Promise<void> =>
-      etcd !== null && view.hasLeader ? journal.flush(etcd.raftTerm, runSignal) : undefined;
-    tracker.update(getAlertableChecks(view).map(toAlertKey));
-    // First write the steps that were recorded without a leader, because some of them may turn out to be wrong.
+    const status = observer.feed.get();
+    const hasLeader = etcd !== null && etcd.leaderId !== 0n;
+    const flush = async () => hasLeader && journal.flush(etcd.raftTerm, runSignal);
+    try {
+      // First write the steps that were recorded without a leader, because some of them may turn out to be wrong.
+      await flush();
+      if (hasLeader) await tracker.readActions(status, runSignal);
+    } finally {
+      // The status shows the incidents even while etcd rejects writes.
+      journal.enqueue(tracker.plan(status, hasLeader), hasLeader);
+      publish();
+    }
     await flush();
-    const steps = planSteps({
-      ...view,
-      nowMs: clock.now(),
-      incidents: journal.incidents(),
-      unchangedMs: tracker.unchangedMs,
-      minSubscribedSeverity: findLowestSeverity(stored),
-    });
-    journal.enqueue(steps, view.hasLeader);
-    await flush();
-    dispatcher.deliver(view.hasLeader);
+    dispatcher.deliver(hasLeader);
   };
   const loop = runLoop({
     name: 'alerts',
@@ -104,42 +99,7 @@ export const startAlertLoop = (context: AlertLoopContext, { store, notify }: Ale
   runLoop({ name: 'alert state watch', everyMs: 1_000, signal, logger, run: watchStoredState });
 };
 
-/** Returns the lowest severity that any channel receives, or null if there are no channels. */
-const findLowestSeverity = ({ channels }: StoredAlerts): Severity | null =>
-  channels.reduce<Severity | null>(
-    (lowest, { severity }) => (lowest !== null && isSeverityAtLeast(severity, lowest) ? lowest : severity),
-    null,
-  );
-
-/**
- * Returns whether a grace period may end soon for a health check that has been unchanged for `ms`. No grace period ends
- * between `SETTLE_MS` and `PLANNED_RESTART_MS`.
- */
-const isNearGraceEnd = (ms: number): boolean =>
-  ms <= SETTLE_MS || (ms >= PLANNED_RESTART_MS - LOOP_INTERVAL_MS.otherwise && ms <= PLANNED_RESTART_MS);
-
-/**
- * Tracks how long each health check has been failing or passing. A check that has never failed counts as passing since
- * the tracker was created.
- */
-const createCheckTracker = (clock: AlertLoopContext['clock']) => {
-  const startedAtMs = clock.monotonic();
-  const changedAt = new Map<string, number>();
-  let failing: ReadonlySet<string> = new Set();
-  const unchangedMs = (key: string): number => clock.monotonic() - (changedAt.get(key) ?? startedAtMs);
-  return {
-    unchangedMs,
-    isUnsettled: (): boolean => [...changedAt.keys()].some((key) => isNearGraceEnd(unchangedMs(key))),
-    update: (keys: readonly string[]): void => {
-      const nowFailing = new Set(keys);
-      for (const key of [...nowFailing, ...failing])
-        if (nowFailing.has(key) !== failing.has(key)) changedAt.set(key, clock.monotonic());
-      failing = nowFailing;
-    },
-  };
-};
-
-type DispatcherDeps = Pick<AlertLoopDeps, 'notify'> & { readonly journal: Journal; readonly wake: () => void };
+type DispatcherDeps = Pick<AlertLoopDeps, 'journal' | 'notify'> & { readonly wake: () => void };
 
 /**
  * Creates the dispatcher, which sends one alert at a time to each channel. A slow channel therefore does not delay the
@@ -159,11 +119,9 @@ const createDispatcher = (
     try {
       await notify(channel, notification, signal);
       retries.delete(channel.ciphertext);
-      journal.enqueue(
-        [{ kind: 'tell', key: toAlertKey(incident), episode: incident.episode, channel: channel.name, state }],
-        true,
-      );
-      logger.info({ channel: channel.name, check: incident.code, subject: incident.subject, state }, 'alert sent');
+      const notified = state === 'resolved' ? state : incident.current.severity;
+      journal.enqueue([{ kind: 'notify', id: incident.id, channel: channel.name, notified }], true);
+      logger.info({ channel: channel.name, incident: incident.id, state }, 'alert sent');
     } catch (error) {
       if (signal.aborted) return;
       const previousRetry = retries.get(channel.ciphertext);
@@ -198,17 +156,20 @@ const createDispatcher = (
       const hold = restoreHold.feed.get();
       if (hold === undefined || hold?.newerState === 'lost') return;
       const status = observer.feed.get();
-      const ownedIncidents = [...journal.incidents()].filter(
-        ([key, incident]) =>
-          isResponsibleFor(incident, status) && (hasLeader ? !journal.hasPendingChange(key) : key === 'NO_QUORUM'),
-      );
-      const worstFirst = ownedIncidents
-        .map(([, incident]) => incident)
-        .sort((a, b) => Number(b.severity === 'critical') - Number(a.severity === 'critical') || a.sinceMs - b.sinceMs);
+      // A replica that has only lost its link to the leader leaves the alert to the others.
+      const isLeaderKnown = status.members.some(({ id }) => {
+        const report = observer.getPeerReport(id);
+        return report?.isFresh === true && !report.status.isLearner && report.status.leaderId !== null;
+      });
+      const maySend = (incident: IncidentRecord): boolean =>
+        hasLeader
+          ? isResponsibleFor(incident, status) && !journal.hasPendingChange(incident.id)
+          : incident.scope.key === QUORUM_KEY && !isLeaderKnown && chooseReporter(status) === status.servedBy.name;
+      const worstFirst = sortIncidents(journal.incidents().filter(maySend));
       for (const channel of channels) {
         if (busy.has(channel.name) || (retries.get(channel.ciphertext)?.atMs ?? 0) > clock.monotonic()) continue;
         const [due] = worstFirst.flatMap((incident) => {
-          const state = getPendingNotification(channel, incident, { mutes, nowMs: clock.now() });
+          const state = getPendingAlert(channel, incident, { mutes, nowMs: clock.now() });
           return state === null ? [] : [{ incident, state }];
         });
         if (due !== undefined) void send(channel, due);

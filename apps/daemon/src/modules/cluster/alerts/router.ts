@@ -1,4 +1,4 @@
-// Defines the API procedures for alerts, alert channels and mutes.
+// Defines the API procedures for incidents, alert channels and mutes.
 
 import {
   AlertsOutputSchema,
@@ -33,7 +33,7 @@ export const incidentsRouter = t.router({
   list: viewerProcedure
     .meta({ rest: { ...rest, method: 'GET', path: '/v1/incidents', summary: 'List open and past incidents' } })
     .output(ListIncidentsOutputSchema)
-    .query(({ ctx, signal }) => ctx.services.alerts.listIncidents(signal ?? ctx.closing)),
+    .query(({ ctx }) => ctx.services.alerts.listIncidents()),
 
   get: viewerProcedure
     .meta({
@@ -41,7 +41,7 @@ export const incidentsRouter = t.router({
     })
     .input(IncidentInputSchema.strict())
     .output(IncidentDetailsSchema)
-    .query(({ ctx, input, signal }) => ctx.services.alerts.getIncident(input.id, signal ?? ctx.closing)),
+    .query(({ ctx, input }) => ctx.services.alerts.getIncident(input.id)),
 });
 
 export const alertsRouter = t.router({
@@ -51,7 +51,7 @@ export const alertsRouter = t.router({
         ...rest,
         method: 'GET',
         path: '/v1/alerts',
-        summary: 'List firing and resolved alerts, mutes, and the alert channels that match the search',
+        summary: 'List the mutes, and the alert channels that match the search',
       },
     })
     .input(SearchInputSchema)

@@ -77,20 +77,21 @@ const describeRootCause = (error: unknown): string => {
     : describeRootCause(error.cause);
 };
 
-const formatHeadline = ({ state, severity, title }: AlertMessage): string =>
-  `[${state === 'raised' ? severity : state}] ${title}`;
+/** The first sentence of the effect names the VMs, if there are any. */
+const formatHeadline = ({ state, severity, title, effect, vms }: AlertMessage): string =>
+  `[${state === 'raised' || state === 'worsened' ? severity : state}] ${title}${vms.length === 0 ? '' : ` ${effect.split(/(?<=\.) /)[0]}`}`;
 
 const formatBody = (message: AlertMessage): string => {
-  const { state, impact, evidence, remedy, since, until, cluster, sentBy, id } = message;
+  const { state, effect, response, evidence, nextStep, since, until, cluster, sentBy, id } = message;
   const details =
     state === 'resolved'
-      ? [`This alert is resolved. It was firing from ${formatTime(since)} to ${formatTime(until ?? since)}.`]
-      : [impact, `Details: ${evidence}`, `Suggested action: ${remedy}`, `Firing since: ${formatTime(since)}`];
+      ? [`This incident has ended. It lasted from ${formatTime(since)} to ${formatTime(until ?? since)}.`, response]
+      : [effect, response, `Next step: ${nextStep.text}`, `Details: ${evidence}`, `Since: ${formatTime(since)}`];
   return [
-    ...details,
+    ...details.filter((line) => line !== ''),
     `Status of cluster ${cluster.id}, as reported by ${sentBy}: ${cluster.quorum}`,
     ...(cluster.url === null ? [] : [cluster.url]),
-    `Alert ID: ${id}`,
+    `Incident ID: ${id}`,
   ].join('\n');
 };
 
@@ -109,7 +110,7 @@ const buildRequest = ({
   if (kind === 'ntfy') {
     // The title is passed in the query string, which unlike a header can contain any character.
     url.searchParams.set('title', formatHeadline(message));
-    url.searchParams.set('priority', message.state === 'raised' ? NTFY_PRIORITY[message.severity] : 'default');
+    url.searchParams.set('priority', message.state === 'resolved' ? 'default' : NTFY_PRIORITY[message.severity]);
     return {
       url,
       headers: {
@@ -180,8 +181,9 @@ const sendMail = async ({ channel, target, message }: AlertDelivery, signal: Ext
     socketTimeout: SEND_TIMEOUT_MS,
   });
   const formatMessageId = (state: string): string => `<${message.id}.${state}@quorate.invalid>`;
-  const thread =
-    message.state === 'resolved' ? { inReplyTo: formatMessageId('raised'), references: formatMessageId('raised') } : {};
+  const thread = ['worsened', 'resolved'].includes(message.state)
+    ? { inReplyTo: formatMessageId('raised'), references: formatMessageId('raised') }
+    : {};
   const mail = {
     from: channel.from ?? '',
     to: channel.to,

@@ -1,14 +1,10 @@
 /**
- * The alerts service, which manages alert channels, mutes and incidents. It turns failing health checks from the
- * cluster status into events and notifications. It never exposes a channel's URL or secret, and sends nothing while the
- * cluster is suspended. See DESIGN.md in this directory.
+ * The alerts service, which manages alert channels, mutes and incidents. It never exposes a channel's URL or secret,
+ * and sends nothing while the cluster is suspended. See DESIGN.md in this directory.
  */
-import { createHash } from 'node:crypto';
-import { type ChannelRecord, isMuted, type MuteRecord } from '@quorate/core/alerts/channel';
-import { type Incident, toAlertKey } from '@quorate/core/alerts/incident';
+import { type ChannelRecord, isMuted, type MuteRecord, toMuteKey } from '@quorate/core/alerts/channel';
 import { ChannelSchema } from '@quorate/core/api/alert-channels';
 import {
-  type Alert,
   type AlertMessage,
   type AlertsOutput,
   CHANNELS_MAX,
@@ -22,21 +18,20 @@ import {
 import type { IncidentDetails, ListIncidentsOutput } from '@quorate/core/api/incidents';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { HEALTH_CHECK_CODES } from '@quorate/core/health/catalog';
+import { type IncidentRecord, sortIncidents, toIncident, toTimeline } from '@quorate/core/incidents/record';
 import { warnAndContinue } from '@quorate/kit/failure-log';
 import { randomHex } from '@quorate/kit/ids';
 import type { ServiceContext } from '../../../platform/context';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
 import { type AlertLoopContext, startAlertLoop } from './alert-loop';
 import { buildChannelRecord, decryptTarget } from './channels';
+import { createJournal, type Journal, type JournalContext } from './journal';
 import { sendAlert } from './send';
 import { type AlertsStore, createAlertsStore } from './store';
 
-type AlertsContext = AlertLoopContext &
-  Pick<ServiceContext, 'clusterId' | 'clusterKey' | 'etcd' | 'generation' | 'proxySettings'>;
+type AlertsContext = AlertLoopContext & JournalContext & Pick<ServiceContext, 'clusterKey' | 'etcd' | 'proxySettings'>;
 type ChannelName = { readonly name: string };
 
-/** The maximum number of resolved alerts that are listed. */
-const MAX_RESOLVED_ALERTS = 50;
 /** A mute ends at its `untilMs`. Its record is kept this much longer, to allow for clock differences. */
 const MUTE_GRACE_SECONDS = 3_600;
 
@@ -44,45 +39,30 @@ const MUTE_GRACE_SECONDS = 3_600;
 export const createAlertsService = (context: AlertsContext) => {
   const { clock } = context;
   const store = createAlertsStore(context.etcd);
+  const journal = createJournal(context, store);
   const notify = createNotifier(context, store);
   const readActiveMutes = async (signal: AbortSignal) => ({
     mutes: toActiveMutes((await store.read({ signal })).mutes, clock.now()),
   });
   return {
-    /** Starts the loop that tracks health checks and sends alerts. */
+    /** Starts the loop that tracks incidents and sends alerts. */
     watch: (): void =>
       startAlertLoop(context, {
         store,
-        notify: (channel, { incident, state }, signal) =>
-          notify(channel, { ...toAlert(context, incident), state }, signal),
+        journal,
+        notify: (channel, { incident, state }, signal) => {
+          const evidence = listChecks(context, incident)[0]?.evidence ?? '';
+          return notify(channel, { ...toIncident(incident), evidence, state }, signal);
+        },
       }),
 
-    /** Lists the alerts, channels and mutes from the local etcd member, so it also works without quorum. */
+    /** Lists the channels and mutes from the local etcd member, so it also works without quorum. */
     list: async (signal: AbortSignal): Promise<AlertsOutput> => {
-      const { channels, mutes, incidents } = await store.read({ signal, serializable: true });
-      const newestFirst = [...incidents.values()].sort((a, b) => (b.untilMs ?? b.sinceMs) - (a.untilMs ?? a.sinceMs));
-      const listed = [
-        ...newestFirst.filter(({ untilMs }) => untilMs === null),
-        ...newestFirst.filter(({ untilMs }) => untilMs !== null).slice(0, MAX_RESOLVED_ALERTS),
-      ];
-      return {
-        alerts: listed.map((entry) => ({
-          ...toAlert(context, entry),
-          isMuted: isMuted(entry, mutes, clock.now()),
-          notifiedChannels: Object.keys(entry.notified),
-        })),
-        channels: channels.map(toApiChannel),
-        mutes: toActiveMutes(mutes, clock.now()),
-      };
+      const { channels, mutes } = await store.read({ signal, serializable: true });
+      return { channels: channels.map(toApiChannel), mutes: toActiveMutes(mutes, clock.now()) };
     },
 
-    listIncidents: async (_signal: AbortSignal): Promise<ListIncidentsOutput> => ({
-      incidents: context.observer.feed.get().incidents,
-    }),
-    getIncident: async (id: string, _signal: AbortSignal): Promise<IncidentDetails> => {
-      throw new AppError('NOT_FOUND', { message: `incident ${id} does not exist` });
-    },
-
+    ...createIncidentQueries(context, journal),
     ...createChannelOperations(context, store),
 
     /**
@@ -93,23 +73,22 @@ export const createAlertsService = (context: AlertsContext) => {
     testChannel: async ({ name }: ChannelName, { actor, signal }: AuditedMutationContext) => {
       const channel =
         (await store.read({ signal })).channels.find((entry) => entry.name === name) ?? throwChannelNotFound(name);
-      const testText = {
-        title: 'Test alert',
-        impact: `This test confirms that alerts are delivered to the alert channel ${name}.`,
-        evidence: `Test requested by ${actor.name}`,
-        remedy: 'No action is required.',
-      };
-      const since = new Date(clock.now()).toISOString();
       await notify(
         channel,
         {
-          id: randomHex(10),
+          id: randomHex(6),
           state: 'test',
-          code: 'TEST',
           severity: 'info',
+          cause: { kind: 'cluster', name: 'cluster' },
+          code: 'TEST',
           subject: null,
-          ...testText,
-          since,
+          title: 'Test alert',
+          effect: `This test confirms that alerts are delivered to the alert channel ${name}.`,
+          response: '',
+          evidence: `Test requested by ${actor.name}`,
+          nextStep: { text: 'No action is required.', action: 'show-help', target: null },
+          vms: [],
+          since: new Date(clock.now()).toISOString(),
           until: null,
         },
         signal,
@@ -140,7 +119,7 @@ export const createAlertsService = (context: AlertsContext) => {
         by: actor.name,
       };
       const others = (await store.read({ signal })).mutes.filter(
-        (entry) => toAlertKey(entry) !== toAlertKey(mute) && entry.untilMs > clock.now(),
+        (entry) => toMuteKey(entry) !== toMuteKey(mute) && entry.untilMs > clock.now(),
       );
       if (others.length >= MUTES_MAX)
         throw new AppError('CONFLICT', {
@@ -148,19 +127,45 @@ export const createAlertsService = (context: AlertsContext) => {
           hint: 'Unmute an alert, or mute all alerts of a health check by omitting the subject.',
         });
       await store.mute(mute, Math.ceil(forMs / 1_000) + MUTE_GRACE_SECONDS, { signal });
-      audit.change({ target: formatAuditTarget(mute) });
+      audit.change({ target: toMuteKey(mute) });
       return readActiveMutes(signal);
     },
     /** Removes a mute. It also succeeds if the mute does not exist. */
     unmute: async ({ code, subject }: UnmuteInput, { audit, signal }: AuditedMutationContext) => {
       const check = { code, subject: subject ?? null };
       await store.unmute(check, { signal });
-      audit.change({ target: formatAuditTarget(check) });
+      audit.change({ target: toMuteKey(check) });
       return readActiveMutes(signal);
     },
   };
 };
 export type AlertsService = ReturnType<typeof createAlertsService>;
+
+/** The incidents come from memory, so they are available without quorum and without the local etcd. */
+const createIncidentQueries = (context: AlertsContext, journal: Journal) => ({
+  /** Omits a duplicate that no alert has named. */
+  listIncidents: (): ListIncidentsOutput => ({
+    incidents: sortIncidents(journal.incidents())
+      .filter(({ isMerged, notified }) => !isMerged || Object.keys(notified).length > 0)
+      .map(toIncident),
+  }),
+  /** @throws AppError `NOT_FOUND` if the incident does not exist. */
+  getIncident: (id: string): IncidentDetails => {
+    const incident = journal.incidents().find((candidate) => candidate.id === id);
+    if (incident === undefined)
+      throw new AppError('NOT_FOUND', {
+        message: `incident ${id} does not exist`,
+        hint: 'Run "quorate incident list" to list the incidents.',
+      });
+    return {
+      ...toIncident(incident),
+      timeline: toTimeline(incident),
+      checks: listChecks(context, incident),
+      isMuted: isMuted(incident, journal.stored()?.mutes ?? [], context.clock.now()),
+      notifiedChannels: Object.keys(incident.notified),
+    };
+  },
+});
 
 const createChannelOperations = (context: AlertsContext, store: AlertsStore) => ({
   /**
@@ -266,28 +271,12 @@ const createNotifier =
     await recordResult(null);
   };
 
-/** A firing alert gets the current text of its health check, because the VMs that it names can change. */
-const toAlert = ({ clusterId, generation, observer }: AlertsContext, incident: Incident): Alert => {
-  const { code, severity, subject, sinceMs, untilMs, episode } = incident;
+/** An open incident gets the current text of its checks, because their measurements are not kept up to date. */
+const listChecks = ({ observer }: AlertsContext, { checks, untilMs }: IncidentRecord) => {
   const failing = untilMs === null ? observer.feed.get().healthChecks : [];
-  const current = failing.find((check) => check.code === code && check.subject === subject);
-  const { title, impact, evidence, remedy } = current ?? incident;
-  const id = createHash('sha256')
-    .update(`${clusterId} ${generation} ${toAlertKey(incident)} ${episode}`)
-    .digest('hex')
-    .slice(0, 20);
-  return {
-    id,
-    code,
-    severity,
-    subject,
-    title,
-    impact,
-    evidence,
-    remedy,
-    since: new Date(sinceMs).toISOString(),
-    until: untilMs === null ? null : new Date(untilMs).toISOString(),
-  };
+  return checks.map(
+    (check) => failing.find(({ code, subject }) => code === check.code && subject === check.subject) ?? check,
+  );
 };
 
 const toApiChannel = (record: ChannelRecord) => ChannelSchema.parse(record);
@@ -310,6 +299,3 @@ const throwChannelNotFound = (name: string): never => {
     hint: 'Run "quorate alert channel list" to list the alert channels.',
   });
 };
-
-const formatAuditTarget = ({ code, subject }: Pick<Incident, 'code' | 'subject'>): string =>
-  subject === null ? code : `${code}/${encodeURIComponent(subject)}`;

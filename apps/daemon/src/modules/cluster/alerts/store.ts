@@ -5,8 +5,9 @@ import {
   ChannelRecordSchema,
   type MuteRecord,
   MuteRecordSchema,
+  toMuteKey,
 } from '@quorate/core/alerts/channel';
-import { type Incident, IncidentSchema, toAlertKey } from '@quorate/core/alerts/incident';
+import { type IncidentRecord, IncidentRecordSchema } from '@quorate/core/incidents/record';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys, keysForKind } from '../../../platform/store/keys';
@@ -22,26 +23,31 @@ import { type CommitOptions, grantLease } from '../../../platform/store/txn';
 
 export const CHANNELS = keysForKind('alerts/channels');
 const MUTES = keysForKind('alerts/mutes');
-const INCIDENTS = keysForKind('alerts/incidents');
+const INCIDENTS = keysForKind('alerts/incident-log');
 /** The codec for alert channel records. Key rotation also uses it, to re-encrypt them. */
 export const channelCodec = createCodec(ChannelRecordSchema);
 const muteCodec = createCodec(MuteRecordSchema);
-const incidentCodec = createCodec(IncidentSchema);
+const incidentCodec = createCodec(IncidentRecordSchema);
 
 /** All alert records at one revision. An unreadable record is omitted, and the next write replaces it. */
 export type StoredAlerts = {
   readonly revision: bigint;
   readonly channels: readonly ChannelRecord[];
   readonly mutes: readonly MuteRecord[];
-  readonly incidents: ReadonlyMap<string, Incident>;
+  readonly incidents: ReadonlyMap<string, IncidentRecord>;
 };
 
 /** Like `DecideChange`, but a missing or unreadable record is undefined. */
 type Decide<T> = (before: T | undefined) => ReturnType<DecideChange<T>>;
 type WriteOptions = CommitOptions & { readonly signal: AbortSignal };
 
+const toVersion = ({ key, modRevision }: { readonly key: string; readonly modRevision: bigint }) =>
+  `${key} ${modRevision}`;
+
 /** Creates the store for channels, mutes and incidents. There are few enough of them to read in one request. */
 export const createAlertsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant' | 'watch'>) => {
+  /** Every change causes a new read, in which most incidents are unchanged. */
+  let decoded = new Map<string, IncidentRecord | null | undefined>();
   const change = async <T>(
     { key, codec }: { readonly key: string; readonly codec: Codec<T> },
     decide: Decide<T>,
@@ -57,8 +63,13 @@ export const createAlertsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGra
       );
       const decodeKind = <T>({ prefix }: { readonly prefix: string }, codec: Codec<T>) =>
         kvs.flatMap((kv) => (kv.key.startsWith(prefix) ? (tryDecode(codec, kv) ?? []) : []));
+      decoded = new Map(
+        kvs
+          .filter(({ key }) => key.startsWith(INCIDENTS.prefix))
+          .map((kv) => [toVersion(kv), decoded.get(toVersion(kv)) ?? tryDecode(incidentCodec, kv)]),
+      );
       const incidents = new Map(
-        decodeKind(INCIDENTS, incidentCodec).map((incident) => [toAlertKey(incident), incident]),
+        [...decoded.values()].flatMap((incident) => (incident ? [[incident.id, incident]] : [])),
       );
       return { revision, channels: decodeKind(CHANNELS, channelCodec), mutes: decodeKind(MUTES, muteCodec), incidents };
     },
@@ -67,16 +78,16 @@ export const createAlertsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGra
       etcd.watch({ prefix: keys.alerts, fromRevision: revision + 1n, signal }),
     changeChannel: (name: string, decide: Decide<ChannelRecord>, write: WriteOptions) =>
       change({ key: CHANNELS.getKey(name), codec: channelCodec }, decide, write),
-    changeIncident: (key: string, decide: Decide<Incident>, write: WriteOptions) =>
-      change({ key: INCIDENTS.getKey(key), codec: incidentCodec }, decide, write),
+    changeIncident: (id: string, decide: Decide<IncidentRecord>, write: WriteOptions) =>
+      change({ key: INCIDENTS.getKey(id), codec: incidentCodec }, decide, write),
     /** Writes a mute on a lease that expires after `keepSeconds`. */
     mute: async (mute: MuteRecord, keepSeconds: number, write: WriteOptions): Promise<void> => {
       const lease = await grantLease({ etcd }, keepSeconds, write);
-      await change({ key: MUTES.getKey(toAlertKey(mute)), codec: muteCodec }, () => ({ value: mute, lease }), write);
+      await change({ key: MUTES.getKey(toMuteKey(mute)), codec: muteCodec }, () => ({ value: mute, lease }), write);
     },
     unmute: (check: Pick<MuteRecord, 'code' | 'subject'>, write: WriteOptions) =>
       change(
-        { key: MUTES.getKey(toAlertKey(check)), codec: muteCodec },
+        { key: MUTES.getKey(toMuteKey(check)), codec: muteCodec },
         (before) => (before === undefined ? null : { value: null }),
         write,
       ),

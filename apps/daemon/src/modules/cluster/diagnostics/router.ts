@@ -116,7 +116,7 @@ const collectBundle = async (services: ApiServices, signal: AbortSignal): Promis
     hosts: () => diagnostics.hosts(signal),
     settings: () => settings.show(),
     certificates: () => certificates.list(signal),
-    alerts: async () => (await alerts.list(signal)).alerts,
+    incidents: async () => alerts.listIncidents().incidents.map(({ id }) => alerts.getIncident(id)),
     events: async () => (await events.list({ limit: 200 }, signal)).events,
     queues: () => jobs.queues(signal),
     backups: () => backups.list({ limit: 20 }, signal),

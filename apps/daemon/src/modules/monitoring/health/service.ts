@@ -5,6 +5,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { NodeLinks } from '@quorate/agent/client/links';
 import type { PublishedFacts } from '@quorate/core/health/catalog';
+import type { IncidentFacts } from '@quorate/core/incidents/causes';
 import type { NodeInfo } from '@quorate/core/nodes/node';
 import { pluralize } from '@quorate/core/text/format';
 import { coalesce } from '@quorate/kit/coalesce';
@@ -28,13 +29,17 @@ import { findMissingMaintenance } from '../../vm-backups/trusted-hosts/health';
 import { listHaPools } from '../../vms/state/admission';
 import { findCapacityProblems } from './capacity';
 import { createPoolMonitor } from './pool-monitor';
+import { createOutageTracker } from './vm-outages';
 import { findOverdueBackups, findVmProblems } from './vm-problems';
 
 type HealthContext = Pick<
   ServiceContext,
   'clock' | 'config' | 'logger' | 'observer' | 'resources' | 'searchPath' | 'self' | 'signal' | 'untilServing'
 > &
-  WithJobsStores & { readonly setComputeProblems: (problems: Partial<PublishedFacts>) => void };
+  WithJobsStores & {
+    readonly setComputeProblems: (problems: Partial<PublishedFacts>) => void;
+    readonly setIncidentFacts: (facts: Partial<IncidentFacts>) => void;
+  };
 
 type HealthDeps = {
   readonly links: NodeLinks;
@@ -71,13 +76,10 @@ export const startComputeHealth = (context: HealthContext, deps: HealthDeps) => 
   const publish = (changes: Partial<PublishedFacts>): void => replaceProblems({ ...problems, ...changes });
 
   let hasNodes = false;
+  const findVmFacts = createVmFactFinder(context, vms);
   const evaluateVms = coalesce(
-    (): void => {
-      const records = vms.cache.all().map(({ value }) => value);
-      if (hasNodes) publish(findVmProblems(records, vms.cache.status, clock.now()));
-      // The first node may have joined since the last tick.
-      else loop.wake();
-    },
+    // Without nodes, the first one may have joined since the last tick.
+    (): void => (hasNodes ? publish(findVmFacts()) : loop.wake()),
     { everyMs: DEBOUNCE_MS, isLazy: true, signal },
   );
   signal.addEventListener('abort', vms.subscribe(evaluateVms), { once: true });
@@ -95,6 +97,7 @@ export const startComputeHealth = (context: HealthContext, deps: HealthDeps) => 
     hasNodes = nodes.length > 0;
     if (!hasNodes) {
       poolMonitor.setPools([]);
+      context.setIncidentFacts({ outages: [] });
       lastInputs = [];
       return replaceProblems(Object.fromEntries(Object.entries(problems).filter(([code]) => needsNoNodes(code))));
     }
@@ -135,6 +138,22 @@ export const startComputeHealth = (context: HealthContext, deps: HealthDeps) => 
   const checkImages = async () => hasNodes && publish({ IMAGE_UNAVAILABLE: await deps.findUnavailableImages(signal) });
   runLoop({ name: 'image-health', everyMs: IMAGES_INTERVAL_MS, signal, logger, run: checkImages });
   return { publish, listPoolUsage: poolMonitor.listUsage };
+};
+
+/** Creates the function that finds the facts of the checks about VMs. It also passes their outages to the incidents. */
+const createVmFactFinder = ({ clock, setIncidentFacts, signal }: HealthContext, vms: VmsStore) => {
+  const tracker = createOutageTracker();
+  const unsubscribe = vms.subscribe(({ before, after }) => tracker.noteChange(before?.value, after?.value));
+  signal.addEventListener('abort', unsubscribe, { once: true });
+  return (): Partial<PublishedFacts> => {
+    const records = vms.cache.all().map(({ value }) => value);
+    const problems = findVmProblems(records, vms.cache.status, clock.now());
+    const { outages, restarts } = tracker.evaluate(records, vms.cache.status, clock.now());
+    setIncidentFacts({ outages, restarts });
+    const { VM_BACKUP_FAILED: _, ...failures } = problems;
+    const listed = new Set(Object.values(failures).flatMap((items) => items.map(({ vm }) => vm)));
+    return { ...problems, VM_UNAVAILABLE: outages.filter(({ vm }) => !listed.has(vm)) };
+  };
 };
 
 /**

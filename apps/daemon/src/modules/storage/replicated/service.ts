@@ -112,6 +112,10 @@ const startLoops = (deps: StorageDeps, observer: CephObserver) => {
     const startedAtMs = deps.clock.monotonic();
     const observation = await observer.readRecent(signal);
     hasRecord = observation !== null;
+    deps.setIncidentFacts({
+      storageHosts: observation?.record.hosts ?? [],
+      storagePools: observation ? [observation.record.pool] : [],
+    });
     isObserving = observation !== null && !observation.isAbsent && isOpen;
     if (observation?.ceph && isLeader(deps)) collectRestarts(observation.ceph);
     silentSinceMs = isObserving && observation?.ceph === null ? (silentSinceMs ?? startedAtMs) : null;

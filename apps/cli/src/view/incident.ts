@@ -1,0 +1,101 @@
+// Formats incidents for `quorate incident` and `quorate status`.
+
+import type { ClusterStatus } from '@quorate/core/api/cluster';
+import type { Incident, IncidentDetails, ListIncidentsOutput, NextStep } from '@quorate/core/api/incidents';
+import { formatTime } from '@quorate/core/text/format';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
+import type { Session } from '../session';
+import { colorize } from '../terminal';
+import { formatHealthChecks, formatSection, SEVERITY_STYLES } from './status';
+import { type DisplayOptions, formatKeyValues, formatTable } from './table';
+
+/** The command for each action, without its target. The text of a step without a command names its own. */
+const COMMANDS = {
+  'replace-host': 'host replace',
+  'show-host': 'host show',
+  'show-host-network': 'host network show',
+  'show-host-disks': 'host disk list',
+  'replace-disk': 'storage replace-disk',
+  'show-storage': 'storage status',
+  'show-pool': 'pool show',
+  'show-vm': 'vm show',
+  'show-cluster-backups': 'backup status',
+  'show-vm-backups': null,
+  'show-help': null,
+} as const satisfies Record<NextStep['action'], string | null>;
+
+const formatNextStep = ({ text, action, target }: NextStep): string =>
+  COMMANDS[action] === null || text.includes('"quorate ')
+    ? text
+    : `${text} Command: ${['quorate', COMMANDS[action], ...(target === null ? [] : [target])].join(' ')}`;
+
+const formatOpenIncident = (incident: Incident, { healthChecks }: ClusterStatus, terminal: DisplayOptions): string => {
+  const { id, severity, title, effect, response, nextStep, since } = incident;
+  const check = healthChecks.find(({ code, subject }) => code === incident.code && subject === incident.subject);
+  const details = [
+    `${effect} ${response}`.trim(),
+    `next step: ${formatNextStep(nextStep)}`,
+    `details: ${check === undefined ? '' : `${check.evidence}; `}incident ${id} since ${formatTime(since)}`,
+  ];
+  const head = `  ${colorize(terminal, SEVERITY_STYLES[severity], severity)}: ${sanitizeLine(title)}\n`;
+  return head + details.map((line) => `    ${sanitizeLine(line)}\n`).join('');
+};
+
+/** Formats the open incidents, and one line for each piece of advice. Returns an empty string if there are neither. */
+export const formatProblems = (status: ClusterStatus, terminal: DisplayOptions): string => {
+  const { incidents, healthChecks } = status;
+  const advice = healthChecks.filter(({ severity }) => severity === 'info');
+  const problems = healthChecks.filter(({ severity }) => severity !== 'info');
+  return [
+    // A replica that has only just started, or has just noticed a problem, has no incident yet.
+    incidents.length === 0
+      ? formatHealthChecks(problems, terminal)
+      : formatSection(
+          'incidents',
+          incidents.map((incident) => formatOpenIncident(incident, status, terminal)),
+        ),
+    formatSection(
+      'advice (see "quorate cluster status")',
+      advice.map(({ title }) => `  ${sanitizeLine(title)}\n`),
+    ),
+  ]
+    .filter((section) => section !== '')
+    .join('\n');
+};
+
+export const formatIncidents = ({ incidents }: ListIncidentsOutput, { terminal }: Session): string =>
+  incidents.length === 0
+    ? 'No incidents found.\n'
+    : formatTable<Incident>(
+        [
+          { title: 'ID', cell: ({ id }) => id },
+          { title: 'STATE', cell: ({ until, severity }) => (until === null ? severity : 'ended') },
+          { title: 'STARTED', cell: ({ since }) => formatTime(since) },
+          { title: 'ENDED', cell: ({ until }) => (until === null ? '-' : formatTime(until)), extra: 1 },
+          { title: 'CAUSE', cell: ({ title }) => title },
+        ],
+        incidents,
+        terminal,
+      );
+
+export const formatIncidentDetails = (incident: IncidentDetails, { terminal }: Session): string => {
+  const { id, title, severity, effect, response, nextStep, since, until, notifiedChannels, isMuted } = incident;
+  return [
+    formatKeyValues([
+      ['Incident', id],
+      ['Cause', title],
+      ['Severity', severity],
+      ['Started', formatTime(since)],
+      ['Ended', until && formatTime(until)],
+      ['Effect', effect],
+      ['Response', response || null],
+      ['Next step', until === null ? formatNextStep(nextStep) : null],
+      ['Alerts', [...notifiedChannels, ...(isMuted ? ['(muted)'] : [])].join(', ') || 'none'],
+    ]),
+    formatSection(
+      'timeline',
+      incident.timeline.map(({ at, text }) => `  ${formatTime(at)}  ${sanitizeLine(text)}\n`),
+    ),
+    formatHealthChecks(incident.checks, terminal),
+  ].join('\n');
+};

@@ -1,0 +1,71 @@
+/** Finds the VMs that are down or stalled, and remembers from which host a VM has failed over. */
+import type { IncidentFacts, VmOutage } from '@quorate/core/incidents/causes';
+import { isWithin } from '@quorate/core/incidents/record';
+import type { VmRecord, VmsStore } from '../../resources/definitions/vm';
+import { getOpenChange } from '../../vms/state/change-state';
+import { isMissing, toReportedState } from '../../vms/state/status';
+
+type VmStatus = ReturnType<VmsStore['cache']['status']>;
+type Failover = { readonly from: string; running?: { readonly node: string; readonly atMs: number } };
+
+/** An incident copies a finished failover within seconds. */
+const KEEP_MS = 60_000;
+const FAILED_STATES: readonly string[] = ['crashed', 'panicked', 'out-of-space', 'io-error', 'missing'];
+
+const getState = ({ node }: VmRecord, status: VmStatus) => {
+  // After a migration or a failover, the last report can still be from the previous node.
+  if (status.report?.node === node) return toReportedState(status.report);
+  return isMissing(status) ? 'missing' : 'unknown';
+};
+
+/** Returns null if the VM runs, or if a user has stopped it or is changing it. */
+const findOutageState = (vm: VmRecord, status: VmStatus): VmOutage['state'] | null => {
+  const state = getState(vm, status);
+  if (state === 'stalled' || state === 'unresponsive') return 'stalled';
+  if (FAILED_STATES.includes(state)) return 'down';
+  if (vm.desired !== 'running') return vm.givenUpReason === undefined ? null : 'down';
+  if (state === 'running' || state === 'paused' || state === 'migrating') return null;
+  const isRequested =
+    (vm.task?.isDone === false && vm.task.kind !== 'vm.start') || getOpenChange(vm)?.state === 'pending';
+  return isRequested || (state === 'unknown' && vm.task?.isDone !== false) ? null : 'down';
+};
+
+export const createOutageTracker = () => {
+  const failovers = new Map<string, Failover>();
+  return {
+    /** Call this for every change of a VM's record, because a failover can finish between two evaluations. */
+    noteChange: (before: VmRecord | undefined, after: VmRecord | undefined): void => {
+      if (before === undefined) return;
+      const { name } = before.spec;
+      if (after?.spec.name !== name || after.desired === 'stopped') return void failovers.delete(name);
+      const isRestart = after.restartsMs?.length && after.restartsMs.at(-1) !== before.restartsMs?.at(-1);
+      const isContinued = failovers.has(name) && failovers.get(name)?.running === undefined;
+      if (isRestart && !isContinued) failovers.set(name, { from: before.node });
+    },
+    evaluate: (
+      vms: readonly VmRecord[],
+      getStatus: (name: string) => VmStatus,
+      nowMs: number,
+    ): Pick<IncidentFacts, 'outages' | 'restarts'> => {
+      const outages: VmOutage[] = [];
+      const restarts: IncidentFacts['restarts'][number][] = [];
+      for (const vm of vms) {
+        const { name, ha, disks } = vm.spec;
+        const status = getStatus(name);
+        const state = findOutageState(vm, status);
+        const failover = failovers.get(name);
+        if (failover !== undefined && state === null && getState(vm, status) === 'running')
+          failover.running ??= { node: vm.node, atMs: nowMs };
+        if (failover?.running !== undefined) {
+          if (isWithin(KEEP_MS, failover.running.atMs, nowMs))
+            restarts.push({ vm: name, from: failover.from, ...failover.running });
+          else failovers.delete(name);
+        }
+        if (state === null) continue;
+        const host = failover !== undefined && failover.running === undefined ? failover.from : vm.node;
+        outages.push({ vm: name, host, state, ha, pools: disks.map(({ volume }) => volume.pool.name) });
+      }
+      return { outages, restarts };
+    },
+  };
+};

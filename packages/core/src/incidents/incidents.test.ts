@@ -1,0 +1,345 @@
+// Tests the grouping, the life of an incident and its alerts together, on a cluster of the replicas n0, n1 and n2.
+
+import { describe, expect, it } from 'vitest';
+import { getPendingAlert, isQuiet, type MuteRecord } from '../alerts/channel';
+import type { Channel } from '../api/alert-channels';
+import type { Member } from '../cluster/member';
+import { buildHealthCheck, HEALTH_CHECKS, type PublishedFacts } from '../health/catalog';
+import { evaluatePublished } from '../health/evaluate';
+import type { HealthCheck } from '../health/health-check';
+import type { Evidence, VmOutage } from './causes';
+import { diagnose } from './diagnose';
+import { filterStepsWithoutLeader, planSteps } from './plan';
+import { applyStep, findExcessIncidents, type IncidentRecord, type IncidentStep, toIncident } from './record';
+
+const NAMES = ['n0', 'n1', 'n2'];
+const START_MS = Date.parse('2026-03-01T12:00:00Z');
+const CHANNEL = { name: 'constructor', severity: 'warning', quiet: null } as Channel;
+
+type Situation = Partial<Pick<Evidence, 'checks' | 'published' | 'outages' | 'restarts' | 'nodes'>> & {
+  readonly unreachable?: readonly string[];
+  readonly self?: string;
+};
+type Options = { readonly channel?: Partial<Channel>; readonly mutes?: readonly MuteRecord[] };
+
+const outage = (vm: string, host: string, state: VmOutage['state']): VmOutage => ({
+  vm,
+  host,
+  state,
+  ha: true,
+  pools: ['ceph'],
+});
+const silentNode = (name: string, ...vms: string[]) => ({
+  ...{ name, since: null, isAlive: false, isDrained: false, isNew: false, hasSharedUser: false },
+  vms: vms.map((vm) => ({ name: vm, ha: false })),
+});
+const deadHost = (name: string, ...vms: string[]): Situation => ({
+  unreachable: [name],
+  nodes: [silentNode(name, ...vms)],
+  checks: [buildHealthCheck('HOST_DOWN', silentNode(name, ...vms))],
+});
+const downDisk = (host: string, osd: number): Partial<PublishedFacts> => ({
+  STORAGE_DISK_DOWN: [{ host, osd, disk: `S${osd}`, isOnline: true }],
+  STORAGE_DEGRADED: [{ hosts: [host], isPlanned: false, canHeal: false }],
+});
+const STORAGE_LINK = { NETWORK_LINK_FAILED: [{ networks: ['storage'], fault: 'down', hosts: ['n1', 'n2'] }] } as const;
+const STALLED = [outage('web', 'n0', 'stalled')];
+
+/** Runs the planner once a second, and collects the alerts and events. n0 is the leader while there is a quorum. */
+const createCluster = ({ channel, mutes = [] }: Options = {}) => {
+  const records = new Map<string, IncidentRecord>();
+  const alerts: string[] = [];
+  const steps: IncidentStep[] = [];
+  let observed = new Map<string, number>();
+  let nowMs = START_MS;
+  const apply = (step: IncidentStep): void => {
+    const record = applyStep(records.get(step.id), step);
+    if (record !== null) records.set(step.id, record);
+    steps.push(step);
+  };
+  const tick = (situation: Situation, sinceMs: number): void => {
+    const { unreachable = [], self = 'n0', published = {}, outages = [], restarts = [], nodes = [] } = situation;
+    const hasLeader = unreachable.length < 2;
+    const lastContactAt = new Date(sinceMs - 3_000).toISOString();
+    const members = NAMES.map((name) => {
+      const phase = unreachable.includes(name) ? 'unreachable' : 'ready';
+      return { id: name, name, role: 'voter', phase, isSelf: name === self, lastContactAt } as Member;
+    });
+    const checks: HealthCheck[] = [
+      ...(hasLeader ? [] : [buildHealthCheck('NO_QUORUM')]),
+      ...unreachable.map((name) =>
+        buildHealthCheck('MEMBER_UNREACHABLE', { name, lastContactAt, reportedError: null }),
+      ),
+      ...(situation.checks ?? []),
+      ...evaluatePublished(published),
+    ];
+    const storage = { storageHosts: NAMES, storagePools: ['ceph'] };
+    const evidence = { checks, published, outages, restarts, nodes, self, isLeader: self === 'n0', ...storage };
+    const incidents = [...records.values()];
+    const diagnoses = diagnose(evidence, incidents, nowMs);
+    observed = new Map(diagnoses.map(({ scope: { key } }) => [key, observed.get(key) ?? nowMs]));
+    const servedBy = { memberId: self, name: self, role: 'voter' as const };
+    const view = {
+      ...{ nowMs, hasLeader, incidents, restarts, uptimeMs: 60_000, storageActions: [] },
+      status: { members, healthChecks: checks, leaderId: hasLeader ? 'n0' : null, servedBy },
+      getObservedMs: (key: string) => nowMs - (observed.get(key) ?? nowMs),
+      createId: (key: string) => `${key} ${records.size}`,
+    };
+    planSteps(view, diagnoses).forEach(apply);
+    for (const record of [...records.values()]) {
+      const state = getPendingAlert({ ...CHANNEL, ...channel }, record, { mutes, nowMs });
+      if (state === null) continue;
+      const { severity, title } = toIncident(record);
+      alerts.push(`${state} ${severity} ${title}`);
+      apply({
+        kind: 'notify',
+        id: record.id,
+        channel: CHANNEL.name,
+        notified: state === 'resolved' ? state : severity,
+      });
+    }
+  };
+  return {
+    alerts,
+    steps,
+    records,
+    now: () => nowMs,
+    events: () =>
+      steps.flatMap((step) => (step.kind === 'put' ? step.events.map((it) => `${it.type} ${it.subject}`) : [])),
+    /** Keeps up the situation, and returns the open incidents. */
+    run: (seconds: number, situation: Situation = {}) => {
+      const sinceMs = nowMs;
+      for (; nowMs < sinceMs + seconds * 1_000; nowMs += 1_000) tick(situation, sinceMs);
+      return [...records.values()].filter(({ untilMs }) => untilMs === null).map(toIncident);
+    },
+  };
+};
+
+describe('the cause of an incident', () => {
+  const { disk } = HEALTH_CHECKS.DISK_UNHEALTHY.example;
+  const hungDisk = buildHealthCheck('DISK_UNHEALTHY', { name: 'n2', disk: { ...disk, isHung: true } });
+  const unusable = (pool: string) => ({ POOL_UNUSABLE: [{ pool, node: 'n0', reason: 'timeout' }] });
+  const ownLinks = NAMES.map((host) => ({ networks: ['storage'], fault: 'large-frames', hosts: [host] }) as const);
+
+  it.each<[string, Situation, string[]]>([
+    ['a dead host without VMs', { ...deadHost('n2'), published: downDisk('n2', 2) }, ['warning Host n2 is down.']],
+    ['a dead host with a VM', deadHost('n2', 'db'), ['critical Host n2 is down.']],
+    [
+      'a dead host and a failed disk of another host',
+      { ...deadHost('n2'), published: downDisk('n1', 1) },
+      ['warning Host n2 is down.', 'warning Disk S1 on n1 is down.'],
+    ],
+    [
+      'a link that stalls a VM on a third host',
+      { published: { ...STORAGE_LINK, ...unusable('ceph'), ...downDisk('n2', 2) }, outages: STALLED },
+      ['critical The storage link between n1 and n2 is down.'],
+    ],
+    [
+      'a link that one of its ends sees as an unreachable replica',
+      {
+        unreachable: ['n1'],
+        published: { NETWORK_LINK_FAILED: [{ networks: ['management'], fault: 'down', hosts: ['n0', 'n1'] }] },
+      },
+      ['warning The management link between n0 and n1 is down.'],
+    ],
+    [
+      'a switch',
+      { published: { NETWORK_LINK_FAILED: ownLinks } },
+      ['warning The storage links of n0, n1, n2 drop large frames.'],
+    ],
+    [
+      'a hung system disk',
+      { ...deadHost('n2', 'db'), checks: [...(deadHost('n2').checks ?? []), hungDisk], published: unusable('ceph') },
+      ['critical The system disk of n2 does not respond.'],
+    ],
+    [
+      'a slow disk',
+      { published: { STORAGE_DISK_SLOW: [{ host: 'n1', osd: 1, disk: 'S1' }] }, outages: STALLED },
+      ['critical Disk S1 on n1 is very slow.'],
+    ],
+    [
+      'an unusable pool, which a dead host does not explain',
+      {
+        ...deadHost('n2'),
+        published: unusable('nfs'),
+        outages: [{ ...outage('web', 'n0', 'stalled'), pools: ['nfs'] }],
+      },
+      ['warning Host n2 is down.', 'critical Storage pool nfs is unusable on 1 node.'],
+    ],
+    [
+      'a backup destination',
+      { checks: [buildHealthCheck('BACKUP_OFF_SITE_FAILING'), buildHealthCheck('VM_BACKUP_FAILED')] },
+      [`warning ${buildHealthCheck('BACKUP_OFF_SITE_FAILING').title}`],
+    ],
+    ['a stall without an explanation', { outages: STALLED }, ['critical VM web is stalled.']],
+    [
+      'a replica that only a follower misses',
+      { unreachable: ['n2'], self: 'n1' },
+      ['warning n1 cannot reach the replica n2.'],
+    ],
+  ])('is found for %s', (_title, situation, expected) => {
+    const incidents = createCluster().run(20, situation);
+    expect(incidents.map(({ severity, title }) => `${severity} ${title}`)).toEqual(expected);
+  });
+});
+
+describe('an incident', () => {
+  it('takes a better diagnosis without a second alert, and keeps it after the end', () => {
+    const cluster = createCluster();
+    cluster.run(20, { outages: STALLED });
+    cluster.run(60, { outages: STALLED, published: STORAGE_LINK });
+    const bypass = { STORAGE_BYPASSED: [{ name: 'the link between n1 and n2', hosts: ['n1', 'n2'], disk: null }] };
+    expect(cluster.run(300, { published: bypass })).toMatchObject([
+      { severity: 'warning', title: expect.stringMatching(/^The link between n1 and n2 has recovered\./) },
+    ]);
+    expect(cluster.run(20)).toEqual([]);
+    expect(cluster.alerts).toEqual([
+      'raised critical VM web is stalled.',
+      'resolved critical The storage link between n1 and n2 is down.',
+    ]);
+  });
+
+  it('absorbs an incident that turns out to have the same cause', () => {
+    const cluster = createCluster();
+    cluster.run(5, { unreachable: ['n1'], published: downDisk('n2', 2) });
+    const fault = { networks: ['management', 'storage'], fault: 'down', hosts: ['n1', 'n2'] } as const;
+    cluster.run(60, { unreachable: ['n1'], published: { ...downDisk('n2', 2), NETWORK_LINK_FAILED: [fault] } });
+    expect([...cluster.records.values()].map(({ isMerged }) => isMerged)).toEqual([false, true]);
+    expect(cluster.alerts).toEqual(['raised warning The network link between n1 and n2 is down.']);
+  });
+
+  it('does not hide a later fault', () => {
+    const cluster = createCluster();
+    const crashed = [outage('old', 'n2', 'down')];
+    cluster.run(200, { outages: crashed });
+    cluster.run(200, { outages: [...crashed, outage('new', 'n1', 'down')] });
+    cluster.run(30, { ...deadHost('n2'), outages: [...crashed, outage('new', 'n1', 'down')] });
+    expect(cluster.alerts).toEqual([
+      'raised critical VM old is unavailable.',
+      'raised critical VM new is unavailable.',
+      'raised warning Host n2 is down.',
+    ]);
+  });
+
+  it('sends one alert when it gets worse, and none while it flaps', () => {
+    const cluster = createCluster();
+    for (const outages of [[], STALLED, [], STALLED]) {
+      cluster.run(20, { published: STORAGE_LINK, outages });
+      cluster.run(10);
+    }
+    cluster.run(10);
+    expect(cluster.alerts.map((alert) => alert.split(' ', 2).join(' '))).toEqual([
+      'raised warning',
+      'worsened critical',
+      'resolved critical',
+    ]);
+  });
+
+  it('reports a failover, and bounds its timeline', () => {
+    const cluster = createCluster();
+    const restarts = [{ vm: 'web', from: 'n2', node: 'n0', atMs: START_MS + 11_000 }];
+    cluster.run(11, deadHost('n2', 'web'));
+    expect(cluster.run(1, { ...deadHost('n2'), restarts })).toMatchObject([
+      { severity: 'warning', effect: 'No VM is down.', response: 'web restarted on n0 after 14 s.' },
+    ]);
+    for (let count = 0; count < 100; count += 1) cluster.run(1, deadHost('n2', `vm-${count}`));
+    const [{ timeline = [] } = {}] = cluster.records.values();
+    expect([timeline.length, timeline[1]?.text, timeline.at(-1)?.text]).toEqual([
+      40,
+      'web restarted on n0 after 14 s. No VM is down.',
+      '1 VM without HA is down: vm-99.',
+    ]);
+  });
+
+  it('is not written again while nothing changes', () => {
+    const cluster = createCluster();
+    cluster.run(300, { ...deadHost('n2', 'db'), published: downDisk('n2', 2) });
+    expect(cluster.steps.map(({ kind }) => kind)).toEqual(['put', 'notify']);
+  });
+
+  it('waits a minute for a replica that an upgrade restarts', () => {
+    const cluster = createCluster();
+    const situation = {
+      unreachable: ['n2'],
+      checks: [{ ...buildHealthCheck('UPGRADE_RUNNING'), severity: 'warning' as const }],
+    };
+    const countHosts = (seconds: number) =>
+      cluster.run(seconds, situation).filter(({ cause }) => cause.kind === 'host').length;
+    expect([countHosts(60), countHosts(1)]).toEqual([0, 1]);
+  });
+
+  it('is deleted after 200 others have ended', () => {
+    const records = [null, ...Array(202).keys()].map(
+      (untilMs) => ({ untilMs, sinceMs: 0, current: {} }) as IncidentRecord,
+    );
+    expect(findExcessIncidents(records).map(({ untilMs }) => untilMs)).toEqual([1, 0]);
+  });
+});
+
+describe('a lost quorum', () => {
+  it('is its own incident, is sent immediately, and records each event once', () => {
+    const cluster = createCluster();
+    cluster.run(20, { unreachable: ['n2'] });
+    cluster.run(1, { unreachable: ['n1', 'n2'] });
+    expect(cluster.alerts).toEqual([
+      'raised warning n2 is unreachable.',
+      expect.stringMatching(/^raised critical Quorum/),
+    ]);
+    cluster.run(1, { unreachable: ['n2'] });
+    cluster.run(1);
+    expect(cluster.events()).toEqual([
+      ...['member.lost n2', 'member.lost n1', 'quorum.lost cluster'],
+      ...['member.returned n1', 'quorum.regained cluster', 'member.returned n2'],
+    ]);
+  });
+
+  it('is recorded once if both sides of a partition write it', () => {
+    const [first, second] = ['n0', 'n2'].map((self) => {
+      const cluster = createCluster();
+      cluster.run(1, { self, unreachable: NAMES.filter((name) => name !== self) });
+      return cluster;
+    });
+    const step = second?.steps[0] as IncidentStep;
+    expect([first?.records.has(step.id), applyStep(first?.records.get(step.id), step)]).toEqual([true, null]);
+  });
+
+  it('leaves no events if only this replica was partitioned, and no incident unless an alert was sent', () => {
+    const cluster = createCluster();
+    cluster.run(1, { unreachable: ['n1', 'n2'] });
+    expect(filterStepsWithoutLeader(cluster.steps, true)).toMatchObject([{ events: [] }, { kind: 'notify' }]);
+    expect(filterStepsWithoutLeader(cluster.steps.slice(0, 1), true)).toEqual([]);
+  });
+});
+
+describe('an alert channel', () => {
+  const quiet = { from: '11:00', to: '13:00', timeZone: 'UTC' };
+  const mute = { v: 1, code: 'HOST_DOWN', subject: null, untilMs: START_MS + 25_000, reason: '', by: '' } as const;
+
+  it.each<[string, Options, string[]]>([
+    [
+      'only the critical part if that is its severity',
+      { channel: { severity: 'critical' } },
+      ['raised critical', 'resolved critical'],
+    ],
+    ['only the critical part during quiet hours', { channel: { quiet } }, ['raised critical', 'resolved critical']],
+    ['an alert when its mute expires', { mutes: [mute] }, ['raised critical', 'resolved critical']],
+    ['nothing about a muted incident', { mutes: [{ ...mute, untilMs: START_MS + 60_000 }] }, []],
+  ])('receives %s', (_title, options, expected) => {
+    const cluster = createCluster(options);
+    cluster.run(20, deadHost('n2'));
+    cluster.run(20, deadHost('n2', 'db'));
+    cluster.run(30);
+    expect(cluster.alerts.map((alert) => alert.split(' ', 2).join(' '))).toEqual(expected);
+  });
+
+  it.each([
+    ['2026-01-10T20:59:00Z', false],
+    ['2026-01-10T21:00:00Z', true],
+    ['2026-01-10T23:30:00Z', true],
+    ['2026-01-11T06:00:00Z', false],
+    ['2026-07-10T20:00:00Z', true],
+    ['2026-07-11T05:00:00Z', false],
+  ])('with quiet hours from 22:00 to 07:00 in Berlin is quiet at %s: %s', (at, expected) => {
+    expect(isQuiet({ from: '22:00', to: '07:00', timeZone: 'Europe/Berlin' }, Date.parse(at))).toBe(expected);
+  });
+});

@@ -1,0 +1,155 @@
+/**
+ * The stored record of an incident, and the steps that change it. A step applies to only one state of the record, so
+ * several replicas can write the same step, or write it late, and it takes effect once.
+ */
+import { z } from 'zod';
+import { type Incident, type IncidentDetails, IncidentSchema, NextStepSchema } from '../api/incidents';
+import type { EventType } from '../events/event';
+import { formatList } from '../health/format-list';
+import { HealthCheckSchema } from '../health/health-check';
+import { formatElapsed } from '../text/format';
+
+/** An incident that returns within this time continues, so its end is not reported earlier. */
+export const SETTLE_MS = 15_000;
+const MAX_ENDED_INCIDENTS = 200;
+
+const DescriptionSchema = IncidentSchema.pick({
+  severity: true,
+  cause: true,
+  code: true,
+  subject: true,
+  title: true,
+  effect: true,
+}).extend({ nextStep: NextStepSchema });
+export type Description = z.infer<typeof DescriptionSchema>;
+
+/** Identifies a cause, and says which symptoms it explains. See `causes.ts`. */
+const ScopeSchema = z.object({
+  key: z.string(),
+  areas: z.array(z.string()),
+  hosts: z.array(z.string()),
+  pools: z.array(z.string()),
+});
+export type Scope = z.infer<typeof ScopeSchema>;
+
+// @stored etcd/alerts/incident-log
+export const IncidentRecordSchema = z.object({
+  v: z.literal(1),
+  id: z.string(),
+  /** Counts the changes, except those of `notified`. */
+  revision: z.number().int().positive(),
+  /** The replica that updates the incident and sends its alerts. */
+  by: z.string(),
+  scope: ScopeSchema,
+  current: DescriptionSchema,
+  /** True if the cause is gone, and only its effects remain. */
+  isRecovering: z.boolean(),
+  /** Describes the incident after its end, with the best diagnosis and the worst effect. */
+  summary: DescriptionSchema.extend({ rank: z.number(), vmCount: z.number() }),
+  vms: IncidentSchema.shape.vms,
+  checks: z.array(HealthCheckSchema),
+  restarts: z.array(z.object({ vm: z.string(), node: z.string(), afterMs: z.number() })),
+  /** What else Quorate has done, one sentence each. */
+  actions: z.array(z.string()),
+  /** The unreachable replicas whose return this incident records as an event. */
+  lostMembers: z.array(z.string()),
+  timeline: z.array(z.object({ atMs: z.number(), text: z.string() })),
+  sinceMs: z.number(),
+  openedMs: z.number(),
+  updatedMs: z.number(),
+  untilMs: z.number().nullable(),
+  /** True if the incident ended because another one turned out to have the same cause. */
+  isMerged: z.boolean(),
+  /** The severity that each channel was last alerted of, or `resolved`, by channel name. */
+  notified: z.record(z.string(), z.enum(['warning', 'critical', 'resolved'])),
+});
+export type IncidentRecord = z.infer<typeof IncidentRecordSchema>;
+export type Notified = IncidentRecord['notified'][string];
+
+export type StepEvent = {
+  readonly type: EventType;
+  readonly subject: string;
+  readonly detail: string;
+  readonly atMs: number;
+};
+
+/** `put` replaces the revision that `formerOwner` has written, and `notify` records that a channel was alerted. */
+export type IncidentStep = { readonly id: string } & (
+  | {
+      readonly kind: 'put';
+      readonly record: IncidentRecord;
+      readonly formerOwner: string | undefined;
+      readonly events: readonly StepEvent[];
+    }
+  | { readonly kind: 'notify'; readonly channel: string; readonly notified: Notified }
+);
+
+/** Returns the record after the step, or null if the step was already applied or is obsolete. */
+export const applyStep = (before: IncidentRecord | undefined, step: IncidentStep): IncidentRecord | null => {
+  if (step.kind === 'put') {
+    const isNext = (before?.revision ?? 0) === step.record.revision - 1 && before?.by === step.formerOwner;
+    return isNext ? { ...step.record, notified: before?.notified ?? {} } : null;
+  }
+  if (before === undefined) return null;
+  const sent = getNotified(before, step.channel);
+  const isObsolete = sent === step.notified || (step.notified === 'warning' && sent === 'critical');
+  return isObsolete ? null : { ...before, notified: { ...before.notified, [step.channel]: step.notified } };
+};
+
+/** A channel can have the name of a member of `Object.prototype`. */
+export const getNotified = ({ notified }: IncidentRecord, channel: string): Notified | undefined =>
+  Object.hasOwn(notified, channel) ? notified[channel] : undefined;
+
+/** Returns true if `atMs` is less than `ms` away. A time in the far future comes from a wrong clock. */
+export const isWithin = (ms: number, atMs: number, nowMs: number): boolean => Math.abs(nowMs - atMs) < ms;
+
+/** Sorts the open incidents first, critical and new ones at the top, and then the others by their end. */
+export const sortIncidents = (records: Iterable<IncidentRecord>): IncidentRecord[] => {
+  const getGroup = ({ untilMs, current }: IncidentRecord): number =>
+    untilMs === null ? Number(current.severity !== 'critical') : 2;
+  return [...records].sort((a, b) => getGroup(a) - getGroup(b) || (b.untilMs ?? b.sinceMs) - (a.untilMs ?? a.sinceMs));
+};
+
+/** Returns the incidents that ended longest ago and exceed the number that is kept. */
+export const findExcessIncidents = (records: Iterable<IncidentRecord>): IncidentRecord[] =>
+  sortIncidents(records)
+    .filter(({ untilMs }) => untilMs !== null)
+    .slice(MAX_ENDED_INCIDENTS);
+
+/** Returns a sentence such as "web restarted on host-0 after 14 s.", or none without restarts. */
+export const describeRestarts = (restarts: IncidentRecord['restarts']): string[] => {
+  const [first] = restarts;
+  if (first === undefined) return [];
+  const time = formatElapsed(Math.max(1, ...restarts.map(({ afterMs }) => Math.round(afterMs / 1_000))) * 1_000);
+  if (restarts.length === 1) return [`${first.vm} restarted on ${first.node} after ${time}.`];
+  return [`${restarts.length} VMs restarted within ${time}: ${formatList(restarts.map(({ vm }) => vm))}.`];
+};
+
+/** Converts a record for the API. */
+export const toIncident = (record: IncidentRecord): Incident => {
+  const { id, vms, restarts, actions, sinceMs, untilMs } = record;
+  const { severity, cause, code, subject, title, effect, nextStep } =
+    untilMs === null ? record.current : record.summary;
+  return {
+    id,
+    severity,
+    cause,
+    code,
+    subject,
+    title,
+    effect,
+    response: [...describeRestarts(restarts), ...actions].join(' '),
+    nextStep,
+    vms,
+    since: new Date(sinceMs).toISOString(),
+    until: untilMs === null ? null : new Date(untilMs).toISOString(),
+  };
+};
+
+export const toTimeline = ({ timeline, untilMs, isMerged }: IncidentRecord): IncidentDetails['timeline'] => {
+  const text = isMerged ? 'Another incident has the same cause, and continues.' : 'The incident ended.';
+  return [...timeline, ...(untilMs === null ? [] : [{ atMs: untilMs, text }])].map((entry) => ({
+    at: new Date(entry.atMs).toISOString(),
+    text: entry.text,
+  }));
+};
