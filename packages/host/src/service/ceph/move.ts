@@ -6,7 +6,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { type CephCallInput, type MonitorMap, MonitorMapSchema } from '@quorate/core/storage/ceph';
 import { pathExists } from '@quorate/kit/atomic-file';
 import { run } from '../disks/programs';
-import { giveToCeph, runCommands } from './commands';
+import { giveToCeph, runCommands, waitUntil } from './commands';
 import {
   type CephRuntime,
   describeDaemon,
@@ -74,7 +74,7 @@ const injectMap = (runtime: CephRuntime, member: Member, map: MonitorMap): Promi
   });
 
 /** The quorum commits the address even if it is unchanged, which also replaces an injected map on all monitors. */
-const followQuorum = async (runtime: CephRuntime, member: Member): Promise<void> => {
+const followQuorum = async (runtime: CephRuntime, member: Member, signal: AbortSignal): Promise<void> => {
   const { name, address } = member;
   const listed = (await readMaps(runtime)).monitors.find((monitor) => monitor.name === name);
   // `cleanUpCeph` deletes a monitor that Ceph has removed.
@@ -83,6 +83,10 @@ const followQuorum = async (runtime: CephRuntime, member: Member): Promise<void>
     throw new AppError('CONFLICT', { message: `the monitor ${name} is in the quorum at ${listed.address}` });
   await runCommands(runtime, { prefix: 'mon set-addrs', name, addrs: toMonitorAddress(address) });
   if (listed.isInQuorum) return;
+  // The monitors respond to that command before they have committed their new map.
+  const isCommitted = async () =>
+    (await readMaps(runtime)).monitors.some((monitor) => monitor.name === name && monitor.address === address);
+  await waitUntil(`the new address of the monitor ${name}`, isCommitted, signal);
   const [current = ''] = await runCommands(runtime, { prefix: 'mon getmap' });
   await withStoredMap(runtime, member, async (stored) => {
     await writeFile(getMapPath(runtime), current);
@@ -112,7 +116,11 @@ const requireAddress = async (runtime: CephRuntime, member: Member, address: str
 };
 
 /** Implements `moveCeph`. Throws `CONFLICT`, `HOST_COMMAND_FAILED` or `STORAGE_UNAVAILABLE`. */
-export const moveMember = async (runtime: CephRuntime, before: Member, input: CephCallInput<'moveCeph'>) => {
+export const moveMember = async (
+  runtime: CephRuntime,
+  { member: before, ...input }: CephCallInput<'moveCeph'> & { readonly member: Member },
+  signal: AbortSignal,
+) => {
   const { address, map } = input;
   await requireAddress(runtime, before, address);
   const monitors = input.monitors.toSorted();
@@ -128,7 +136,7 @@ export const moveMember = async (runtime: CephRuntime, before: Member, input: Ce
   };
   await runtime.filter(member);
   await saveMember(runtime, member);
-  if (await hasDatabase(runtime)) await (map ? injectMap(runtime, member, map) : followQuorum(runtime, member));
+  if (await hasDatabase(runtime)) await (map ? injectMap(runtime, member, map) : followQuorum(runtime, member, signal));
   // A running daemon neither binds to a new address nor reads the monitors' addresses again.
   const daemons = [
     ...(member.monitor === 'joined' ? [describeDaemon(runtime, 'mgr', member)] : []),

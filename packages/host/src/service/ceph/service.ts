@@ -62,7 +62,7 @@ export const createCeph = (platform: CephPlatform, context: Pick<HostContext, 'l
     joinCeph: (input) => ownChanges(() => joinCluster(runtime, input), signal).then(done),
     configureCeph: (input) => change(input.fsid, (member) => configure(runtime, member, input)).then(done),
     readCephMonitorMap: ({ fsid }) => change(fsid, async (member) => ({ map: await readStoredMap(runtime, member) })),
-    moveCeph: (input) => change(input.fsid, (member) => moveMember(runtime, member, input)).then(done),
+    moveCeph: (input) => change(input.fsid, (member) => moveMember(runtime, { ...input, member }, signal)).then(done),
     addCephMonitor: ({ fsid }) => change(fsid, (member) => addMonitor(runtime, member, signal)).then(done),
     createOsd: ({ fsid, disk, reserved }) =>
       change(fsid, (member) => createOsd(runtime, { member, selection: disk, reserved }, signal)),
