@@ -44,6 +44,18 @@ export const mutations = {
     scenario:
       'the same guests in Ceph continue after all switches were down, although the hosts return 20 seconds apart',
   },
+  'hung-monitor-stays': {
+    file: 'packages/host/src/service/ceph/restarts.ts',
+    original: 'const monitor = isHung() ?',
+    replacement: 'const monitor = false ?',
+    scenario: 'a hung system disk does not keep the other hosts from starting VMs',
+  },
+  'bypass-keeps-needed-disk': {
+    file: 'packages/core/src/storage/bypass.ts',
+    original: 'link !== null || lacksOtherDisk(state, current)',
+    replacement: 'false',
+    test: 'packages/core/src/storage/bypass.test.ts',
+  },
   'operations-ignore-the-table': {
     file: `${OPERATIONS}/start.ts`,
     original: 'excludes(contender, other)',

@@ -3,6 +3,7 @@ import type { Server } from './cluster/server';
 import type { Host } from './kernel/host';
 import { addNetworkFault, type Network, type NetworkFault } from './kernel/network';
 import type { Process } from './kernel/process';
+import { cephClusters } from './models/ceph/cluster';
 import { note, record } from './timeline';
 
 export type Repair = () => void;
@@ -138,4 +139,14 @@ export const atFailpoint = (
   };
   for (const { failpointHandlers } of servers) failpointHandlers.add(onFailpoint);
   return { hasFired: () => repairFault !== undefined, repair: () => (repairFault ?? disarm)() };
+};
+
+/** Makes each write to the host's disks of replicated storage take this long. With an infinite time, they hang. */
+export const slowDataDisk = (host: Host, latencyMs: number): Repair => {
+  const osds = [...cephClusters.values()].flatMap((ceph) => ceph.osds.filter(({ process }) => process?.host === host));
+  const setLatency = (ms: number): void => {
+    for (const osd of osds) osd.latencyMs = ms;
+  };
+  setLatency(latencyMs);
+  return inject(host, `the data disk takes ${latencyMs} ms for a write`, () => setLatency(0));
 };

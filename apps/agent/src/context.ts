@@ -6,6 +6,7 @@ import type { Server } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { TransferAddress } from '@quorate/core/nodes/channel-calls';
 import type { AgentRequest, NodeCall, NodeStream, Progress } from '@quorate/core/nodes/link';
+import type { NodeFacts } from '@quorate/core/nodes/node';
 import type { Clock } from '@quorate/kit/clock';
 import type { Closer } from '@quorate/kit/closer';
 import type { Logger } from '@quorate/kit/logger';
@@ -51,6 +52,8 @@ export type AgentContext = {
   readonly getHost: () => string | undefined;
   /** Returns true if the replicas reject this node because it was removed from the cluster. */
   readonly isRemoved: () => boolean;
+  /** Returns the links on which this node's pings fail. */
+  readonly listLinkFaults?: () => NonNullable<NodeFacts['linkFaults']>;
   /** Connections to other nodes. */
   readonly channels: {
     /**

@@ -74,14 +74,15 @@ export const startAgent = async (
     output: await callHostService(hostServiceDir, request, call.signal),
   }));
   const hostFacts = getHostFacts();
+  const linkFacts = startLinkProbes({ ...context, callReplica });
+  const listLinkFaults = () => linkFacts.get().linkFaults;
   const services = await startServices(
-    { ...context, handle, serve, callReplica, channels, getHost, isRemoved },
+    { ...context, handle, serve, callReplica, channels, getHost, isRemoved, listLinkFaults },
     config,
     { proxySettings, hostServiceDir },
   );
   await serveLocalSocket(context, dispatch);
   const getStorageFacts = await watchStorageMemory(context, hostServiceDir);
-  const linkFacts = startLinkProbes({ ...context, callReplica });
   let everyMs = config.heartbeat;
   let isShuttingDown = false;
   const sendHeartbeat = async (loopSignal: AbortSignal): Promise<void> => {

@@ -6,7 +6,7 @@ import { availableParallelism, loadavg } from 'node:os';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseOutput } from '@quorate/host/service/ceph/commands';
-import { TIMER_SECONDS } from '@quorate/host/service/ceph/monitor';
+import { TIMER_SECONDS } from '@quorate/host/service/ceph/tuning';
 import { run } from '@quorate/host/service/disks/programs';
 import { z } from 'zod';
 import { selfCpuMs } from '../harness/cpu-time';

@@ -10,11 +10,12 @@ import { createLoopDisks, type LoopDisk, renderLsblk } from './loop-disks';
 import { buildPackages } from './packages';
 import { testDir } from './paths';
 import { type CommandOptions, type CommandResult, expectSuccess } from './run-command';
+import { createSystemDisk, removeSystemDisk, setSystemDiskHung } from './system-disks';
 import { command, type ImageOptions, LIMITS, podman, provideHostImage, runOrThrow } from './systemd-images';
 import { waitFor } from './wait-for';
 
 /** The management network is 10.0.0.0/24 on eth0, and the optional storage network is `STORAGE_NETWORK` on eth1. */
-type Network = 'management' | 'storage';
+export type Network = 'management' | 'storage';
 
 export type SystemdHost = {
   readonly name: string;
@@ -45,6 +46,8 @@ export type SystemdHost = {
   readonly setConnected: (network: Network, isConnected: boolean) => Promise<void>;
   /** Freezes or thaws all processes of the host. */
   readonly setFrozen: (isFrozen: boolean) => Promise<void>;
+  /** Blocks or continues all writes to the root file system. Requires `hasSystemDisks`. */
+  readonly setSystemDiskHung: (isHung: boolean) => Promise<void>;
   /** Returns false once the host has powered off. */
   readonly isOn: () => Promise<boolean>;
 };
@@ -109,6 +112,8 @@ export type HostsOptions = ImageOptions & {
   /** The size in bytes of each empty disk that every host gets. A host cannot open any other block device. */
   readonly diskSizes?: readonly number[];
   readonly hasStorageNetwork?: boolean;
+  /** Gives each host's root file system a device of its own. */
+  readonly hasSystemDisks?: boolean;
   /** Names the containers NAME-0, NAME-1 and so on, and reuses them if an earlier run has not closed them. */
   readonly name?: string | undefined;
 };
@@ -131,7 +136,9 @@ export const createSystemdHosts = async (
   const loopDisks = createLoopDisks(testDir(`${prefix}-disks`));
   const close = async () => {
     for (const name of names) {
+      await setSystemDiskHung(name, false).catch(() => undefined);
       await command(podman('rm', '-f', '-t', '0', name));
+      await removeSystemDisk(name);
       await command(['ip', 'netns', 'del', name]);
     }
     await command(['ip', 'netns', 'del', bridgeNamespace]);
@@ -146,7 +153,8 @@ export const createSystemdHosts = async (
         disks.push(await loopDisks.add(`host-${number}-disk-${disks.length}`, sizeBytes));
       // Use the same addresses as the documentation.
       const address = `10.0.0.${number + 10}`;
-      specs.push({ name, bridgeNamespace, image, address, volumes, disks, networks, number, areNodes, installed });
+      const root = options.hasSystemDisks && !isReused ? ['--rootfs', await createSystemDisk(name, image)] : [image];
+      specs.push({ name, bridgeNamespace, root, address, volumes, disks, networks, number, areNodes, installed });
     }
     const hosts = await Promise.all(specs.map(isReused ? openHost : createHost));
     return { hosts, bridgeNamespace: `/run/netns/${bridgeNamespace}`, isReused, close };
@@ -159,7 +167,8 @@ export const createSystemdHosts = async (
 type HostSpec = {
   readonly name: string;
   readonly bridgeNamespace: string;
-  readonly image: string;
+  /** podman's arguments for the root file system. */
+  readonly root: readonly string[];
   readonly address: string;
   readonly volumes: readonly string[];
   readonly disks: readonly LoopDisk[];
@@ -216,7 +225,7 @@ const addFiles = async ({ name, number, address, installed }: HostSpec): Promise
 };
 
 const createHost = async (spec: HostSpec): Promise<SystemdHost> => {
-  const { name, image, volumes, disks, number, areNodes, installed } = spec;
+  const { name, root, volumes, disks, number, areNodes, installed } = spec;
   await connectHost(spec);
   const capabilities = areNodes ? ['--cap-add', 'SYS_ADMIN,SYS_PTRACE,NET_RAW', '--device', '/dev/net/tun'] : [];
   await runOrThrow(
@@ -234,7 +243,7 @@ const createHost = async (spec: HostSpec): Promise<SystemdHost> => {
         // lsblk needs these links, which give no access to a device.
         ...(disks.length > 0 ? ['--security-opt', 'unmask=/sys/dev/block', '--security-opt', allowAsyncIo()] : []),
       ],
-      ...['--hostname', `host-${number}`, '--name', name, '--network', `ns:/run/netns/${name}`, image],
+      ...['--hostname', `host-${number}`, '--name', name, '--network', `ns:/run/netns/${name}`, ...root],
       ...(areNodes ? ['sh', '-c', NODE_INIT] : []),
     ),
   );
@@ -313,6 +322,7 @@ const openHost = async (spec: HostSpec): Promise<SystemdHost> => {
     setFrozen: async (isFrozen) => {
       await runOrThrow(podman(isFrozen ? 'pause' : 'unpause', name));
     },
+    setSystemDiskHung: (isHung) => setSystemDiskHung(name, isHung),
     isOn,
   };
 };

@@ -3,22 +3,21 @@
  * systemd and the reboots are real, and the updates come from a repository that the test builds.
  */
 
-import { chmodSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { expect as expectInPage } from '@playwright/test';
 import { TaskSchema } from '@quorate/core/api/tasks';
-import { expect, it, onTestFinished } from 'vitest';
-import { chromiumPath, launchBrowser, saveScreenshot } from '../harness/browser';
+import { expect, it } from 'vitest';
+import { saveScreenshot } from '../harness/browser';
 import { repoRoot, testDir } from '../harness/paths';
 import { INSTALL, type SystemdHost } from '../harness/systemd-hosts';
 import { waitFor } from '../harness/wait-for';
-import { createSignInPage } from '../pages/sign-in-page';
+import { ADMINISTRATOR, openDashboard } from './dashboard';
 import { type Hosts, waitForVoters } from './install-steps';
 import { bootAfterShutdown, INSTALLATION, PUBLISH, startHosts, step, usePackages } from './test-hosts';
 
 const WAIT = { timeoutMs: 300_000 };
 const UPDATE_TIMEOUT_MS = 1_200_000;
-const ADMINISTRATOR = { name: 'admin', password: 'a long test password' };
 const ADDRESSES = '10.0.0.10 10.0.0.11 10.0.0.12';
 /** Both clients try the hosts in turn. A line in a file is one acknowledged write, or the outcome of one request. */
 const WRITER = `for i in $(seq 100000); do
@@ -81,22 +80,8 @@ const createVm = async (host: SystemdHost): Promise<string> => {
   return retry(host, 'curl -fsS -m 5 10.0.0.12:8800');
 };
 
-/** Starts Chromium in the network of the host outside the cluster. It trusts any certificate. */
-const openDashboard = async (outside: SystemdHost) => {
-  const launcher = testDir('host-updates', 'chromium');
-  const command = `nsenter --net=${outside.networkNamespace} ${chromiumPath()} --ignore-certificate-errors --no-proxy-server`;
-  writeFileSync(launcher, `#!/bin/sh\nexec ${command} "$@"\n`);
-  chmodSync(launcher, 0o755);
-  const browser = await launchBrowser(launcher);
-  onTestFinished(browser.close);
-  const { page } = await browser.openPage();
-  page.setDefaultTimeout(120_000);
-  await createSignInPage(page).signIn('https://10.0.0.10:8080/hosts', ADMINISTRATOR);
-  return page;
-};
-
 const updateInDashboard = async (outside: SystemdHost): Promise<string> => {
-  const page = await openDashboard(outside);
+  const page = await openDashboard(outside, 'https://10.0.0.10:8080/hosts');
   const slowly = { timeout: 120_000 };
   const updates = page.getByRole('table', { name: 'Updates' });
   await page.getByRole('button', { name: 'Check for updates' }).click();

@@ -70,7 +70,7 @@ export const createStorageCluster = async (
   packages: string,
   { hasBlankHost = true, ...options }: HostsOptions & { readonly hasBlankHost?: boolean } = {},
 ) => {
-  const { hosts, isReused, close } = await createSystemdHosts(hasBlankHost ? 4 : 3, log, {
+  const { hosts, bridgeNamespace, isReused, close } = await createSystemdHosts(hasBlankHost ? 4 : 3, log, {
     suite: 'trixie',
     ...options,
     packages,
@@ -126,6 +126,7 @@ export const createStorageCluster = async (
 
   return {
     members,
+    bridgeNamespace,
     isReused,
     blank: hosts[3] as SystemdHost,
     /** The API of the first member, whose host is never replaced. */

@@ -1,9 +1,12 @@
-// Measures the latency and free space of file systems, for preflight checks and health checks.
+// Measures the latency and free space of file systems, and detects hung disks, for preflight checks and health checks.
 
 import { randomBytes } from 'node:crypto';
 import { constants } from 'node:fs';
+import { utimes } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
+import { syncDirectory } from '@quorate/kit/atomic-file';
+import type { Clock } from '@quorate/kit/clock';
 import { access, nullUnlessHung, open, realpath, rm, stat, statfs } from '@quorate/kit/isolated-fs';
 import { percentile } from './percentile';
 
@@ -98,5 +101,31 @@ export const inspectDisk = async (dir: string) => {
     freeBytes: bavail * bsize,
     freeFiles: files === 0 ? null : ffree,
     isReadOnly: accessErrorCode === 'EROFS',
+  };
+};
+
+/** A busy disk can delay a flush for some seconds. */
+const DISK_HUNG_MS = 10_000;
+
+/**
+ * Creates a detector for a disk that no longer completes writes. It changes the times of a directory and flushes them,
+ * which needs no file and no free space. At most one write is in progress, and a write that fails is no hang.
+ */
+export const createHangDetector = (dir: string, clock: Pick<Clock, 'monotonic' | 'now'>) => {
+  let startedAtMs: number | null = null;
+  return {
+    /** Starts a write unless one is in progress. */
+    probe: (): void => {
+      if (startedAtMs !== null) return;
+      startedAtMs = clock.monotonic();
+      const now = new Date(clock.now());
+      void utimes(dir, now, now)
+        .then(() => syncDirectory(dir))
+        .catch(() => undefined)
+        .then(() => {
+          startedAtMs = null;
+        });
+    },
+    isHung: (): boolean => startedAtMs !== null && clock.monotonic() - startedAtMs >= DISK_HUNG_MS,
   };
 };

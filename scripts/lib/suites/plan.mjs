@@ -74,6 +74,7 @@ const pages = {
 const installation = { ...aloneDrill, needs: [...cluster, 'podman'] };
 const installedStorage = { ...installation, pattern: named('installation', ['replicated-storage']) };
 const installedHa = { ...installation, pattern: named('installation', ['high-availability']) };
+const installedFaults = { ...installation, pattern: named('installation', ['partial-failures']) };
 /** Load cannot fail a simulation, so it takes the CPU time that real clusters leave while they wait. */
 const besideSim = { runsWith: 'sim', needsPriority: true };
 const story = { ...drill, name: 'stories', pattern: named('drills', stories) };
@@ -139,6 +140,8 @@ export const testClasses = [
   { ...installedStorage, name: 'installation-storage-changes', isVariant: true, env: { TEST_STORAGE_PART: 'changes' } },
   { ...installedHa, name: 'installation-ha-outages', env: { TEST_HA_PART: 'outages' } },
   { ...installedHa, name: 'installation-ha-failovers', isVariant: true, env: { TEST_HA_PART: 'failovers' } },
+  { ...installedFaults, name: 'installation-faulty-links', env: { TEST_FAULTS_PART: 'links' } },
+  { ...installedFaults, name: 'installation-faulty-hosts', isVariant: true, env: { TEST_FAULTS_PART: 'hosts' } },
   { ...int, ...variant, name: 'int-extended', repeats: 'int', contains: hasExtendedTests },
   { ...pages, suite: 'release', isVariant: true, name: 'pages-extended' },
   { ...story, ...variant, name: 'stories-extended', contains: hasExtendedTests },
@@ -189,7 +192,7 @@ const filesByNeed = {
   release: /drills\/release\.e2e/,
   actionlint: /workflows\.e2e/,
   seaweedFs: /object-lock\.e2e/,
-  chromium: /installation\/host-updates|release\/installer/,
+  chromium: /installation\/(host-updates|partial-failures)|release\/installer/,
   iso: /release\/installer/,
   podman: /release\/installer-journey/,
   docker: /installation\/compose/,

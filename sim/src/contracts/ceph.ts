@@ -119,6 +119,23 @@ export const cephContract: Record<string, (subject: CephSubject) => Promise<void
     assert.deepEqual((await read(subject)).maintenanceHosts, []);
   },
 
+  'keeps a bypassed disk down, and measures it through its socket': async (subject) => {
+    const [a, b, c] = subject.hosts;
+    const { id, uuid } = (await read(subject)).osds[1] ?? { id: 0, uuid: '' };
+    const setBypass = (bypass: CephState['bypass']) => change(subject, { kind: 'setBypass', bypass });
+    assert.equal(await setBypass({ kind: 'link', hosts: [a.name, b.name], sinceMs: 1 }), true);
+    await untilGroups(subject, { clean: GROUPS });
+    const bypass = { kind: 'disk', osd: id, sinceMs: 2 } as const;
+    await subject.until('the disk is bypassed', () => setBypass(bypass));
+    await untilGroups(subject, { degraded: GROUPS });
+    assert.equal(typeof (await call(b, 'probeOsd', { fsid, uuid })).latencyMs, 'number');
+    assert.equal(await setBypass({ kind: 'host', host: c.name, sinceMs: 3 }), false);
+    const state = await read(subject);
+    assert.deepEqual([state.bypass, state.isTuned, state.osds[1]?.isUp], [bypass, true, false]);
+    await setBypass(null);
+    await untilGroups(subject, { clean: GROUPS });
+  },
+
   'serves all data without one host, and protects the other two': async (subject) => {
     const [, b, c] = subject.hosts;
     const uuid = await findUuid(subject, c);

@@ -2,7 +2,9 @@
  * Pings the storage of this node's pools, each in its own loop. A pool whose storage does not respond is "lost". See
  * DESIGN.md.
  */
+import type { AppError } from '@quorate/core/errors/app-error';
 import { MAX_LOST_POOLS } from '@quorate/core/nodes/node';
+import { getPoolCapabilities } from '@quorate/core/storage/pool-types';
 import type { PoolLocation } from '@quorate/core/vms/vm';
 import { runLoop } from '@quorate/kit/loop';
 import { abandonDuringOutage } from '@quorate/kit/outage';
@@ -14,14 +16,16 @@ type WatchedPool = {
   readonly stop: AbortController;
   /** Aborted with the error while the pool is lost, and replaced when the pool returns. */
   lost: AbortController;
-  /** The result of the last successful ping, or null if there has been none. */
+  /** Null for a file system until a ping has succeeded. */
   rejectsFencedWrites: boolean | null;
   isUnsafeForHa: boolean;
   trackedAtMs: number;
+  /** Returns an error for as long as the pool counts as lost although its pings may succeed. */
+  findLoss?: (() => AppError | null) | undefined;
 };
 export type PoolWatch = ReturnType<typeof createPoolWatch>;
 
-const PING_INTERVAL_MS = { responding: 10_000, lost: 1_000 };
+const PING_INTERVAL_MS = { responding: 5_000, lost: 1_000 };
 /** The replicas check each pool every minute, so a pool that has not been named for this long was removed. */
 const UNUSED_AFTER_MS = 300_000;
 
@@ -48,7 +52,9 @@ export const createPoolWatch = (
     const { pool, lost } = entry;
     if (clock.monotonic() - entry.trackedAtMs > UNUSED_AFTER_MS) return forget(pool);
     // The health check reports other failures, such as a revoked key. They do not affect running VMs.
-    const result = await ping(pool).catch(() => null);
+    const error = entry.findLoss?.() ?? null;
+    if (error === null) entry.findLoss = undefined;
+    const result = error === null ? await ping(pool).catch(() => null) : ({ kind: 'lost', error } as const);
     if (result?.kind === 'responding') {
       entry.rejectsFencedWrites = result.rejectsFencedWrites;
       entry.isUnsafeForHa = result.isUnsafeForHa === true;
@@ -67,7 +73,7 @@ export const createPoolWatch = (
       pool,
       stop,
       lost: new AbortController(),
-      rejectsFencedWrites: null,
+      rejectsFencedWrites: getPoolCapabilities(pool).fencing === 'blocklist' ? true : null,
       isUnsafeForHa: false,
       trackedAtMs: clock.monotonic(),
     };
@@ -92,6 +98,10 @@ export const createPoolWatch = (
     /** Starts or keeps watching a pool, and returns its state. `lost` aborts with `POOL_UNUSABLE`. */
     track,
     forget,
+    /** Makes a watched pool lost until `findLoss` returns null. A ping is too small to notice a bad link. */
+    markLost: (name: string, findLoss: () => AppError | null): void => {
+      for (const entry of watched.values()) if (entry.pool.name === name) entry.findLoss = findLoss;
+    },
     /** Wraps `handle`, so that a call fails with `POOL_UNUSABLE` if a pool in its input stays lost. */
     guardCalls:
       (handle: AgentContext['handle']): AgentContext['handle'] =>

@@ -102,7 +102,7 @@ export type VmDeps = {
  * processes of the host have exited.
  */
 export type VmContext = VmDeps &
-  Pick<AgentContext, 'logger' | 'clock' | 'signal' | 'callReplica' | 'searchPath'> & {
+  Pick<AgentContext, 'logger' | 'clock' | 'signal' | 'callReplica' | 'listLinkFaults' | 'searchPath'> & {
     readonly records: RecordStore;
     readonly firmware: FirmwareService;
     readonly spaceGuard: SpaceGuard;

@@ -20,16 +20,19 @@ const WAIT_MS = 120_000;
 const losePool = async (pools: readonly string[], ha = true, savedRun?: object) => {
   const stop = new AbortController();
   onTestFinished(() => stop.abort());
-  const state = { isLost: savedRun !== undefined, hasTarget: true };
+  const state = { isLost: savedRun !== undefined, hasTarget: true, isPrompt: false };
   const base = { clock: createFakeClock(), logger: silentLogger, signal: stop.signal };
   const poolWatch = createPoolWatch(base, async ({ name }) =>
     state.isLost && name === pools[0]
       ? { kind: 'lost', error: new AppError('POOL_UNUSABLE', { message: 'no response' }) }
       : { kind: 'responding', rejectsFencedWrites: name === 'ceph' },
   );
-  const callReplica = async () => ({ ids: state.hasTarget ? ['web'] : [], waitMs: WAIT_MS });
+  const callReplica = async () => {
+    const ids = state.hasTarget ? ['web'] : [];
+    return { ids, promptIds: state.isPrompt ? ids : [], waitMs: WAIT_MS };
+  };
   const context = { ...base, poolWatch, callReplica } as unknown as VmContext;
-  const spec = { id: 'web', ha, disks: pools.map((name) => ({ volume: { pool: { name } } })) };
+  const spec = { id: 'web', ha, disks: pools.map((name) => ({ volume: { pool: { name, type: 'dir' } } })) };
   const terminate = vi.fn(async () => undefined);
   const activeRun = { run: { spec }, requestedExit: null };
   const record = { spec, run: savedRun ?? activeRun.run, migration: null };
@@ -52,6 +55,18 @@ it.each(['hasTarget', 'isLost'] as const)('restarts the wait for a failover if %
   expect(terminate).not.toHaveBeenCalled();
   await advance(30_000);
   expect(terminate).toHaveBeenCalled();
+});
+
+it.each([
+  ['at once if the other nodes have kept the pool', 0, true],
+  ['only after the long wait if the other nodes had lost it too', 40_000, false],
+])('fails over %s', async (_, outageMs, isPrompt) => {
+  const { state, terminate, advance } = await losePool(['ceph']);
+  Object.assign(state, { isPrompt: true, hasTarget: false });
+  await advance(outageMs);
+  state.hasTarget = true;
+  await advance(25_000);
+  expect(terminate.mock.calls.length > 0).toBe(isPrompt);
 });
 
 it.each([

@@ -1,8 +1,10 @@
 /** Handles the VMs whose storage pool does not respond to this node. See ../pools/DESIGN.md. */
 import { isDeepStrictEqual } from 'node:util';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { getPoolCapabilities } from '@quorate/core/storage/pool-types';
 import { claimRequests, MAX_VMS_PER_TAKEOVER } from '@quorate/core/vms/claims';
 import { getOwnedVolumes } from '@quorate/core/vms/vm';
+import { findDisk } from '@quorate/core/vms/vm-disks';
 import { withTimeout } from '@quorate/kit/abort';
 import { runLoop } from '@quorate/kit/loop';
 import { abandonDuringOutage } from '@quorate/kit/outage';
@@ -12,7 +14,12 @@ import type { VmContext } from './deps';
 import type { ManagedVm } from './managed-vm';
 import type { VmTable } from './table';
 
-const CHECK_INTERVAL_MS = 5_000;
+const CHECK_INTERVAL_MS = { idle: 5_000, lost: 2_000 };
+/**
+ * If other nodes can take over `withinMs` after the loss, the fault is this node's, and `waitMs` only lets a short one pass.
+ * Otherwise, the storage itself was down, and this node gets time to reconnect.
+ */
+const PROMPT = { withinMs: 15_000, waitMs: 6_000 };
 const REQUEST_TIMEOUT_MS = 20_000;
 
 /** Returns the state of the pool of each volume that the VM's process has open, or would open. */
@@ -84,6 +91,20 @@ const findFailoverCause = (vm: ManagedVm): string | undefined => {
   return listFencingPools(vm).length === pools.length ? pools.find(({ lost }) => lost.aborted)?.name : undefined;
 };
 
+/** A guest that stalls while this node's own storage link is faulty has lost its pools in Ceph until that link works. */
+const markStalledPools = (vm: ManagedVm): void => {
+  const { activeRun, context } = vm;
+  for (const slot of activeRun?.stall?.slots ?? []) {
+    const pool = findDisk(vm.record.spec, slot)?.volume.pool;
+    if (pool === undefined || getPoolCapabilities(pool).fencing !== 'blocklist') continue;
+    context.poolWatch?.markLost(pool.name, () => {
+      if ((context.listLinkFaults?.() ?? []).filter(({ network }) => network === 'storage').length < 2) return null;
+      const message = `cannot use storage pool ${pool.name}: this node's storage link is faulty`;
+      return new AppError('POOL_UNUSABLE', { message, hint: "Check the node's cable and its port on the switch." });
+    });
+  }
+};
+
 /** Kills the process and releases its claim, after which the replicas restart the VM as after a crash. */
 const powerOff = async (vm: ManagedVm, activeRun: ActiveRun, pool: string): Promise<void> => {
   vm.context.logger.warn({ vm: vm.record.spec.name, pool }, 'lost the storage pool of an HA VM; powering off the VM');
@@ -97,16 +118,19 @@ const powerOff = async (vm: ManagedVm, activeRun: ActiveRun, pool: string): Prom
 
 /** Powers off the HA VMs of a lost pool once other nodes have been able to run them for long enough. */
 export const startLostPoolFailover = ({ callReplica, clock, logger, signal }: VmContext, { list }: VmTable): void => {
-  /** Since when every response has confirmed that another node can take over, in monotonic milliseconds. */
+  /** When each VM lost its pool, and since when every response has confirmed a takeover, in monotonic milliseconds. */
+  let lostAtMs = new Map<ActiveRun | null, number>();
   let confirmedSinceMs = new Map<ActiveRun, number>();
   const run = async (runSignal: AbortSignal): Promise<void> => {
     const previous = confirmedSinceMs;
     confirmedSinceMs = new Map();
     for (const vm of list()) await saveFencingPools(vm);
+    list().forEach(markStalledPools);
     const affected = list().filter((vm) => findFailoverCause(vm) !== undefined);
+    lostAtMs = new Map(affected.map(({ activeRun }) => [activeRun, lostAtMs.get(activeRun) ?? clock.monotonic()]));
     if (affected.length === 0) return;
     const request = { ids: affected.slice(0, MAX_VMS_PER_TAKEOVER).map(({ record }) => record.spec.id) };
-    const { ids, waitMs } = await callReplica(
+    const { ids, promptIds, waitMs } = await callReplica(
       claimRequests.checkTakeover,
       request,
       withTimeout(runSignal, REQUEST_TIMEOUT_MS),
@@ -115,12 +139,16 @@ export const startLostPoolFailover = ({ callReplica, clock, logger, signal }: Vm
       const pool = findFailoverCause(vm);
       if (vm.activeRun === null || pool === undefined || !ids.includes(vm.record.spec.id)) continue;
       const sinceMs = previous.get(vm.activeRun) ?? clock.monotonic();
-      if (clock.monotonic() - sinceMs < waitMs) confirmedSinceMs.set(vm.activeRun, sinceMs);
+      const isEarly = sinceMs - (lostAtMs.get(vm.activeRun) ?? sinceMs) <= PROMPT.withinMs;
+      const isPrompt = isEarly && promptIds.includes(vm.record.spec.id);
+      if (clock.monotonic() - sinceMs < (isPrompt ? PROMPT.waitMs : waitMs))
+        confirmedSinceMs.set(vm.activeRun, sinceMs);
       else
         void powerOff(vm, vm.activeRun, pool).catch((err: unknown) =>
           logger.error({ vm: vm.record.spec.name, err }, 'failed to power off the VM'),
         );
     }
   };
-  runLoop({ name: 'lost-pools', everyMs: CHECK_INTERVAL_MS, clock, logger, signal, run });
+  const everyMs = () => CHECK_INTERVAL_MS[lostAtMs.size > 0 ? 'lost' : 'idle'];
+  runLoop({ name: 'lost-pools', everyMs, clock, logger, signal, run });
 };

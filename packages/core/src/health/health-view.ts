@@ -47,7 +47,7 @@ export type HealthView = {
     readonly remedy: string | null;
   } | null;
   /** The reasons that other daemons gave for their etcd being unavailable, by member ID. */
-  readonly peerErrors: ReadonlyMap<string, { readonly reason: string; readonly remedy: string }>;
+  readonly peerErrors: ReadonlyMap<string, PeerError>;
   /** The disks of this replica and of all reachable replicas. */
   readonly disks: readonly { readonly name: string; readonly disk: Disk }[];
   /** Set if the etcd binary that is installed on this host is incompatible with the existing data. */
@@ -218,3 +218,6 @@ export type SettingsProblems = {
     readonly problems: readonly { readonly key: string; readonly reason: string }[];
   }[];
 };
+
+/** Why the etcd of another replica is unavailable, according to its daemon. */
+export type PeerError = { readonly reason: string; readonly remedy: string; readonly hungDisk?: Disk | undefined };

@@ -72,6 +72,8 @@ export const CephStateSchema = z.object({
   /** The hosts whose OSDs Ceph keeps waiting for while they are down (`noout`). */
   maintenanceHosts: z.array(HostTextSchema).max(MAX_OSDS),
   bypass: BypassSchema.nullable(),
+  /** False for a cluster that version 0.5.0 has set up, until the change `tune`. */
+  isTuned: z.boolean(),
   /** Null until `createPool` has finished. `storedBytes` counts one copy, and is null if no manager runs. */
   pool: z
     .object({ copies: CountSchema, minCopies: CountSchema, isFull: z.boolean(), storedBytes: z.number().nullable() })
@@ -177,6 +179,10 @@ const CephChangeSchema = z.discriminatedUnion('kind', [
   /** It is not applied if the other monitors would have no quorum. */
   z.strictObject({ kind: z.literal('removeMonitor'), name: MemberNameSchema }),
   z.strictObject({ kind: z.literal('setMaintenance'), host: MemberNameSchema, isOn: z.boolean() }),
+  /** Ends the current bypass, and starts this one. It is not applied if data would become unavailable. */
+  z.strictObject({ kind: z.literal('setBypass'), bypass: BypassSchema.nullable() }),
+  /** Sets the timers, and the strategy with which the monitors keep a leader although a link is broken. */
+  z.strictObject({ kind: z.literal('tune') }),
   /** Raises the three ratios, so that a full pool accepts writes again, or restores their defaults. */
   z.strictObject({ kind: z.literal('setReserve'), isReleased: z.boolean() }),
 ]);
@@ -271,6 +277,15 @@ export const cephCalls = {
   restartCephDaemon: hostCall(ClusterSchema.extend({ daemon: CephDaemonNameSchema }), DoneSchema, 45_000),
   /** Returns the frozen daemons that the host has restarted since the previous call. */
   takeCephRestarts: hostCall(ClusterSchema, z.object({ daemons: z.array(CephDaemonNameSchema).max(MAX_OSDS) })),
+  /**
+   * Measures one write of an OSD on this host, also if the OSD is kept down. The write is given up after a few seconds.
+   * `latencyMs` is null if the daemon does not run.
+   */
+  probeOsd: hostCall(
+    ClusterSchema.extend({ uuid: OsdUuidSchema }),
+    z.object({ latencyMs: z.number().nullable() }),
+    READ_TIMEOUT_MS,
+  ),
   /** Returns the settings of the user that may access only the pool. */
   readCephConnection: hostCall(ClusterSchema, CephConnectionSchema, READ_TIMEOUT_MS),
 };

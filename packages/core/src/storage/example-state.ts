@@ -32,6 +32,7 @@ export const exampleCephState = ({
   osds: hosts.map((host, id) => exampleOsd(id, host, down.includes(host) ? { isUp: false, usedBytes: null } : {})),
   maintenanceHosts: [],
   bypass: null,
+  isTuned: true,
   pool: { copies: 3, minCopies: 2, isFull: false, storedBytes: 100 * GIB },
   data:
     data === null

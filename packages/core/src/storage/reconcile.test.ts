@@ -34,7 +34,7 @@ const createState = ({
   monitors: monitors.map((name) => ({ name, address: getAddress(name), isInQuorum: !down.includes(name) })),
   osds: hosts.map((host) => createOsd(host, { isUp: !down.includes(host), isRemoving: removing.includes(host) })),
   pool: { copies: 3, minCopies: 2, isFull: false, storedBytes: storedGib * GIB },
-  ...{ maintenanceHosts: [], bypass: null, data: null, ratios: DEFAULT_RATIOS, checks: [] },
+  ...{ maintenanceHosts: [], bypass: null, isTuned: true, data: null, ratios: DEFAULT_RATIOS, checks: [] },
 });
 
 const createMembership = (host: string, { monitors, osds }: CephState): CephMembership => ({

@@ -30,7 +30,7 @@ export type StorageChange =
   | { readonly kind: 'finishRemoval'; readonly uuid: string }
   | { readonly kind: 'cleanUp'; readonly host: string; readonly mayLeave: boolean }
   | { readonly kind: 'recordHosts'; readonly hosts: readonly string[] }
-  | { readonly kind: 'setPoolMonitors' }
+  | { readonly kind: 'setPoolMonitors' | 'tune' }
   | {
       readonly kind: 'configure' | 'addMonitor' | 'removeMonitor' | 'move' | 'installClient' | 'addPoolNode';
       readonly host: string;
@@ -56,6 +56,7 @@ export const planStorageChanges = (view: ReconcileView): StorageChange[] => {
     ...planMonitors(view),
     ...planManagers(view),
     ...planPool(view),
+    ...(view.state.isTuned ? [] : [{ kind: 'tune' as const }]),
   ];
 };
 

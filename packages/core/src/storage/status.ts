@@ -51,6 +51,7 @@ const FULL_CHECKS = ['OSD_FULL', 'POOL_FULL'];
 const NEARLY_FULL_CHECKS = ['OSD_NEARFULL', 'POOL_NEARFULL', 'OSD_BACKFILLFULL', 'POOL_BACKFILLFULL'];
 /** Quorate's own checks and the progress of the recovery report the same conditions. */
 const COVERED_CHECKS = [
+  ...['OSD_SLOW_PING_TIME_BACK', 'OSD_SLOW_PING_TIME_FRONT'],
   ...['MON_DOWN', 'MGR_DOWN', 'OSD_DOWN', 'OSD_HOST_DOWN', 'OSD_ROOT_DOWN', 'TOO_FEW_OSDS'],
   ...['PG_AVAILABILITY', 'PG_DEGRADED', 'OBJECT_MISPLACED', ...FULL_CHECKS, ...NEARLY_FULL_CHECKS],
 ];
@@ -223,9 +224,9 @@ const listForeignHosts = (state: CephState, { hosts }: CephView): CephState['che
       message: `${name} is not a node of the cluster, but runs Ceph and can access all data`,
     }));
 
-const listOtherChecks = ({ checks, maintenanceHosts, osds, pool }: CephState): CephState['checks'] => {
-  // Quorate sets `noout` during a maintenance, and `noup` in the last step of a removal.
-  const hasOwnFlags = maintenanceHosts.length > 0 || osds.some(({ isRemoving }) => isRemoving);
+const listOtherChecks = ({ bypass, checks, maintenanceHosts, osds, pool }: CephState): CephState['checks'] => {
+  // Quorate sets `noout` during a maintenance, and `noup` for a bypass and in the last step of a removal.
+  const hasOwnFlags = maintenanceHosts.length > 0 || bypass !== null || osds.some(({ isRemoving }) => isRemoving);
   const hidden = [...HARMLESS_CHECKS, ...COVERED_CHECKS, ...(hasOwnFlags ? ['OSD_FLAGS'] : [])];
   const others = checks.filter(({ code }) => !hidden.includes(code));
   if (pool === null || (pool.copies >= COPIES && pool.minCopies >= MIN_COPIES)) return others;

@@ -90,8 +90,16 @@ describe('predictPartition', () => {
     expect(cut('n1', ['n2'], ['n3']).findProblem('n4')).toContain('no quorum');
   });
 
-  it("hangs all VMs for a link between two storage hosts, and only a client's VMs for its own link", () => {
-    expect(FIVE.filter(cut('n1', ['n2']).findProblem)).toEqual(FIVE);
-    expect(FIVE.filter(cut('n4', ['n2']).findProblem)).toEqual(['n4']);
+  it('bypasses one link, but no second one and none while a storage host is down', () => {
+    expect(FIVE.filter(cut('n1', ['n2']).findProblem)).toEqual([]);
+    expect(FIVE.filter(cut('n4', ['n1', 'n2']).findProblem)).toEqual(['n4']);
+    expect(FIVE.filter(cut('n4', ['n2'], ['n3']).findProblem)).toEqual(['n4']);
+  });
+
+  it('needs the third host while a link is bypassed', () => {
+    const state = exampleCephState({ bypass: { kind: 'link', hosts: ['n1', 'n2'], sinceMs: 0 } });
+    expect(predictOutage(state, ['n3'])).toContain('the link between n1 and n2');
+    expect(findStopBlockers(state, 'n3')).toEqual([expect.stringContaining('needs n3')]);
+    expect([predictOutage(state, ['n1']), findStopBlockers(state, 'n1')]).toEqual([null, []]);
   });
 });

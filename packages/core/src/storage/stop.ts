@@ -1,5 +1,6 @@
 /** Decides what replicated storage can do without some of its hosts, for host operations and failure predictions. */
 import { votesNeeded } from '../cluster/quorum';
+import { describeBypass } from './bypass';
 import { type CephState, COPIES, type Osd } from './ceph';
 
 /** The storage pool that refers to the Ceph cluster that Quorate runs. `state` is null if Ceph does not respond. */
@@ -40,7 +41,17 @@ export const findStopBlockers = (state: CephState, host: string): string[] => {
   return dataBlocker === null ? monitorBlockers : [...monitorBlockers, dataBlocker];
 };
 
+/** Returns the bypassed link if the data at its ends could not be served without these hosts. */
+const findNeededLink = (state: CephState, without: readonly string[]): string | null => {
+  const { bypass, osds } = state;
+  if (bypass?.kind !== 'link' || bypass.hosts.some((end) => without.includes(end))) return null;
+  const hasDisks = (name: string): boolean => osds.some(({ host }) => host === name);
+  return bypass.hosts.every(hasDisks) && without.some(hasDisks) ? describeBypass(bypass, state) : null;
+};
+
 const findDataBlocker = (state: CephState, host: string): string | null => {
+  const link = findNeededLink(state, [host]);
+  if (link !== null) return `Replicated storage needs ${host} while it does not use ${link}.`;
   const data = getKnownData(state);
   if (data === null) return 'The state of the data in replicated storage is unknown.';
   const isClean = data.clean === data.placementGroups;
@@ -91,7 +102,10 @@ export const findRestartRisk = (
   return keepsQuorum(state, [host]) ? null : "Ceph's monitors would lose their quorum";
 };
 
-const predictDataOutage = ({ data, osds }: CephState, failedHosts: readonly string[]): string | null => {
+const predictDataOutage = (state: CephState, failedHosts: readonly string[]): string | null => {
+  const link = findNeededLink(state, failedHosts);
+  if (link !== null) return `replicated storage would hang without ${link}`;
+  const { data, osds } = state;
   const mayBeDegraded = data === null || data.degraded > 0;
   const missing = osds.filter((osd) => isDown(osd) && (mayBeDegraded || (osd.isIn && !osd.isRemoving)));
   const failing = osds.filter(({ host, isUp }) => isUp && host !== null && failedHosts.includes(host));
@@ -104,7 +118,7 @@ const predictDataOutage = ({ data, osds }: CephState, failedHosts: readonly stri
 
 /**
  * Like `predictOutage`, but also for hosts that cannot reach each other. Ceph gives up a host that no other storage host
- * reaches. It keeps using a host that some still reach, so requests over a cut link then never finish.
+ * reaches. It keeps using a host that some still reach. Quorate can bypass one such link, if all storage hosts work.
  *
  * @returns `isCutOff` says whether a host reaches no other storage host. `findProblem` returns why the VMs on a host
  *   hang, or null. That the host itself is down or cut off is no such reason, because its HA VMs can fail over.
@@ -124,8 +138,10 @@ export const predictPartition = (
   };
   const lost = [...failedHosts, ...running.filter(isCutOff)];
   const serving = running.filter((host) => diskHosts.includes(host) && !lost.includes(host));
+  const cutPairs = new Set(links.map(({ from, to }) => [from, to].sort().join(' ')));
+  const isBypassed = cutPairs.size === 1 && serving.length >= COPIES && diskHosts.every((it) => serving.includes(it));
   const findCutLink = (host: string): string | null => {
-    const other = serving.find((candidate) => isCut(host, candidate));
+    const other = isBypassed ? undefined : serving.find((candidate) => isCut(host, candidate));
     return other === undefined ? null : `replicated storage would hang without the link between ${host} and ${other}`;
   };
   const outage = predictOutage(state, lost) ?? serving.map(findCutLink).find((problem) => problem !== null);

@@ -62,12 +62,13 @@ export const claimRequests = {
   ),
   /**
    * Asks which of the node's HA VMs, whose pool the node has lost, could run on other nodes now. It changes nothing.
-   * The agent powers off a VM after every response for `waitMs` has included it.
+   * The agent powers off a VM after every response for `waitMs` has included it. `promptIds` are those of `ids` that
+   * need not wait that long if the other nodes have had the pool all along.
    */
   checkTakeover: agentRequest(
     'claim.check-takeover',
     z.object({ ids: z.array(VmIdSchema).max(MAX_VMS_PER_TAKEOVER) }),
-    z.object({ ids: z.array(VmIdSchema), waitMs: z.number().positive() }),
+    z.object({ ids: z.array(VmIdSchema), promptIds: z.array(VmIdSchema), waitMs: z.number().positive() }),
   ),
   /** Releases the claim. An agent may send this only after the process has exited, or was killed on fencing storage. */
   release: agentRequest('claim.release', ProcessRefSchema, z.object({})),

@@ -5,9 +5,9 @@
  * `pool.ts` has the objects and images. Each placement group records which OSDs have a current copy, and clients are assumed to
  * write all the time, so an OSD that misses a moment of an active group must be recovered.
  */
-import { TIMER_SECONDS } from '@quorate/host/service/ceph/monitor';
+import { TIMER_SECONDS } from '@quorate/host/service/ceph/tuning';
 import type { Host } from '../../kernel/host';
-import { canConnect } from '../../kernel/network';
+import { canConnect, getPathQuality } from '../../kernel/network';
 import type { Process } from '../../kernel/process';
 import { schedule, world } from '../../kernel/world';
 import { note } from '../../timeline';
@@ -24,6 +24,9 @@ export type Osd = {
   /** The host's CRUSH bucket and address, from the OSD's first start. */
   location?: { readonly bucket: string; readonly address: string };
   weight: number;
+  primaryAffinity: number;
+  /** How long the disk takes for a write. It is infinite if the disk hangs. */
+  latencyMs: number;
   isUp: boolean;
   isIn: boolean;
   isDestroyed: boolean;
@@ -58,10 +61,21 @@ export const cephClusters = new Map<string, CephCluster>();
 export const isRunning = (process: Process | undefined): process is Process =>
   process?.exit === null && process.freezeCount === 0;
 
+/** TCP moves almost no data from this share of lost packets on. */
+const STALLING_LOSS_RATE = 0.2;
+
+/** Returns true if requests and their data pass between two hosts. The monitors' messages need only a connection. */
+export const carriesData = (a: Host, b: Host): boolean =>
+  [getPathQuality(a, b, 'storage'), getPathQuality(b, a, 'storage')].every(
+    ({ lossRate, dropsLargeFrames }) => lossRate < STALLING_LOSS_RATE && !dropsLargeFrames,
+  );
+
 export class CephCluster {
   readonly fsid: string;
   monitors: Monitor[];
   epoch = 1;
+  /** The election strategy. */
+  strategy: 'classic' | 'connectivity' = 'classic';
   quorum: Monitor[] = [];
   /** The latest process of each monitor's database. */
   readonly monitorProcesses = new Map<string, Process>();
@@ -81,6 +95,7 @@ export class CephCluster {
   #reportedAtMs = 0;
   #peeredAtMs = 0;
   #candidates: Monitor[] = [];
+  #leader: Monitor | undefined;
   #electedAtMs = 0;
   #manager: { readonly process: Process; seenAtMs: number } | undefined;
 
@@ -116,17 +131,32 @@ export class CephCluster {
     return monitors.length > this.monitors.length / 2 && this.copies.every((c) => c.filter(serves).length >= MIN_SIZE);
   }
 
-  /** Returns the OSD process to which clients send the requests for an object, and whether it can complete them now. */
-  locate(name: string): { readonly primary: Process | undefined; readonly isActive: boolean } {
+  /**
+   * Returns the OSD process to which clients send the requests for an object, whether it can complete them now, and how
+   * long its slowest disk takes.
+   */
+  locate(name: string): {
+    readonly primary?: Process | undefined;
+    readonly isActive: boolean;
+    readonly latencyMs: number;
+  } {
     const hash = [...name].reduce((sum, character) => (sum * 31 + character.charCodeAt(0)) % 65_521, 0);
     const acting = this.copies[hash % this.copies.length]?.filter(({ isUp }) => isUp) ?? [];
-    const primary = acting[0]?.process;
+    const primary = (acting.find(({ primaryAffinity }) => primaryAffinity > 0) ?? acting[0])?.process;
     const responds = ({ process }: Osd): boolean =>
-      isRunning(process) && primary !== undefined && canConnect(primary.host, process.host, 'storage');
+      isRunning(process) && primary !== undefined && carriesData(primary.host, process.host);
     return {
       primary,
       isActive: acting.length >= MIN_SIZE && world.nowMs >= this.#peeredAtMs && acting.every(responds),
+      latencyMs: Math.max(0, ...acting.map(({ latencyMs }) => latencyMs)),
     };
+  }
+
+  /** A monitor whose disk hangs still accepts new clients, and then never serves them. */
+  trapsClients(host: Host): boolean {
+    return [...this.monitorProcesses.values()].some(
+      (process) => isRunning(process) && process.host.disk.isHung && canConnect(host, process.host, 'storage'),
+    );
   }
 
   /** Returns the OSDs that should store a placement group, even if they are down. Each is on another host. */
@@ -141,8 +171,12 @@ export class CephCluster {
   markDown(osd: Osd): void {
     if (!osd.isUp) return;
     Object.assign(osd, { isUp: false, downAtMs: world.nowMs });
-    this.#peeredAtMs = world.nowMs + PEERING_MS;
+    this.startPeering();
     note(`osd.${osd.id} is down`, 'ceph');
+  }
+
+  startPeering(): void {
+    this.#peeredAtMs = world.nowMs + PEERING_MS;
   }
 
   /** Returns the host of a monitor that runs and can write to its database. */
@@ -173,7 +207,10 @@ export class CephCluster {
     this.#reportedAtMs = world.nowMs;
   }
 
-  /** The first monitor that reaches a majority leads. The loss of a monitor interrupts the quorum for an election. */
+  /**
+   * The monitor that reaches the most others leads. A new leader or the loss of a monitor interrupts the quorum for an
+   * election. Classic elections never end while two monitors reach a third but not each other.
+   */
   #elect(): void {
     const listPeers = (leader: Monitor): Monitor[] => {
       const from = this.#findHost(leader);
@@ -182,9 +219,14 @@ export class CephCluster {
         return from !== undefined && to !== undefined && canConnect(from, to, 'storage');
       });
     };
-    const candidates = this.monitors.map(listPeers).find(({ length }) => length > this.monitors.length / 2) ?? [];
-    if (this.#candidates.some((monitor) => !candidates.includes(monitor)))
+    const [leader] = this.monitors.toSorted((a, b) => listPeers(b).length - listPeers(a).length);
+    const peers = leader === undefined ? [] : listPeers(leader);
+    const isDisputed = this.strategy === 'classic' && peers.some((peer) => listPeers(peer).length < peers.length);
+    const candidates = peers.length > this.monitors.length / 2 && !isDisputed ? peers : [];
+    const isDeposed = leader !== this.#leader && this.#candidates.includes(leader as Monitor);
+    if (isDeposed || this.#candidates.some((monitor) => !candidates.includes(monitor)))
       this.#electedAtMs = world.nowMs + ELECTION_MS;
+    this.#leader = leader;
     this.#candidates = candidates;
     this.quorum = world.nowMs < this.#electedAtMs ? [] : candidates;
   }

@@ -54,9 +54,12 @@ const readUsage: Handler = ({ pool, copies, osds }) => {
 };
 
 const READS: Readonly<Record<string, Handler>> = {
-  quorum_status: ({ monitors, quorum }) => ({
+  quorum_status: ({ monitors, quorum, strategy }) => ({
     quorum_names: quorum.map(({ name }) => name),
-    monmap: { mons: monitors.map(({ name, address }) => ({ name, addr: `${address}:3300/0` })) },
+    monmap: {
+      election_strategy: strategy === 'classic' ? 1 : 3,
+      mons: monitors.map(({ name, address }) => ({ name, addr: `${address}:3300/0` })),
+    },
   }),
   fsid: ({ fsid }) => ({ fsid }),
   'mon getmap': ({ fsid, epoch, monitors }) => ({ fsid, epoch, monitors }),
@@ -102,9 +105,11 @@ const READS: Readonly<Record<string, Handler>> = {
       kb_used: (copies.filter((group) => group.includes(osd)).length * GROUP_BYTES) / 1_024,
     })),
   }),
-  'osd perf': ({ osds }) => ({
-    osdstats: { osd_perf_infos: osds.map(({ id }) => ({ id, perf_stats: { commit_latency_ms: 1 } })) },
-  }),
+  // Only finished writes count, so a disk that hangs shows no latency.
+  'osd perf': ({ osds }) => {
+    const toStats = ({ latencyMs }: Osd) => ({ commit_latency_ms: Number.isFinite(latencyMs) ? latencyMs + 1 : 0 });
+    return { osdstats: { osd_perf_infos: osds.map((osd) => ({ id: osd.id, perf_stats: toStats(osd) })) } };
+  },
   'osd ok-to-stop': ({ report }, { ids }) => {
     const stays = ({ id }: Osd): boolean => !ids.includes(`${id}`);
     const isSafe = report.every(({ acting }) => acting.every(stays) || acting.filter(stays).length >= MIN_SIZE);
@@ -140,7 +145,9 @@ const createOsd: Handler = (ceph, { uuid }) => {
   while (findOsd(ceph, id) !== undefined) id += 1;
   const straws = Array.from({ length: MAX_GROUPS }, () => Math.log(world.random.next()));
   const state = { weight: 0, isUp: false, isIn: true, isDestroyed: false, seenAtMs: 0, downAtMs: world.nowMs };
-  ceph.osds = [...ceph.osds, { id, uuid, straws, ...state }].sort((a, b) => a.id - b.id);
+  ceph.osds = [...ceph.osds, { id, uuid, straws, primaryAffinity: 1, latencyMs: 0, ...state }].sort(
+    (a, b) => a.id - b.id,
+  );
   return { osdid: id };
 };
 
@@ -165,6 +172,14 @@ const CHANGES: Readonly<Record<string, Handler>> = {
     const { monitors, quorum, epoch } = ceph;
     Object.assign(ceph, { monitors: monitors.filter(remains), quorum: quorum.filter(remains), epoch: epoch + 1 });
     return undefined;
+  },
+  'mon set election_strategy': (ceph) => void Object.assign(ceph, { strategy: 'connectivity' }),
+  'osd primary-affinity': (ceph, { id, weight }) => {
+    const osd = findOsd(ceph, id);
+    if (osd === undefined) return ENOENT;
+    if (osd.primaryAffinity !== weight) ceph.startPeering();
+    note(`osd.${osd.id} has the primary affinity ${weight}`, 'ceph');
+    return void Object.assign(osd, { primaryAffinity: weight });
   },
   'osd new': createOsd,
   'osd down': (ceph, { ids }) => {

@@ -29,6 +29,7 @@ export const connect = async (conf: string): Promise<Client> => {
   const { host } = world.current;
   const addresses: string[] = (await readSetting(conf, 'mon_host')).match(/\d+(\.\d+){3}/g) ?? [];
   const responds = (ceph: CephCluster) =>
+    !ceph.trapsClients(host) &&
     ceph.listReachable(host, { isRead: true }).some(({ address }) => addresses.includes(address));
   const ceph = await poll(CONNECT_TIMEOUT_SECONDS * 1_000, () => [...cephClusters.values()].find(responds));
   if (ceph === undefined) throw new CephError('RADOS timed out (error connecting to the cluster)');

@@ -6,7 +6,7 @@ import { canConnect, canSend, drawLatencyMs } from '../../kernel/network';
 import type { Process } from '../../kernel/process';
 import { schedule, world } from '../../kernel/world';
 import type { DiskData } from '../qemu/images';
-import { type CephCluster, isRunning } from './cluster';
+import { type CephCluster, carriesData, isRunning } from './cluster';
 
 /** One connection to Ceph. Its watches last until `WATCH_TIMEOUT_MS` after `heardAtMs`. */
 export type Client = {
@@ -29,7 +29,7 @@ type Request = {
   reply?: () => void;
   /** The OSD to which the client last sent the request. */
   target?: Process | undefined;
-  hasArrived?: boolean;
+  arrivedAtMs?: number | undefined;
   retryAtMs: number;
   backoffMs: number;
 };
@@ -150,18 +150,18 @@ export class Pool {
     const { process, isClosed } = request.client;
     const { host } = process;
     const isGone = isClosed || process.exit !== null;
-    const { primary, isActive } = this.ceph.locate(request.name);
+    const { primary, isActive, latencyMs } = this.ceph.locate(request.name);
     if (primary !== request.target && (request.target === undefined || !isGone)) {
       if (process.freezeCount > 0 && request.target !== undefined) return false;
-      Object.assign(request, { target: primary, hasArrived: false, retryAtMs: 0, backoffMs: BACKOFF_MS.min });
+      Object.assign(request, { target: primary, arrivedAtMs: undefined, retryAtMs: 0, backoffMs: BACKOFF_MS.min });
     }
     const isOrphanLost = host.bootCount !== request.bootCount || world.nowMs - request.createdAtMs > ORPHAN_MS;
-    if (isGone && (request.reply || primary !== request.target || (!request.hasArrived && isOrphanLost))) return true;
+    if (isGone && (request.reply || primary !== request.target || (!request.arrivedAtMs && isOrphanLost))) return true;
     if (primary === undefined || world.nowMs < request.retryAtMs) return false;
-    request.hasArrived ||= canSend(host, primary.host, 'storage');
-    if (request.hasArrived && isActive) request.reply ??= request.execute();
-    if (request.hasArrived && request.reply === undefined) return false;
-    if (request.reply !== undefined && canConnect(host, primary.host, 'storage')) {
+    if (canSend(host, primary.host, 'storage')) request.arrivedAtMs ??= world.nowMs;
+    if (isActive && world.nowMs >= (request.arrivedAtMs ?? Number.NaN) + latencyMs) request.reply ??= request.execute();
+    if (request.arrivedAtMs && request.reply === undefined) return false;
+    if (request.reply !== undefined && carriesData(host, primary.host)) {
       const delayMs = world.random.between(0.5, 3) + drawLatencyMs(primary.host, host, 'storage');
       if (!isGone) schedule(delayMs, request.reply, process);
       return true;

@@ -5,12 +5,13 @@ import { CEPH_DIR } from '@quorate/host/service/disks/osd-disks';
 import { requireEntry } from '../../kernel/files';
 import type { Host } from '../../kernel/host';
 import { type Process, type Program, runForever } from '../../kernel/process';
+import { world } from '../../kernel/world';
 import { unmodeled } from '../../node/unmodeled';
 import { violate } from '../../timeline';
 import { runHeartbeat, runRadosClient } from './agent-scripts';
-import { CephCluster, cephClusters, type Monitor } from './cluster';
+import { CephCluster, cephClusters, isRunning, type Monitor } from './cluster';
 import { KEY } from './commands';
-import { isFailure, readSetting } from './connect';
+import { isFailure, poll, readSetting } from './connect';
 import { runRbd } from './rbd';
 
 type MonitorMap = { readonly fsid: string; readonly epoch: number; readonly monitors: readonly Monitor[] };
@@ -50,6 +51,7 @@ const runMonitor: Program = async (self) => {
     return writeFile(getOption(self, '--extract-monmap'), JSON.stringify({ epoch, monitors }));
   }
   if (!self.argv.includes('--foreground')) throw unmodeled(self.argv.join(' '));
+  await self.host.disk.waitForFlush();
   const ceph = existing ?? new CephCluster(map.fsid, monitor);
   if (existing?.monitorProcesses.has(monitor.storeId) === false) ceph.joining.add(monitor);
   ceph.monitorProcesses.set(monitor.storeId, self);
@@ -79,7 +81,19 @@ const runOsd: Program = async (self) => {
   return 0;
 };
 
+/** `ceph --admin-daemon SOCKET bench`, with which an OSD measures one write. */
+const runBench: Program = async ({ argv, host, stdout }) => {
+  const [, option, socket = '', command] = argv;
+  if (option !== '--admin-daemon' || command !== 'bench') throw unmodeled(argv.join(' '));
+  const osd = [...cephClusters.values()].flatMap(({ osds }) => osds).find(({ uuid }) => socket.includes(uuid));
+  if (osd?.process?.host !== host || osd.process.exit !== null) return 22;
+  const sinceMs = world.nowMs;
+  await poll(Number.POSITIVE_INFINITY, () => isRunning(osd.process) && world.nowMs >= sinceMs + osd.latencyMs);
+  return void stdout.write(JSON.stringify({ elapsed_sec: (world.nowMs - sinceMs) / 1_000 }));
+};
+
 const PROGRAMS: Readonly<Record<string, Program>> = {
+  ceph: runBench,
   'ceph-authtool': ({ argv, stdout }) => void (argv.includes('--gen-print-key') && stdout.write(KEY)),
   'ceph-mgr': runManager,
   'ceph-mon': runMonitor,

@@ -19,7 +19,13 @@ const scriptCeph = (maps: Partial<Maps>, codes: Readonly<Record<string, number>>
     received.push(prefix);
     return { code: codes[prefix] ?? 0, output: Buffer.alloc(0), message: '' };
   };
-  vi.spyOn(state, 'readMaps').mockResolvedValue({ monitors: [], osds: [], placementGroups: null, ...maps });
+  vi.spyOn(state, 'readMaps').mockResolvedValue({
+    monitors: [],
+    osds: [],
+    bypass: null,
+    placementGroups: null,
+    ...maps,
+  });
   vi.spyOn(commands, 'sendCommands').mockImplementation(async (_, requests) => requests.map(respond));
   vi.spyOn(commands, 'runCommands').mockImplementation(async (_, ...requests) =>
     requests.map((request) => respond(request).output),

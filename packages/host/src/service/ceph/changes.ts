@@ -11,9 +11,11 @@ import {
   RELEASED_RATIOS,
 } from '@quorate/core/storage/ceph';
 import { run } from '../disks/programs';
+import { setBypass } from './bypass';
 import { type Command, ensureUser, requireSuccess, runCommands, sendCommands } from './commands';
 import { BUCKET_PREFIX, type CephRuntime, getConfigPath } from './local';
 import { DESTROYED_KEY_PREFIX, REMOVAL_KEY_PREFIX, readDowntimeMs, readMaps } from './state';
+import { tune } from './tuning';
 
 type MappedOsd = Awaited<ReturnType<typeof readMaps>>['osds'][number];
 
@@ -66,6 +68,10 @@ export const applyChange = async (runtime: CephRuntime, change: CephChange): Pro
       const prefix = change.isOn ? 'osd set-group' : 'osd unset-group';
       return runCommands(runtime, { prefix, flags: 'noout', who: [`${BUCKET_PREFIX}${change.host}`] }).then(() => true);
     }
+    case 'setBypass':
+      return setBypass(runtime, change.bypass, (ids) => askManager(runtime, { prefix: 'osd ok-to-stop', ids }));
+    case 'tune':
+      return tune(runtime).then(() => true);
     case 'setReserve': {
       // A full ratio below the backfill ratio has no effect, so all three are set together.
       const { nearFull, backfillFull, full } = change.isReleased ? RELEASED_RATIOS : DEFAULT_RATIOS;

@@ -66,6 +66,7 @@ export type CephRuntime = CephPlatform & { readonly client: RadosClient };
 export const getConfigPath = ({ dir }: Pick<CephRuntime, 'dir'>): string => join(dir, 'ceph.conf');
 export const getAdminKeyringPath = ({ dir }: CephPlatform): string => join(dir, 'admin.keyring');
 export const getMemberPath = ({ dir }: CephPlatform): string => join(dir, 'member.json');
+export const getOsdSocketPath = ({ dir }: CephPlatform, uuid: string): string => join(dir, `osd-${uuid}`, 'admin.sock');
 export const toMonitorAddress = (address: string): string => `[v2:${address}:${CEPH_MONITOR_PORT}]`;
 /** The prefix keeps a host from taking the name of another CRUSH bucket, such as `default`. */
 export const BUCKET_PREFIX = 'host-';
@@ -127,6 +128,7 @@ const renderConfig = (runtime: CephRuntime, { fsid, name, address, monitors }: M
     `public_addr = ${address}`,
     `cluster_addr = ${address}`,
     `crush_location = root=default host=${BUCKET_PREFIX}${name}`,
+    'admin_socket = $osd_data/admin.sock',
     'osd_fast_shutdown_notify_mon = true',
     // BlueStore's checksums show which copy is corrupt.
     'osd_scrub_auto_repair = true',

@@ -17,30 +17,7 @@ import {
   toMonitorAddress,
 } from './local';
 import { readMaps } from './state';
-
-/**
- * Shortens the time until Ceph gives up a silent host. The monitors distribute these values, so QEMU gets them too. See
- * DESIGN.md.
- */
-export const TIMER_SECONDS = {
-  osd_heartbeat_grace: 5,
-  osd_heartbeat_interval: 1,
-  osd_mon_report_interval: 1,
-  // Ceph extends the grace of all OSDs after one was unreachable. This limit on the extension is 300 by default.
-  mon_osd_laggy_max_interval: 5,
-  mon_lease: 2,
-  mon_election_timeout: 2,
-  mon_tick_interval: 1,
-  // By default, each new OSD map waits for up to a second. A failover needs several, including one for the blocklist.
-  paxos_propose_interval: 0.1,
-  mon_mgr_beacon_grace: 15,
-  mon_client_ping_interval: 1,
-  mon_client_ping_timeout: 4,
-  mon_client_hunt_interval: 1,
-  // A client whose only request waits for the silent host asks for a new map after 10 to 15 seconds by default.
-  objecter_timeout: 3,
-  objecter_tick_interval: 1,
-};
+import { tune } from './tuning';
 
 type Seed = { readonly keyring: string; readonly monmap: string };
 
@@ -90,11 +67,7 @@ export const foundCluster = async (runtime: CephRuntime, member: Member, signal:
     await run('monmaptool', ['--create', '--fsid', member.fsid, '--addv', member.name, address, monmap]);
   });
   await startMonitor(runtime, member, signal);
-  const timers = Object.entries(TIMER_SECONDS);
-  await runCommands(
-    runtime,
-    ...timers.map(([name, value]) => ({ prefix: 'config set', who: 'global', name, value: `${value}` })),
-  );
+  await tune(runtime);
   await startManager(runtime, member);
 };
 

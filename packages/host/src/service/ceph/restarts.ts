@@ -3,6 +3,7 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { systemClock } from '@quorate/kit/clock';
 import { runLoop } from '@quorate/kit/loop';
 import { isProcessAlive } from '@quorate/kit/process-info';
+import { createHangDetector } from '../../disk';
 import type { HostContext } from '../context';
 import { type CephRuntime, type Daemon, describeDaemon, describeOsd, type Member, readMember } from './local';
 import { type DaemonProcess, killDaemonProcess, listDaemonProcesses } from './processes';
@@ -20,6 +21,7 @@ const FROZEN_AFTER_MS = 20_000;
 const CHECK_EVERY_MS = { idle: 10_000, down: 2_000 };
 /** Covers the election after the loss of a monitor. */
 const NOTICE_TIMEOUT_MS = 10_000;
+const DISK_CHECK_EVERY_MS = 5_000;
 const MAX_RESTARTS = 16;
 
 /** Returns the daemons that the host should run, by their names in Ceph. */
@@ -104,4 +106,21 @@ export const startWatchdog = (runtime: CephRuntime, { logger, signal }: Pick<Hos
   const everyMs = () => CHECK_EVERY_MS[[...watched.values()].some(({ downMs }) => downMs !== null) ? 'down' : 'idle'];
   runLoop({ name: 'ceph-watchdog', everyMs, logger, signal, run: check });
   return (): string[] => restarted.splice(0);
+};
+
+/**
+ * Starts the loop that kills the monitor while the system disk hangs. Such a monitor has left the quorum, but still accepts
+ * the clients of all hosts, and never serves them. Its next process cannot start until the disk works.
+ */
+export const startDiskWatch = (
+  runtime: CephRuntime,
+  { logger, signal }: Pick<HostContext, 'logger' | 'signal'>,
+): void => {
+  const { probe, isHung } = createHangDetector(runtime.dir, systemClock);
+  const check = async (): Promise<void> => {
+    probe();
+    const monitor = isHung() ? (await listDaemonProcesses(runtime)).find(({ name }) => name.startsWith('mon.')) : null;
+    if (monitor && (await killDaemonProcess(monitor))) logger.warn('killed the Ceph monitor, because its disk hangs');
+  };
+  runLoop({ name: 'ceph-disk', everyMs: DISK_CHECK_EVERY_MS, logger, signal, run: check });
 };

@@ -10,6 +10,7 @@ import { listConnections } from '../../open-connections';
 import { createRadosClient } from '../../rados/client';
 import type { HostContext, HostHandlers } from '../context';
 import { run } from '../disks/programs';
+import { probeOsd } from './bypass';
 import { applyChange, isSafeToStop, readConnection } from './changes';
 import {
   type CephPlatform,
@@ -27,7 +28,7 @@ import {
 import { addMonitor, deleteMonitor, deleteRemovedMonitor, foundCluster } from './monitor';
 import { isStranded, moveMember, readStoredMap } from './move';
 import { createOsd, deleteRemovedOsds } from './osds';
-import { restartDaemon, startWatchdog } from './restarts';
+import { restartDaemon, startDiskWatch, startWatchdog } from './restarts';
 import { createStateReader, requireNoQuorum } from './state';
 
 export const createCeph = (platform: CephPlatform, context: Pick<HostContext, 'logger' | 'signal'>) => {
@@ -42,6 +43,7 @@ export const createCeph = (platform: CephPlatform, context: Pick<HostContext, 'l
   const readSharedState = shareNextRun(createStateReader(runtime));
   const observe = async (): Promise<CephMembership | null> => describeMembership(runtime, await readMember(runtime));
   const takeRestarts = startWatchdog(runtime, context);
+  startDiskWatch(runtime, context);
   const done = () => ({});
 
   const handlers: HostHandlers<keyof typeof cephCalls> = {
@@ -80,6 +82,7 @@ export const createCeph = (platform: CephPlatform, context: Pick<HostContext, 'l
         restartDaemon(runtime, { member, name: daemon }, signal).then(done),
       ),
     takeCephRestarts: ({ fsid }) => read(fsid, async () => ({ daemons: takeRestarts() })),
+    probeOsd: ({ fsid, uuid }) => read(fsid, async () => ({ latencyMs: await probeOsd(runtime, uuid) })),
     readCephConnection: ({ fsid }) => read(fsid, () => readConnection(runtime)),
   };
   return { handlers, observe };

@@ -6,6 +6,7 @@ import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { z } from 'zod';
 import { type Command, type CommandResult, parseOutput, requireSuccess, runCommands, sendCommands } from './commands';
 import { BUCKET_PREFIX, type CephRuntime } from './local';
+import { CONNECTIVITY_STRATEGY } from './tuning';
 
 /** Quorate's own entries in the monitors' key-value store. Both end with the UUID of an OSD. */
 export const DISK_KEY_PREFIX = 'quorate/disks/';
@@ -18,7 +19,7 @@ export type StoredDisk = z.infer<typeof StoredDiskSchema>;
 
 const QuorumSchema = z.object({
   quorum_names: z.array(z.string()),
-  monmap: z.object({ mons: z.array(z.object({ name: z.string(), addr: z.string() })) }),
+  monmap: z.object({ election_strategy: z.number(), mons: z.array(z.object({ name: z.string(), addr: z.string() })) }),
 });
 const OsdMapSchema = z.object({
   fsid: z.string(),
@@ -134,7 +135,12 @@ export const readMaps = async (runtime: CephRuntime) => {
   const [quorum, osdMap, keys] = await runCommands(runtime, QUORUM, OSD_MAP, KEYS);
   const map = parseOutput(OsdMapSchema, osdMap);
   const pool = map.pools.find(({ pool_name: name }) => name === CEPH_POOL);
-  return { monitors: toMonitors(quorum), osds: toOsds(map, keys), placementGroups: pool?.pg_num_target ?? null };
+  return {
+    monitors: toMonitors(quorum),
+    osds: toOsds(map, keys),
+    bypass: toBypass(keys),
+    placementGroups: pool?.pg_num_target ?? null,
+  };
 };
 
 /**
@@ -292,6 +298,7 @@ const toState = ({ quorum, map, keys, status, poolUsage, versions, manager }: Ou
       bucket.startsWith(BUCKET_PREFIX) && flags.includes('noout') ? [bucket.slice(BUCKET_PREFIX.length)] : [],
     ),
     bypass: toBypass(keys),
+    isTuned: parseOutput(QuorumSchema, quorum).monmap.election_strategy === CONNECTIVITY_STRATEGY,
     pool: pool
       ? {
           copies: pool.size,

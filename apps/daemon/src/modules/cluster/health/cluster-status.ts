@@ -140,6 +140,10 @@ const collectDisks = (facts: ClusterFacts): HealthView['disks'] => [
   ...[...facts.peerReports].flatMap(([id, { status }]) =>
     isResponding(facts, id) ? status.disks.map((disk) => ({ name: status.name, disk })) : [],
   ),
+  ...facts.members.flatMap(({ id, name }) => {
+    const disk = facts.peerErrors.get(id)?.hungDisk;
+    return disk === undefined ? [] : { name, disk };
+  }),
 ];
 
 /**

@@ -4,7 +4,7 @@
  */
 import type { Disk } from '@quorate/core/cluster/disk';
 import { addSizePoint, forecastFull, type SizePoint } from '@quorate/core/health/forecast';
-import { inspectDisk } from '@quorate/host/disk';
+import { createHangDetector, inspectDisk } from '@quorate/host/disk';
 import { type Clock, systemClock } from '@quorate/kit/clock';
 import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../../platform/context';
@@ -23,6 +23,7 @@ type DiskMonitorDeps = {
 };
 
 const POLL_INTERVAL_MS = 10_000;
+const PROBE_INTERVAL_MS = 5_000;
 
 /** Creates a disk monitor. It reports no disks until it is refreshed for the first time. */
 export const createDiskMonitor = ({ clock, directories, inspect }: DiskMonitorDeps) => {
@@ -69,5 +70,9 @@ export const startDiskMonitor = (
   ];
   const disks = createDiskMonitor({ clock: systemClock, directories, inspect: inspectDisk });
   runLoop({ name: 'disks', everyMs: POLL_INTERVAL_MS, signal, logger, run: disks.refresh });
-  return disks;
+  // A hung disk can block the refresh, so the detector has its own loop.
+  const { probe, isHung } = createHangDetector(paths.dataDir, systemClock);
+  runLoop({ name: 'disk-probe', everyMs: PROBE_INTERVAL_MS, signal, logger, run: probe });
+  const markHung = (disk: Disk): Disk => (disk.use === 'data' ? { ...disk, isHung: true } : disk);
+  return { ...disks, now: () => (isHung() ? disks.now().map(markHung) : disks.now()) };
 };

@@ -1,6 +1,9 @@
 /** Polls this replica's etcd and the other replicas, and remembers what each of them reported and how quickly. */
+
+import { DiskSchema } from '@quorate/core/cluster/disk';
 import { votesNeeded } from '@quorate/core/cluster/quorum';
 import { isAppError } from '@quorate/core/errors/app-error';
+import type { PeerError } from '@quorate/core/health/health-view';
 import { type ReplicaStatus, ReplicaStatusSchema } from '@quorate/core/join/wire';
 import type { EtcdClient, EtcdStatus } from '@quorate/etcd/api';
 import type { ReplicaClient } from '@quorate/host/replica-client';
@@ -28,7 +31,7 @@ const LEADERLESS_LIMIT_MS = 10_000;
 export const createContacts = (deps: ContactsDeps) => {
   const { clock } = deps;
   const peerReports = new Map<string, PeerReport>();
-  const peerErrors = new Map<string, { reason: string; remedy: string }>();
+  const peerErrors = new Map<string, PeerError>();
   const peerProbes = new Map<string, Probe>();
   const localProbe = createProbe(clock, { startsDown: true });
   let localStatus: EtcdStatus | null = null;
@@ -112,7 +115,7 @@ export const createContacts = (deps: ContactsDeps) => {
 
 type PollDeps = Pick<ContactsDeps, 'client' | 'clock'> & {
   readonly peerReports: Map<string, PeerReport>;
-  readonly peerErrors: Map<string, { reason: string; remedy: string }>;
+  readonly peerErrors: Map<string, PeerError>;
 };
 
 /** Records what another replica reports about itself, or why it does not. Resolves to whether it responded. */
@@ -151,8 +154,10 @@ const pollPeer = (
       onFailure: async (error) => {
         peerErrors.delete(member.id);
         // The replica responded with the reason why its etcd is not serving.
-        if (isAppError(error) && error.data.refusedBy !== undefined)
-          peerErrors.set(member.id, { reason: error.message, remedy: error.hint });
+        if (isAppError(error) && error.data.refusedBy !== undefined) {
+          const hungDisk = DiskSchema.safeParse(error.data['hungDisk']).data;
+          peerErrors.set(member.id, { reason: error.message, remedy: error.hint, hungDisk });
+        }
         if (!isAbsent(error) && !isInconclusive(error)) await readPeerClock({ client, clock }, member, signal);
       },
     },

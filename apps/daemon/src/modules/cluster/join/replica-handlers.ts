@@ -190,6 +190,10 @@ const withCachedFallback = (read: ReplicaHandlersDeps['etcdData']): ReplicaHandl
 
 /** Builds the status that other replicas poll every second. */
 const describeReplica = async (deps: ReplicaHandlersDeps): Promise<ReplicaStatus> => {
+  // etcd may still respond, but it can commit nothing.
+  const hungDisk = deps.disks().find(({ isHung }) => isHung);
+  if (hungDisk !== undefined)
+    throw new AppError('ETCD_UNAVAILABLE', { message: `writes to ${hungDisk.path} hang`, data: { hungDisk } });
   // A slow etcd gets the default timeout. If a problem is known, fail early enough for the caller to receive the error.
   const statusRequest = deps.etcd
     .status(deps.getEtcdFailure() === null ? {} : { timeoutMs: 700 })

@@ -191,6 +191,8 @@ const applyChange = async (deps: StorageDeps, change: StorageChange, round: Roun
   switch (change.kind) {
     case 'setMaintenance':
       return changeCeph(deps, { ceph, change }, signal);
+    case 'tune':
+      return changeCeph(deps, { ceph, change: { kind: 'tune' } }, signal);
     case 'finishRemoval': {
       if (!(await changeCeph(deps, { ceph, change }, signal))) return false;
       const osd = ceph.state.osds.find(({ uuid }) => uuid === change.uuid);

@@ -11,6 +11,7 @@ import { runLoop } from '@quorate/kit/loop';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
 import { defineAddDisks } from './add-disks';
 import { attachStorage } from './attach';
+import { createBypassRound } from './bypass';
 import { createConfirmation } from './confirmation';
 import {
   findOpenChange,
@@ -116,6 +117,7 @@ const startLoops = (deps: StorageDeps, observer: CephObserver) => {
       storageHosts: observation?.record.hosts ?? [],
       storagePools: observation ? [observation.record.pool] : [],
     });
+    if (hasRecord && isLeader(deps)) bypass.wake();
     isObserving = observation !== null && !observation.isAbsent && isOpen;
     if (observation?.ceph && isLeader(deps)) collectRestarts(observation.ceph);
     silentSinceMs = isObserving && observation?.ceph === null ? (silentSinceMs ?? startedAtMs) : null;
@@ -133,6 +135,15 @@ const startLoops = (deps: StorageDeps, observer: CephObserver) => {
   // Ceph changes without a write to etcd, so the loops can skip ticks only while there is no record.
   const idleMarker = () => (hasRecord ? null : deps.observer.idleMarker());
   const options = { everyMs: TICK_MS, idleMarker, signal: deps.signal, logger };
+  const bypassRound = createBypassRound(deps, observer);
+  const bypass = runLoop({
+    ...options,
+    name: 'storage-bypass',
+    backoff: { baseMs: 1_000, maxMs: READ_EVERY_MS.leader },
+    run: async (signal): Promise<void> => {
+      if (hasRecord && (await bypassRound(signal))) health.wake();
+    },
+  });
   const getReadIntervalMs = () => (hasRecord ? READ_EVERY_MS[isLeader(deps) ? 'leader' : 'follower'] : TICK_MS);
   const health = runLoop({ ...options, name: 'storage-health', everyMs: getReadIntervalMs, run: publish });
   const changes = runLoop({

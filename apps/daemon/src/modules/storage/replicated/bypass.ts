@@ -1,0 +1,102 @@
+/** The leader's iteration that takes a faulty link, host or disk out of service, and returns it. See DESIGN.md. */
+import { isDeepStrictEqual } from 'node:util';
+import { findNetworkFaults } from '@quorate/core/nodes/network-faults';
+import {
+  type BypassView,
+  describeBypass,
+  hasStallingDisk,
+  isFaulty,
+  listOsdsToProbe,
+  planBypass,
+} from '@quorate/core/storage/bypass';
+import type { Bypass } from '@quorate/core/storage/ceph';
+import { withTimeout } from '@quorate/kit/abort';
+import { listStalledVms } from '../../resources/definitions/stalled-vms';
+import { createVmsStore } from '../../resources/definitions/vm';
+import { isLeader, isTrusted, listNodes, type StorageDeps } from './deps';
+import { type Ceph, type CephObserver, changeCeph } from './observe';
+import { findStoragePool } from './pool';
+import type { StorageRecord } from './store';
+
+type Evidence = Pick<BypassView, 'areGuestsStalled' | 'faults' | 'probes'>;
+
+const CALL_TIMEOUT_MS = 10_000;
+const REASONS = {
+  link: 'The link is faulty. The disks at its ends keep their copies, and the other hosts serve the guests',
+  host: "Guests have stalled because of the host's storage link",
+  disk: 'Guests have stalled because the disk is very slow',
+} satisfies Record<Bypass['kind'], string>;
+
+/** Returns the iteration. It resolves to true if it has changed Ceph. */
+export const createBypassRound = (deps: StorageDeps, observer: CephObserver) => {
+  const { clock, gate } = deps;
+  /** The bypass that this replica has applied as the leader, and when it last saw its fault, in monotonic time. */
+  let applied: { readonly bypass: Bypass; faultyAtMs: number } | null = null;
+  return async (signal: AbortSignal): Promise<boolean> => {
+    const observation = isLeader(deps) && gate.isOpen() ? await observer.readRecent(signal) : null;
+    const ceph = observation?.record.setUp === null ? observation.ceph : null;
+    if (observation === null || ceph === null) {
+      applied = null;
+      return false;
+    }
+    const { state } = ceph;
+    const current = state.bypass;
+    const evidence = await collectEvidence(deps, { ceph, record: observation.record }, signal);
+    if (!isDeepStrictEqual(applied?.bypass, current)) applied = null;
+    if (applied !== null && isFaulty(applied.bypass, evidence)) applied.faultyAtMs = clock.monotonic();
+    const stableForMs = applied === null ? 0 : clock.monotonic() - applied.faultyAtMs;
+    const bypass = planBypass({ ...evidence, state, stableForMs, nowMs: clock.now() });
+    // Another leader can have been interrupted, so a new one applies the current bypass once more.
+    if (bypass === current && (current === null || applied !== null)) return false;
+
+    const change = { kind: 'setBypass', bypass } as const;
+    const isApplied = await changeCeph(deps, { ceph, change }, withTimeout(signal, CALL_TIMEOUT_MS)).finally(
+      observer.invalidate,
+    );
+    if (!isApplied && bypass !== current) return false;
+    applied = bypass && { bypass, faultyAtMs: clock.monotonic() };
+    if (bypass === current) return false;
+    recordChange(deps, { ...evidence, state }, bypass);
+    return true;
+  };
+};
+
+const recordChange = (
+  { events }: StorageDeps,
+  view: Evidence & Pick<BypassView, 'state'>,
+  next: Bypass | null,
+): void => {
+  const { state } = view;
+  if (state.bypass !== null) {
+    const detail = isFaulty(state.bypass, view) ? 'Another fault makes its copies necessary' : 'The fault has ended';
+    events.record({ type: 'storage.returned', subject: describeBypass(state.bypass, state), detail });
+  }
+  if (next !== null)
+    events.record({ type: 'storage.bypassed', subject: describeBypass(next, state), detail: REASONS[next.kind] });
+};
+
+/** An untrusted node can make up a fault of its own links, so those are ignored unless it is a storage host. */
+const collectEvidence = async (
+  deps: StorageDeps,
+  { ceph: { fsid, state }, record }: { readonly ceph: Ceph; readonly record: StorageRecord },
+  signal: AbortSignal,
+): Promise<Evidence> => {
+  const hosts = (await listNodes(deps, signal)).filter((host) => isTrusted(host) || record.hosts.includes(host.name));
+  const nodes = hosts.flatMap(({ node }) => (node === null ? [] : { ...node, isTrusted: true }));
+  const faults = findNetworkFaults(nodes).filter(({ networks }) => networks.includes('storage'));
+  const alive = nodes.filter(({ isAlive }) => isAlive);
+  const pool = (await findStoragePool(deps, fsid, signal))?.place.name ?? record.pool;
+  const vms = await createVmsStore(deps.resources).read(signal);
+  const areGuestsStalled =
+    hasStallingDisk(state) ||
+    alive.some(({ lostPools }) => lostPools?.includes(pool)) ||
+    listStalledVms(vms, { pool, nodes: alive.map(({ name }) => name) }).length > 0;
+  const probes = new Map<number, number>();
+  const probe = async ({ id, uuid, host }: (typeof state.osds)[number]): Promise<void> => {
+    if (host === null || !record.hosts.includes(host)) return;
+    const { latencyMs } = await deps.calls(host).call('probeOsd', { fsid, uuid }, withTimeout(signal, CALL_TIMEOUT_MS));
+    if (latencyMs !== null) probes.set(id, latencyMs);
+  };
+  await Promise.allSettled(listOsdsToProbe(state, areGuestsStalled && faults.length === 0).map(probe));
+  return { faults, areGuestsStalled, probes };
+};

@@ -1,0 +1,221 @@
+/**
+ * Breaks one link, disk or daemon at a time on three Debian 13 hosts with replicated storage and default settings. While
+ * the fault lasts, all guests must write again, and one incident must name the cause. The tests are independent, and
+ * print the measured times. With `QUORATE_PICTURES=1`, each saves a screenshot of the dashboard.
+ */
+import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Cause } from '@quorate/core/api/incidents';
+import { afterAll, beforeEach, describe, expect, it } from 'vitest';
+import { saveScreenshot } from '../harness/browser';
+import { runOrThrow } from '../harness/systemd-images';
+import { findLongestGapMs } from './block-writers';
+import { ADMINISTRATOR, openDashboard } from './dashboard';
+import { listGuestProcesses } from './guest-processes';
+import { findCephLeader, getTinyVm, placeGuests, powerOn, setUpCluster, waitForNodes } from './ha-cluster';
+import { createApi, createStorageCluster, type Member, POLL, type StorageCluster, WAIT } from './storage-cluster';
+import { formatSeconds, TINY_OPTIONS, waitForTinyWrite } from './storage-steps';
+import { INSTALLATION, log, step, usePackages } from './test-hosts';
+
+type Repair = () => Promise<unknown>;
+/** `victim` leads etcd and Ceph's monitors. The status is read on `witness`. */
+type Roles = { readonly victim: Member; readonly peer: Member; readonly witness: Member };
+type Fault = {
+  readonly start: (roles: Roles) => Promise<Repair>;
+  /** Null if the fault heals so soon that it may get no incident. */
+  readonly getCause: ((roles: Roles) => Cause) | null;
+  /** True if the victim's VMs must run elsewhere. Otherwise, no VM may restart. */
+  readonly failsOver?: boolean;
+  readonly whileFaulty?: (roles: Roles) => Promise<unknown>;
+};
+
+const SUBNETS = { management: '10.0.0.0/24', storage: '10.1.0.0/24', both: '10.0.0.0/15' };
+/** A fault is held for this long after it has healed, so that flapping would show. */
+const HOLD_MS = 30_000;
+/** Ceph's connections across a link can stay silent for this long after its repair. */
+const TCP_BACKOFF_MS = 120_000;
+const SHORT_POLL = { ...POLL, timeout: 150_000, interval: 1_000 };
+
+const getPackages = usePackages();
+let cluster: StorageCluster;
+let settledAtMs = 0;
+let lastLink: readonly Member[] = [];
+
+const listAddresses = ({ host }: Member): string => `{ ${host.address}, ${host.address.replace('10.0.', '10.1.')} }`;
+
+/** Makes the switch drop the packets of a network that match one of the nftables expressions. */
+const dropPackets = async (network: keyof typeof SUBNETS, matches: readonly string[]): Promise<Repair> => {
+  const nft = (stdin: string) =>
+    runOrThrow(['nsenter', `--net=${cluster.bridgeNamespace}`, 'nft', '-f', '-'], { stdin });
+  const rules = matches.map((match) => `ip saddr ${SUBNETS[network]} ${match} drop`).join('\n');
+  await nft(`table bridge faults {\nchain forward {\ntype filter hook forward priority 0\n${rules}\n}\n}\n`);
+  return () => nft('flush ruleset');
+};
+
+const onLink = (network: keyof typeof SUBNETS, { condition = '', isOneWay = false } = {}): Fault => ({
+  start: ({ victim, peer }) => {
+    const match = (from: Member, to: Member) =>
+      `ip saddr ${listAddresses(from)} ip daddr ${listAddresses(to)} ${condition}`;
+    return dropPackets(network, [match(victim, peer), ...(isOneWay ? [] : [match(peer, victim)])]);
+  },
+  getCause: ({ victim, peer }) => ({ kind: 'link', name: [victim.name, peer.name].sort().join(' and ') }),
+});
+
+const onStoragePort = (condition: string): Fault => ({
+  start: ({ victim }) =>
+    dropPackets(
+      'storage',
+      ['saddr', 'daddr'].map((end) => `ip ${end} ${listAddresses(victim)} ${condition}`),
+    ),
+  getCause: ({ victim }) => ({ kind: 'link', name: expect.stringContaining(victim.name) }),
+  failsOver: true,
+});
+
+const LOSS = 'numgen random mod 100 < 30';
+const LARGE_FRAMES = 'meta length > 1400';
+
+/** Lets the victim's OSD write only one block every few seconds. */
+const throttleDisk = async ({ victim: { host } }: Roles): Promise<Repair> => {
+  const { rdev } = statSync(host.disks[0]?.device ?? '');
+  const device = `${rdev >> 8}:${rdev & 0xff}`;
+  const users = await runOrThrow([
+    'sh',
+    '-c',
+    'find /proc/[0-9]*/fd -lname "$0" 2> /dev/null; true',
+    `${host.disks[0]?.device}`,
+  ]);
+  const groups = readFileSync(`/proc/${users.split('/')[2]}/cgroup`, 'utf8');
+  const v1 = `/sys/fs/cgroup/blkio${/:blkio:(.*)/.exec(groups)?.[1]}/blkio.throttle.write_bps_device`;
+  const v2 = `/sys/fs/cgroup${/^0::(.*)/m.exec(groups)?.[1]}/io.max`;
+  const limit = (bytes: number) =>
+    existsSync(v1) ? writeFileSync(v1, `${device} ${bytes}`) : writeFileSync(v2, `${device} wbps=${bytes || 'max'}`);
+  limit(1_024);
+  return async () => limit(0);
+};
+
+const freezeDaemons: Fault['start'] = async ({ victim }) => {
+  await victim.host.runOrThrow('pkill -STOP --exact "ceph-(osd|mon|mgr)"');
+  return () => victim.host.run('pkill -CONT --exact "ceph-(osd|mon|mgr)"');
+};
+
+const useOtherHosts = async ({ peer, witness }: Roles): Promise<void> => {
+  const { quorate } = createApi(witness.host);
+  const name = `during-${Date.now() % 100_000}`;
+  await quorate(`vm create ${name} ${TINY_OPTIONS} --node ${peer.name}`);
+  await quorate(`vm snapshot create ${name} first`);
+  await quorate(`vm backup create ${name}`);
+  await quorate(`vm stop ${name} --force`);
+  await quorate(`vm delete ${name} --yes`);
+};
+
+const LINK_FAULTS: Record<string, Fault> = {
+  'a link that is down on both networks': onLink('both'),
+  'a storage link that is down in one direction': onLink('storage', { isOneWay: true }),
+  'a management link that is down': onLink('management'),
+  'a link that loses packets': onLink('storage', { condition: LOSS }),
+  'a link that drops large frames': onLink('storage', { condition: LARGE_FRAMES }),
+  'a host without its storage link': onStoragePort(''),
+  'a port that loses packets': onStoragePort(LOSS),
+};
+
+const HOST_FAULTS: Record<string, Fault> = {
+  'a port that drops large frames': onStoragePort(LARGE_FRAMES),
+  'a hung system disk': {
+    start: ({ victim: { host } }) => host.setSystemDiskHung(true).then(() => () => host.setSystemDiskHung(false)),
+    getCause: ({ victim }) => ({ kind: 'disk', name: expect.stringContaining(victim.name) }),
+    failsOver: true,
+    whileFaulty: useOtherHosts,
+  },
+  'a very slow data disk': {
+    start: throttleDisk,
+    getCause: ({ victim }) => ({ kind: 'disk', name: `${victim.disk} on ${victim.name}` }),
+  },
+  'frozen Ceph daemons': { start: freezeDaemons, getCause: null, whileFaulty: () => cluster.waitUntilHealthy() },
+  'a dead host': {
+    start: async ({ victim: { host } }) => {
+      await host.setPartitioned(true).then(host.powerCut);
+      return () => powerOn(host);
+    },
+    getCause: ({ victim }) => ({ kind: 'host', name: victim.name }),
+    failsOver: true,
+  },
+};
+
+const prepare = async (): Promise<Roles> => {
+  await sleep(Math.max(0, settledAtMs - performance.now()));
+  await waitForNodes(cluster);
+  await cluster.waitUntilHealthy();
+  const victim = await findCephLeader(cluster);
+  // The link of the previous test can still be bypassed, so this test takes another one.
+  const isUsed = (member: Member): number => Number(lastLink.includes(member));
+  const others = cluster.members.filter((member) => member !== victim).sort((a, b) => isUsed(a) - isUsed(b));
+  const [peer, witness] = others as [Member, Member];
+  lastLink = [victim, peer];
+  await placeGuests(cluster, witness);
+  await cluster.api.quorate(`cluster leader transfer ${victim.name} --yes`);
+  return { victim, peer, witness };
+};
+
+const survive = async (title: string, { start, getCause, failsOver = false, whileFaulty }: Fault): Promise<string> => {
+  const roles = await prepare();
+  const { victim, peer, witness } = roles;
+  const api = createApi(witness.host);
+  const undisturbed = (failsOver ? [peer, witness] : cluster.members).map(({ host }) => host);
+  const processes = listGuestProcesses(undisturbed);
+  const { id } = (await api.readVm(getTinyVm(victim))).metadata;
+  const listCauses = async () => (await api.readCluster()).incidents.map(({ cause }) => cause);
+  await expect.poll(listCauses, POLL).toEqual([]);
+
+  const sinceMs = performance.now();
+  const repair = await start(roles);
+  const since = (): string => formatSeconds(performance.now() - sinceMs);
+  try {
+    const timeMove = waitForTinyWrite(failsOver ? [peer, witness] : [victim], id).then(since);
+    if (getCause !== null) await expect.poll(listCauses, SHORT_POLL).toEqual([getCause(roles)]);
+    log(`the incident named the cause after ${since()}, and the tiny guest wrote after ${await timeMove}`);
+    await cluster.waitForWrites();
+    await whileFaulty?.(roles);
+    const healedAtMs = performance.now();
+    await sleep(HOLD_MS);
+    await cluster.waitForWrites();
+    log(JSON.stringify((await api.readCluster()).incidents, null, 2));
+    if (getCause !== null) expect(await listCauses()).toEqual([getCause(roles)]);
+    if (process.env['QUORATE_PICTURES'] === '1') {
+      const page = await openDashboard(witness.host, `https://${witness.host.address}:8080/`);
+      await page.getByRole('region', { name: 'If a host fails' }).getByRole('listitem').first().waitFor();
+      await saveScreenshot(page, `partial-failure-${title.replaceAll(' ', '-')}`);
+    }
+    expect(listGuestProcesses(undisturbed)).toEqual(expect.arrayContaining(processes));
+    const describeGaps = (fromMs: number) =>
+      [victim, peer, witness].map(({ writer }) => formatSeconds(findLongestGapMs(cluster.writes.list(writer), fromMs)));
+    return `the Linux guests waited up to ${describeGaps(sinceMs).join(', ')}, and afterward up to ${describeGaps(healedAtMs).join(', ')}`;
+  } finally {
+    await repair();
+    if (getCause?.(roles).kind === 'link' && !failsOver) settledAtMs = performance.now() + TCP_BACKOFF_MS;
+  }
+};
+
+describe('partial failures on replicated storage', INSTALLATION, () => {
+  let setUp: Promise<void> | undefined;
+  const createCluster = async (): Promise<void> => {
+    const options = { hasBlankHost: false, hasStorageNetwork: true, hasFirmware: true, hasSystemDisks: true };
+    cluster = await createStorageCluster(getPackages(), { ...options, name: process.env['TEST_HOSTS'] });
+    await setUpCluster(cluster, getPackages());
+    // Reused hosts have their administrator already.
+    await cluster.members[0].host.run(`echo '${ADMINISTRATOR.password}' | quorated init --user admin --password-stdin`);
+  };
+  // Unlike `beforeAll`, this hook does not run if `usePackages` skips the tests.
+  beforeEach(() => {
+    setUp ??= createCluster();
+    return setUp;
+  }, INSTALLATION.timeout);
+  afterAll(() => (process.env['TEST_KEEP_HOSTS'] === '1' ? cluster?.writes.close() : cluster?.close()), WAIT.timeoutMs);
+
+  const part = process.env['TEST_FAULTS_PART'];
+  const faults = { ...(part !== 'hosts' && LINK_FAULTS), ...(part !== 'links' && HOST_FAULTS) };
+  for (const [title, fault] of Object.entries(faults))
+    it(`survives ${title}`, async () => {
+      await step(title, () => survive(title, fault));
+      await step('verify', () => cluster.verify());
+    });
+});

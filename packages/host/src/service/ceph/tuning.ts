@@ -1,0 +1,43 @@
+/** The settings with which Ceph gets over a silent host or a broken link sooner than by default. */
+import { runCommands } from './commands';
+import type { CephRuntime } from './local';
+
+/**
+ * Shortens the time until Ceph gives up a silent host. The monitors distribute these values, so QEMU gets them too. See
+ * DESIGN.md.
+ */
+export const TIMER_SECONDS = {
+  osd_heartbeat_grace: 5,
+  osd_heartbeat_interval: 1,
+  osd_mon_report_interval: 1,
+  // Ceph extends the grace of all OSDs after one was unreachable. This limit on the extension is 300 by default.
+  mon_osd_laggy_max_interval: 5,
+  mon_lease: 2,
+  mon_election_timeout: 2,
+  mon_tick_interval: 1,
+  // By default, each new OSD map waits for up to a second. A failover needs several, including one for the blocklist.
+  paxos_propose_interval: 0.1,
+  mon_mgr_beacon_grace: 15,
+  mon_client_ping_interval: 1,
+  mon_client_ping_timeout: 4,
+  mon_client_hunt_interval: 1,
+  // A client whose only request waits for the silent host asks for a new map after 10 to 15 seconds by default.
+  objecter_timeout: 3,
+  objecter_tick_interval: 1,
+};
+
+/** The number of the strategy `connectivity` in the monitors' map. */
+export const CONNECTIVITY_STRATEGY = 3;
+
+/**
+ * With classic elections, the monitors at the ends of a broken link would depose each other forever. The strategy is set
+ * last, because it shows that the cluster has all settings. Throws the errors of `runCommands`.
+ */
+export const tune = async (runtime: CephRuntime): Promise<void> => {
+  const timers = Object.entries(TIMER_SECONDS);
+  await runCommands(
+    runtime,
+    ...timers.map(([name, value]) => ({ prefix: 'config set', who: 'global', name, value: `${value}` })),
+  );
+  await runCommands(runtime, { prefix: 'mon set election_strategy', strategy: 'connectivity' });
+};
