@@ -117,7 +117,9 @@ describe("a corrupt value in one member's database", () => {
       .toBe('unreachable');
     await expect(write(replicaAt(0), 'after')).resolves.toBeDefined();
     expect((await getStatus(replicaAt(0))).quorum.hasQuorum).toBe(true);
-    expect((await getStatus(replicaAt(0))).healthChecks.map(({ code }) => code)).not.toContain('MEMBER_CORRUPT');
+    expect((await getStatus(replicaAt(0))).healthChecks.map(({ evidence }) => evidence).join()).not.toContain(
+      'alarm:CORRUPT',
+    );
   }, 120_000);
 
   it('is reported as exactly one event', async () => {

@@ -715,6 +715,10 @@ describe('the health check catalog', () => {
     expect(check.title).toMatch(/[.]$/);
   });
 
+  it('reads a check whose code is retired', () => {
+    expect(HealthCheckSchema.parse({ ...buildHealthCheck('NO_QUORUM'), code: 'NO_LEADER' }).code).toBe('NO_LEADER');
+  });
+
   it('truncates long lists', () => {
     expect(buildHealthCheck('RECORD_UNREADABLE').evidence).toBe('a, b, c, d, e and 2 more');
   });
