@@ -4,30 +4,25 @@
  */
 import { Socket } from 'node:net';
 import { addAbortSignal } from 'node:stream';
-import type { PeerCertificate } from 'node:tls';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { ErrorCode } from '@quorate/core/errors/codes';
-import { type ClusterInfo, NODE_LINK_PATH, NODE_LINK_PROTOCOL, nodeCalls } from '@quorate/core/nodes/node-wire';
-import { openUpgradedConnection } from '@quorate/host/replica-client';
+import { type ClusterInfo, nodeCalls } from '@quorate/core/nodes/node-wire';
 import { raceAbort, untilAborted } from '@quorate/kit/abort';
 import { createAlarm } from '@quorate/kit/alarm';
 import { createBackoff } from '@quorate/kit/backoff';
 import { createFailureLog } from '@quorate/kit/failure-log';
 import { createFeed } from '@quorate/kit/feed';
-import { type HandlerContext, openWire, parseMessage, type Wire, type WireRequest } from '@quorate/kit/wire';
-import { parseOrganizationalUnit } from '@quorate/pki/names';
-import { pinnedTlsOptions } from '@quorate/pki/pinned-tls';
-import { getSerial } from '@quorate/pki/revocation-list';
+import { type HandlerContext, openWire, parseMessage, type WireRequest } from '@quorate/kit/wire';
 import type { AgentContext } from './context';
-
-type Credentials = {
-  readonly certPem: string;
-  readonly keyPem: string;
-  readonly trustPem: string;
-  readonly generation: number;
-  /** The serial numbers of the revoked certificates of removed members. */
-  readonly revokedSerials?: readonly string[];
-};
+import {
+  type Connection,
+  type Credentials,
+  connect,
+  type Link,
+  outdatedReplicaError,
+  removedReplicaError,
+  runLink,
+} from './replica-connection';
 
 /** Provides the node's credentials, and stores what the agent learns about the cluster. */
 export type Membership = {
@@ -46,25 +41,11 @@ type DialerOptions = {
   readonly membership: Membership;
   readonly dispatch: (request: WireRequest, handlerContext: HandlerContext) => Promise<unknown>;
 };
-/**
- * A connection to one replica. `knownUrls` lists the replicas that this replica knows, and is null until it has sent
- * them.
- */
-type Link = {
-  readonly url: string;
-  readonly wire: Wire;
-  readonly generation: number;
-  readonly serial: string;
-  readonly localAddress: string | undefined;
-  knownUrls: readonly string[] | null;
-};
 
 const RECONNECT_BACKOFF = { baseMs: 100, maxMs: 1_000 };
 /** After this many failed attempts, the replica is not merely restarting, so the agent retries less often. */
 const FAST_RECONNECT_ATTEMPTS = 60;
 const SLOW_RECONNECT_DELAY_MS = 4_000;
-/** All nodes connect to a restarted replica at once. A node that gave up early would waste the replica's handshake. */
-const HANDSHAKE_TIMEOUT_MS = 10_000;
 /** If a replica takes this long to respond, the request is also sent to the next replica. */
 const HEDGE_MS = 700;
 const RETRY_DELAY_MS = 200;
@@ -104,15 +85,21 @@ export const createDialer = (
   let newestGeneration = 0;
   let isRemoved = false;
   const isNeeded = (url: string): boolean => isListed(links.get(), url);
+  /** The agent does not see the certificate at the other end of a relayed link. */
+  const isReplicaRemoved = ({ serial, relay, url }: Link): boolean =>
+    revokedSerials.has(serial) || relay?.knownUrls?.includes(url) === false;
 
-  /** Connects to one replica and serves its calls until the connection closes. */
-  const runLink = async (url: string): Promise<void> => {
+  const connectDirectly = async (url: string): Promise<Connection> => {
     const stored = await membership.credentials();
     const credentials = { ...stored, revokedSerials: [...revokedSerials, ...(stored.revokedSerials ?? [])] };
-    const { socket, generation, serial } = await connect(url, credentials).catch(async (error: unknown) => {
+    return connect(url, credentials).catch((error: unknown) => {
       isRemoved ||= isAppError(error, 'CERTIFICATE_REVOKED');
       throw error;
     });
+  };
+
+  /** Serves the calls of one replica until the connection closes or `replaced` aborts. */
+  const serveLink = async (url: string, { socket, generation, serial, relay }: Connection, replaced?: AbortSignal) => {
     const retired = new AbortController();
     try {
       if (revokedSerials.has(serial)) throw removedReplicaError(url);
@@ -122,13 +109,13 @@ export const createDialer = (
       for (const old of links.get()) if (old.generation < newestGeneration) old.wire.close();
       const serve: DialerOptions['dispatch'] = async (request, handlerContext) => {
         // A retired link is no longer listed, so it stays open when its replica is removed or outdated.
-        if (revokedSerials.has(serial)) throw removedReplicaError(url);
+        if (isReplicaRemoved(link)) throw removedReplicaError(url);
         if (generation < newestGeneration) throw outdatedReplicaError(url, generation, newestGeneration);
         if (request.name !== nodeCalls.brief.name) return dispatch(request, handlerContext);
         const clusterInfo = parseMessage(nodeCalls.brief.input, request.input, request.name);
         for (const revoked of clusterInfo.revokedSerials) revokedSerials.add(revoked);
-        for (const other of links.get()) if (revokedSerials.has(other.serial)) other.wire.close();
         link.knownUrls = clusterInfo.replicaUrls;
+        for (const other of links.get().filter(isReplicaRemoved)) other.wire.close();
         dial(link.knownUrls);
         await membership.onClusterInfo({ ...clusterInfo, replicaUrls: [...dialedUrls].filter(isNeeded) }, callReplica);
         return {};
@@ -139,13 +126,18 @@ export const createDialer = (
         url,
         generation,
         serial,
+        relay,
         localAddress: socket instanceof Socket ? socket.localAddress : undefined,
         knownUrls: null,
         wire: openWire(socket, { isInitiator: true, serve, toConnectionError, onRetired: () => retired.abort() }),
       };
       isRemoved = false;
       links.set([...links.get(), link]);
-      logger.info({ url }, 'connected to a replica');
+      replaced?.addEventListener('abort', () => {
+        link.wire.retire();
+        retired.abort();
+      });
+      logger.info({ url, relay: relay?.url }, 'connected to a replica');
       const error = await raceAbort(Promise.race([link.wire.closed, untilAborted(retired.signal)]), signal);
       logger.info({ url, err: error?.cause }, 'disconnected from a replica');
     } finally {
@@ -156,11 +148,14 @@ export const createDialer = (
     }
   };
 
+  const linkDeps = { clock: context.clock, listLinks: links.get, connectDirectly, serveLink };
   const dial = (urls: readonly string[]): void => {
     for (const url of urls) {
       if (dialedUrls.has(url)) continue;
       dialedUrls.add(url);
-      void keepConnected(context, url, { runLink, isNeeded }).then(() => dialedUrls.delete(url));
+      void keepConnected(context, url, { run: () => runLink(linkDeps, url), isNeeded }).then(() =>
+        dialedUrls.delete(url),
+      );
     }
   };
   return {
@@ -176,17 +171,14 @@ export const createDialer = (
 const keepConnected = async (
   { clock, logger, signal }: Pick<AgentContext, 'clock' | 'logger' | 'signal'>,
   url: string,
-  {
-    runLink,
-    isNeeded,
-  }: { readonly runLink: (url: string) => Promise<void>; readonly isNeeded: (url: string) => boolean },
+  { run, isNeeded }: { readonly run: () => Promise<void>; readonly isNeeded: (url: string) => boolean },
 ): Promise<void> => {
   const backoff = createBackoff(RECONNECT_BACKOFF);
   const failures = createFailureLog(logger, `connection to ${url}`, clock);
   for (let failedAttempts = 0; !signal.aborted && (failedAttempts === 0 || isNeeded(url)); ) {
     const startedAtMs = clock.monotonic();
     try {
-      await runLink(url);
+      await run();
       failedAttempts = 0;
       if (clock.monotonic() - startedAtMs > RECONNECT_BACKOFF.maxMs) backoff.reset();
     } catch (error) {
@@ -200,47 +192,6 @@ const keepConnected = async (
       .catch(() => undefined);
   }
 };
-
-/** Returns TLS options that accept the replicas of this cluster, but no removed member. */
-const buildTlsOptions = (url: string, { certPem, keyPem, trustPem, revokedSerials = [] }: Credentials) => {
-  const pinned = pinnedTlsOptions(trustPem);
-  const checkServerIdentity = (host: string, certificate: PeerCertificate): Error | undefined =>
-    pinned.checkServerIdentity(host, certificate) ??
-    (revokedSerials.includes(getSerial(certificate)) ? removedReplicaError(url) : undefined);
-  return { ...pinned, checkServerIdentity, cert: certPem, key: keyPem };
-};
-
-const connect = async (url: string, credentials: Credentials) => {
-  const acceptedGeneration = credentials.generation;
-  const tls = buildTlsOptions(url, credentials);
-  let generation = 0;
-  let serial = '';
-  const checkServerIdentity = (host: string, certificate: PeerCertificate): Error | undefined => {
-    generation = parseOrganizationalUnit(String(certificate.subject.OU))?.generation ?? 0;
-    serial = getSerial(certificate);
-    return (
-      tls.checkServerIdentity(host, certificate) ??
-      (generation < acceptedGeneration ? outdatedReplicaError(url, generation, acceptedGeneration) : undefined)
-    );
-  };
-  const socket = await openUpgradedConnection(url, {
-    path: NODE_LINK_PATH,
-    protocol: NODE_LINK_PROTOCOL,
-    tls: { ...tls, checkServerIdentity },
-    responseTimeoutMs: HANDSHAKE_TIMEOUT_MS,
-  });
-  socket.on('error', () => undefined);
-  return { socket, generation, serial };
-};
-
-const removedReplicaError = (url: string): AppError =>
-  new AppError('CERTIFICATE_REVOKED', { message: `the replica at ${url} was removed from the cluster` });
-
-const outdatedReplicaError = (url: string, replicaGeneration: number, acceptedGeneration: number): AppError =>
-  new AppError('GENERATION_FENCED', {
-    message: `the replica at ${url} is at generation ${replicaGeneration}, but this node has already connected to generation ${acceptedGeneration}`,
-    hint: 'If the newer generation is permanently gone, rejoin this node to the cluster. Run "quorate node token create" to get the command.',
-  });
 
 /**
  * Creates the function that sends a request to the replica that responded last. The request goes to the next replica if

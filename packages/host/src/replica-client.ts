@@ -12,6 +12,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
 import { ProblemSchema } from '@quorate/core/errors/problem';
 import { TUNNEL_PATH, TUNNEL_PROTOCOL } from '@quorate/core/join/wire';
+import { NODE_LINK_PROTOCOL, RELAYED_LINK_HEADER, RELAYED_LINK_PATH } from '@quorate/core/nodes/node-wire';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { VERSION_HEADER } from '@quorate/core/versions/oldest-supported';
 import { receiveCopies } from '@quorate/kit/blocks';
@@ -54,6 +55,8 @@ export type ReplicaClient = {
   readonly readClock: (url: string, signal: AbortSignal) => Promise<number | null>;
   /** Opens a tunnel to the etcd behind a replica listener, for a standby. Throws the same errors as `call`. */
   readonly tunnel: (url: string) => Promise<Duplex>;
+  /** Passes a node's link to a replica. `caller` identifies the node. Throws the same errors as `call`. */
+  readonly relayLink: (url: string, caller: object) => Promise<Duplex>;
   /** Closes all connections. With `gently`, requests in progress are allowed to finish. */
   readonly close: (mode?: 'gently') => void;
 };
@@ -124,6 +127,10 @@ export const createReplicaClient = (tlsOptions: TlsOptions): ReplicaClient => {
       }
     },
     tunnel: (url) => openUpgradedConnection(url, { path: TUNNEL_PATH, protocol: TUNNEL_PROTOCOL, tls }),
+    relayLink: (url, caller) => {
+      const headers = { [RELAYED_LINK_HEADER]: JSON.stringify(caller) };
+      return openUpgradedConnection(url, { path: RELAYED_LINK_PATH, protocol: NODE_LINK_PROTOCOL, tls, headers });
+    },
   };
 };
 
@@ -136,6 +143,7 @@ type Upgrade = {
   readonly path: string;
   readonly protocol: string;
   readonly tls: TlsOptions;
+  readonly headers?: Readonly<Record<string, string>>;
   /** How long the replica may stay silent once its host has accepted the TCP connection. Default: 3,000 ms. */
   readonly responseTimeoutMs?: number;
 };
@@ -146,10 +154,10 @@ type Upgrade = {
  */
 export const openUpgradedConnection = (
   url: string,
-  { path, protocol, tls, responseTimeoutMs = UPGRADE_TIMEOUT_MS }: Upgrade,
+  { path, protocol, tls, headers: extraHeaders, responseTimeoutMs = UPGRADE_TIMEOUT_MS }: Upgrade,
 ): Promise<Duplex> =>
   new Promise((resolve, reject) => {
-    const headers = { ...COMMON_HEADERS, connection: 'upgrade', upgrade: protocol };
+    const headers = { ...COMMON_HEADERS, ...extraHeaders, connection: 'upgrade', upgrade: protocol };
     let connection: Duplex | undefined;
     const onread = receiveCopies((chunk) => connection?.push(chunk) ?? false);
     const options = { ...tls, headers, onread, agent: new Agent(), timeout: UPGRADE_TIMEOUT_MS };

@@ -62,6 +62,8 @@ export type Wire = {
    */
   readonly request: (request: WireRequest, options: RequestOptions) => Promise<unknown>;
   readonly close: () => void;
+  /** Closes the wire as soon as no request of the peer is being served. It requires the option `onRetired`. */
+  readonly retire: () => void;
   /** Resolves to the connection error when the connection has closed. */
   readonly closed: Promise<AppError>;
 };
@@ -155,6 +157,9 @@ export const openWire = (socket: Duplex, options: WireOptions): Wire => {
       return sendRequest({ send, exchanges }, { id: lastId, body }, requestOptions);
     },
     close: () => void socket.destroy(),
+    retire: () => {
+      isRetired = true;
+    },
     closed,
   };
 };

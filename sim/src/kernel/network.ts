@@ -15,7 +15,7 @@ export type NetworkFault = {
   readonly isCut?: boolean;
   /** The probability that a packet is dropped. */
   readonly lossRate?: number;
-  /** Packets of more than `MAX_SMALL_PACKET_BYTES` are dropped. A model's message counts as small. */
+  /** Packets of more than `MAX_SMALL_PACKET_BYTES` are dropped. */
   readonly dropsLargeFrames?: boolean;
   /** The packets are delayed by up to this time. */
   readonly delayMs?: number;
@@ -24,7 +24,7 @@ export type NetworkFault = {
 };
 
 /** Bytes, a model's message, or the end of a connection. Messages must not be modified after they were sent. */
-export type Packet = Buffer | { readonly message: unknown } | 'end' | 'reset' | 'timeout';
+export type Packet = Buffer | { readonly message: unknown; readonly isLarge?: boolean } | 'end' | 'reset' | 'timeout';
 
 /** The limits of Linux's retransmission timeout, and the time after which the default `tcp_retries2` gives up. */
 const RETRANSMIT = { minMs: 200, maxMs: 120_000, giveUpMs: 924_000 };
@@ -87,6 +87,11 @@ export const drawLatencyMs = (from: Host, to: Host, network: Network = 'manageme
       latencyMs += world.random.next() * fault.delayMs;
   return latencyMs;
 };
+
+const isLargePacket = (packet: Packet): boolean =>
+  Buffer.isBuffer(packet)
+    ? packet.length > MAX_SMALL_PACKET_BYTES
+    : typeof packet === 'object' && packet.isLarge === true;
 
 const isReplyLost = (from: Host, to: Host): boolean => {
   for (const { lostReplies, matches } of faults)
@@ -161,7 +166,7 @@ export class Endpoint {
     const from = this.process.host;
     const to = peer.process.host;
     if (!this.#isBooted()) return;
-    const isLarge = this.#outbox.some((packet) => Buffer.isBuffer(packet) && packet.length > MAX_SMALL_PACKET_BYTES);
+    const isLarge = this.#outbox.some(isLargePacket);
     if (isDropped(from, to, { isLarge }) || (this.#isUnacknowledged && !canSend(to, from))) {
       const retry = () => this.#transmit(peer, sinceMs, Math.min(2 * retryMs, RETRANSMIT.maxMs));
       if (world.nowMs - sinceMs > RETRANSMIT.giveUpMs) this.#deliver(['timeout']);

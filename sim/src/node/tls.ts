@@ -105,7 +105,7 @@ function acceptTls(this: Server, socket: Socket): void {
   socket.on('error', () => undefined);
   socket.once('message', ({ cert, psk }: Hello) => {
     if (psk !== this.pskCallback?.().toString('hex')) return void socket.destroy();
-    socket.endpoint.send({ message: { cert: this.cert } satisfies Hello });
+    socket.endpoint.send({ message: { cert: this.cert } satisfies Hello, isLarge: true });
     const problem = this.requestCert ? findChainProblem(cert, this.ca) : null;
     if (problem !== null && this.rejectUnauthorized) return void socket.destroy();
     completeHandshake(socket, this.requestCert ? cert : undefined, problem);

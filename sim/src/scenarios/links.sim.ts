@@ -1,10 +1,14 @@
 /** Faults of single links. The times in these scenarios are those of apps/agent/src/link-probes/DESIGN.md. */
 import assert from 'node:assert/strict';
+import { DEFAULT_STORAGE_POOL } from '@quorate/core/api/storage';
 import { findNetworkFaults } from '@quorate/core/nodes/network-faults';
 import { startCephVmCluster } from '../cluster/ceph-vms';
 import type { Cluster } from '../cluster/cluster';
+import type { Server } from '../cluster/server';
+import { createVm, startVmCluster, untilRunning } from '../cluster/vms';
 import { cutLink, cutPower, dropLargeFrames, isolate, losePackets, type Repair } from '../faults';
 import { sleep, world } from '../kernel/world';
+import type { Guest } from '../models/qemu/guests';
 import { MINUTE, SECOND, scenario, until } from '../scenario';
 import { note } from '../timeline';
 
@@ -62,3 +66,70 @@ scenario('the cluster names a faulty link or port once, and an idle or dead host
     assert.equal(await describeFaults(cluster).catch(() => ''), '');
   }
 });
+
+const MANAGEMENT = { network: 'management' } as const;
+const MANAGEMENT_FAULTS: Record<string, (a: Server, b: Server) => Repair> = {
+  'is down': (a, b) => cutLink(a, b, MANAGEMENT),
+  "drops the leader's packets": (a, b) => cutLink(a, b, { ...MANAGEMENT, isOneWay: true }),
+  "drops the follower's packets": (a, b) => cutLink(b, a, { ...MANAGEMENT, isOneWay: true }),
+  'drops large frames': (a, b) => dropLargeFrames(a, b, MANAGEMENT),
+};
+
+/** Snapshots, stops and starts a VM through one replica. A link that drops large frames fails only when it is used. */
+const operate = async (cluster: Cluster, { admin }: Server, name: string): Promise<void> => {
+  const { jobId } = await admin.vms.snapshot.mutate({ name, snapshot: `s${Math.round(world.nowMs)}` });
+  const hasSucceeded = async () =>
+    (await admin.jobs.wait.mutate({ ids: [jobId ?? ''] })).jobs[0]?.phase === 'succeeded';
+  await until(`${name} has a snapshot`, hasSucceeded, 30 * SECOND);
+  await admin.vms.stop.mutate({ name, force: true });
+  await until(
+    `${name} is off`,
+    async () => (await admin.vms.get.query({ name })).status.state === 'stopped',
+    30 * SECOND,
+  );
+  await admin.vms.start.mutate({ name });
+  await untilRunning(cluster, name, 30 * SECOND);
+  const { state, isStale } = (await admin.vms.get.query({ name })).status;
+  assert.deepEqual({ state, isStale }, { state: 'running', isStale: false });
+};
+
+for (const [title, fault] of Object.entries(MANAGEMENT_FAULTS))
+  scenario(`every replica controls every VM while the management link of any two replicas ${title}`, async () => {
+    // Ceph arbitrates for HA VMs on replicated storage, and the others depend on their leases.
+    const isInCeph = title === 'is down';
+    const cluster = await (isInCeph ? startCephVmCluster() : startVmCluster());
+    const haGuests: Guest[] = [];
+    for (const { name } of cluster.hosts) {
+      const pool = isInCeph ? { pool: DEFAULT_STORAGE_POOL } : {};
+      haGuests.push(await createVm(cluster, `ha-${name}`, { ha: true, node: name, ...pool }));
+      await createVm(cluster, `on-${name}`, { node: name });
+    }
+    await sleep(70 * SECOND);
+    const nodes = await listNodes(cluster);
+
+    for (const index of [0, 1, 2]) {
+      const [a, b, third] = [0, 1, 2].map((offset) => cluster.host((index + offset) % 3)) as [Server, Server, Server];
+      const { members } = await third.admin.cluster.status.query();
+      await third.admin.cluster.setMember.mutate({
+        id: members.find(({ name }) => name === a.name)?.id ?? '',
+        leadership: 'preferred',
+      });
+      await until(`${a.name} leads`, () => cluster.leader === a);
+      const repair = fault(a, b);
+      await until(`${third.name} leads`, () => cluster.leader === third, 15 * SECOND);
+      const term = third.etcd?.raft.data.term;
+      await sleep(10 * SECOND);
+      for (const replica of cluster.hosts) for (const end of [a, b]) await operate(cluster, replica, `on-${end.name}`);
+      await sleep(MINUTE);
+      assert.equal(third.etcd?.raft.data.term, term);
+      repair();
+      await cluster.untilHealthy();
+      await sleep(20 * SECOND);
+    }
+
+    assert.deepEqual(
+      (await listNodes(cluster)).map(({ since }) => since),
+      nodes.map(({ since }) => since),
+    );
+    for (const { bootCount, pauseCount } of haGuests) assert.deepEqual([bootCount, pauseCount], [1, 0]);
+  });

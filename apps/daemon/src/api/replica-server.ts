@@ -51,6 +51,7 @@ import {
   NodeGenerationSchema,
   NodeJoinRequestSchema,
   NodeJoinResponseSchema,
+  RELAYED_LINK_HEADER,
 } from '@quorate/core/nodes/node-wire';
 import { Sha256Schema } from '@quorate/core/text/checksums';
 import type { Logger } from '@quorate/kit/logger';
@@ -153,6 +154,7 @@ export const createReplicaServer = async (serverDeps: ReplicaServerDeps): Promis
       app.markAuthenticated(request);
       return acceptLink;
     },
+    relayedLink: ({ headers }) => getNodesPort(deps).relayedLink(String(headers[RELAYED_LINK_HEADER])),
   });
   return createTcpServer(app, { isTls: true, routes });
 };

@@ -1,13 +1,13 @@
 /**
  * The routes of the replica listener that upgrade an HTTP connection to a raw stream: a standby's tunnel to this
- * replica's etcd, and a node's link.
+ * replica's etcd, and a node's link, which another replica can relay.
  */
 import { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { AppError } from '@quorate/core/errors/app-error';
 import { TUNNEL_PATH, TUNNEL_PROTOCOL } from '@quorate/core/join/wire';
-import { NODE_LINK_PATH, NODE_LINK_PROTOCOL } from '@quorate/core/nodes/node-wire';
+import { NODE_LINK_PATH, NODE_LINK_PROTOCOL, RELAYED_LINK_PATH } from '@quorate/core/nodes/node-wire';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { requestSignal } from './http/request-signal';
 
@@ -19,6 +19,8 @@ type UpgradeHandlers = {
   readonly tunnel: (request: FastifyRequest, signal: AbortSignal) => Promise<Duplex>;
   /** Authorizes a node and returns the function that takes over its socket. Throws if the node is rejected. */
   readonly link: (request: FastifyRequest) => (socket: Duplex) => void;
+  /** Like `link`, for the node that a replica names. */
+  readonly relayedLink: (request: FastifyRequest) => (socket: Duplex) => void;
 };
 
 /** Registers the tunnel and node link routes, and the server's handler for HTTP upgrades. */
@@ -27,7 +29,7 @@ export const addUpgradeRoutes = (fastify: FastifyInstance, handlers: UpgradeHand
   // Node.js does not pass upgrade requests to Fastify. Route them manually, so that the usual hooks apply.
   fastify.server.on('upgrade', (request, socket) => {
     socket.on('error', () => undefined);
-    if (request.url !== TUNNEL_PATH && request.url !== NODE_LINK_PATH) return void socket.destroy();
+    if (![TUNNEL_PATH, NODE_LINK_PATH, RELAYED_LINK_PATH].includes(request.url ?? '')) return void socket.destroy();
     const response = new ServerResponse(request);
     try {
       response.assignSocket(socket as Socket);
@@ -63,6 +65,10 @@ export const addUpgradeRoutes = (fastify: FastifyInstance, handlers: UpgradeHand
   });
   fastify.get(NODE_LINK_PATH, { config: { accessRule: 'node' } }, async (request, reply) => {
     const acceptLink = handlers.link(request);
+    acceptLink(switchProtocol(NODE_LINK_PROTOCOL, reply));
+  });
+  fastify.get(RELAYED_LINK_PATH, { config: { accessRule: 'member' } }, async (request, reply) => {
+    const acceptLink = handlers.relayedLink(request);
     acceptLink(switchProtocol(NODE_LINK_PROTOCOL, reply));
   });
 };

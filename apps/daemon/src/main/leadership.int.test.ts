@@ -1,15 +1,25 @@
-// Tests leadership transfers in a cluster of three in-process replicas.
+// Tests leadership transfers and relayed node links in a cluster of three in-process replicas.
 
 // @module-tag extended
 import { mkdir } from 'node:fs/promises';
+import { Agent } from 'node:https';
 import { join } from 'node:path';
+import { type ConnectionOptions, connect } from 'node:tls';
+import { createDialer } from '@quorate/agent/dialer';
+import { createNodeMembership, joinAsNode } from '@quorate/agent/node-membership';
+import { getHostFacts } from '@quorate/agent/run-agent';
 import { ClusterStatusSchema, TransferLeadershipOutputSchema } from '@quorate/core/api/cluster';
 import { ListEventsOutputSchema } from '@quorate/core/api/events';
+import { CreateJoinTokenOutputSchema } from '@quorate/core/api/join-tokens';
 import { LeadershipPreviewSchema } from '@quorate/core/cluster/reports';
+import { parseInvitation } from '@quorate/core/join/invitation';
+import { nodeRequests } from '@quorate/core/nodes/node-wire';
+import { systemClock } from '@quorate/kit/clock';
+import { silentLogger } from '@quorate/kit/logger';
 import { createClusterCa } from '@quorate/pki/ca';
 import { writeClusterCa } from '@quorate/pki/ca-files';
 import { createClusterKey, saveClusterKey } from '@quorate/pki/cluster-key';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { createLocalReplica, type LocalReplica, type Run } from './testing/local-replica';
 
 const ADDRESSES = ['127.0.26.31', '127.0.26.32', '127.0.26.33'];
@@ -128,5 +138,44 @@ describe('a cluster of three replicas', () => {
     await expect.poll(async () => (await getStatus(follower)).members.length, { timeout: 10_000 }).toBe(2);
     replicas.splice(replicas.indexOf(leader), 1);
     await leader.remove();
+  });
+
+  it('relays the link of a node that cannot reach one replica, until it can again', { timeout: 60_000 }, async () => {
+    const { leader, follower } = await waitForStableCluster();
+    const controller = new AbortController();
+    const { signal } = controller;
+    onTestFinished(() => controller.abort());
+    const dir = join(leader.dataDir, 'test-node');
+    await mkdir(dir);
+    const token = CreateJoinTokenOutputSchema.parse(
+      await leader.call('mutation', 'joinTokens.create', { kind: 'node' }),
+    );
+    const joined = await joinAsNode({ dir, name: 'h1', invitation: parseInvitation(token.invitation) }, signal);
+    const cut = vi.spyOn(Agent.prototype, 'createConnection').mockImplementation((options) => {
+      const { cert, host } = options as ConnectionOptions;
+      const isCut = cert === joined.certPem && host === follower.address;
+      return connect({ ...(options as ConnectionOptions), ...(isCut && { port: 1 }) });
+    });
+    onTestFinished(() => cut.mockRestore());
+    const info = vi.fn();
+    const context = { dir, clock: systemClock, logger: { ...silentLogger, info }, signal };
+    const { callReplica, dial } = createDialer(context, {
+      membership: createNodeMembership(context, joined),
+      dispatch: async () => ({ diskBytes: 1, memoryBytes: 7 }),
+    });
+    dial(joined.replicaUrls);
+    const listRelays = () =>
+      info.mock.calls.flatMap(([{ url, relay }, message]) =>
+        message === 'connected to a replica' && url.includes(follower.address) ? [relay ?? null] : [],
+      );
+    const readNode = async () => {
+      await callReplica(nodeRequests.heartbeat, { facts: getHostFacts() }, signal);
+      return follower.call('query', 'nodes.get', { name: 'h1' });
+    };
+
+    await expect.poll(readNode, { timeout: 20_000, interval: 500 }).toMatchObject({ status: { freeMemoryBytes: 7 } });
+    cut.mockRestore();
+
+    await expect.poll(listRelays, { timeout: 30_000 }).toEqual([expect.stringContaining('https://'), null]);
   });
 });

@@ -84,6 +84,7 @@ export const createReportedState = (memberId: string) => {
       setComputeProblems: (problems: ReportedState['published']) => {
         state.published = problems;
       },
+      getNetworkFaults: () => state.networkFaults,
       setNodeHealth: (nodes: ReportedState['nodes'], networkFaults: readonly NetworkFault[]) => {
         state.nodes = nodes;
         state.networkFaults = networkFaults;

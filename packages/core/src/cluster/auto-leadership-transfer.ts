@@ -26,6 +26,8 @@ export type LeaderView = {
    * unhealthy or another operation is restarting replicas.
    */
   readonly preferredSteadyMs: number;
+  /** The names of the replicas whose management link to another replica is faulty. */
+  readonly poorlyLinked: readonly string[];
   /** The leader's own latest consecutive slow samples, oldest first. */
   readonly localLatencies: readonly Latency[];
   /** The latency of the other voters that reported one, by member ID. */
@@ -55,10 +57,24 @@ export const isSlow = ({ fsyncMs, responseMs }: Latency, limitMs: number): boole
 
 /**
  * Returns the transfer to perform, or null if the leader should stay. A leader steps down if it is a witness or in
- * maintenance mode, if it is slow, or if the preferred leader is available.
+ * maintenance mode, if it has a faulty link, if it is slow, or if the preferred leader is available.
  */
-export const planLeadershipTransfer = (view: LeaderView): LeadershipTransferPlan | null =>
-  transferIfWitnessOrMaintenance(view) ?? transferIfSlow(view) ?? transferToPreferred(view);
+export const planLeadershipTransfer = (view: LeaderView): LeadershipTransferPlan | null => {
+  const wellLinked = { ...view, members: view.members.filter(({ name }) => !view.poorlyLinked.includes(name)) };
+  return (
+    transferIfWitnessOrMaintenance(view) ??
+    transferIfPoorlyLinked(wellLinked) ??
+    transferIfSlow(wellLinked) ??
+    transferToPreferred(wellLinked)
+  );
+};
+
+/** A member that does not reach the leader cannot serve requests, even if it reaches all other members. */
+const transferIfPoorlyLinked = ({ self, members, poorlyLinked }: LeaderView): LeadershipTransferPlan | null => {
+  const successor = chooseSuccessor(members);
+  if (!poorlyLinked.includes(self.name) || successor === null || leadershipRank(successor) > 0) return null;
+  return { to: successor.id, reason: `${self.name} has a faulty network link`, wasSlow: false };
+};
 
 const transferIfWitnessOrMaintenance = ({ self, members }: LeaderView): LeadershipTransferPlan | null => {
   const successor = chooseSuccessor(members);

@@ -93,6 +93,7 @@ describe('planLeadershipTransfer', () => {
       members,
       duties: NO_DUTIES,
       preferredSteadyMs: PREFERRED_STEADY_MS,
+      poorlyLinked: [],
       localLatencies: [],
       peerLatencies: new Map(),
       ...overrides,
@@ -121,6 +122,12 @@ describe('planLeadershipTransfer', () => {
       {},
       'n0 is in maintenance mode',
     ],
+    [
+      'has a faulty link',
+      [{ leadership: 'preferred' }, {}, {}],
+      { poorlyLinked: ['n0', 'n1'] },
+      'n0 has a faulty network link',
+    ],
     ['is not the preferred leader', [{}, {}, { leadership: 'preferred' }], {}, 'n2 is the preferred leader'],
     [
       'has a slow disk',
@@ -146,6 +153,9 @@ describe('planLeadershipTransfer', () => {
 
   it.each<[string, Partial<Member>[], Partial<LeaderView>]>([
     ['no member has special settings', [{}, {}, {}], {}],
+    ['the preferred leader has a faulty link', [{}, {}, { leadership: 'preferred' }], { poorlyLinked: ['n1', 'n2'] }],
+    ['only a witness reaches both ends of a link', [{}, {}, { leadership: 'never' }], { poorlyLinked: ['n0', 'n1'] }],
+    ['all links are faulty', [{}, {}, {}], { poorlyLinked: ['n0', 'n1', 'n2'] }],
     [
       'the leader is in maintenance mode and only a witness is reachable',
       [{ maintenance: MAINTENANCE }, { leadership: 'never' }, { phase: 'unreachable' }],

@@ -11,6 +11,9 @@ import { LinkFaultSchema, NodeFactsSchema } from './node';
 export const NODE_JOIN_PATH = '/v1/node/join';
 export const NODE_LINK_PATH = '/v1/node/link';
 export const NODE_GENERATION_PATH = '/v1/node/generation';
+/** A replica passes a node's link to another replica on this path, with the node's identity in the header. */
+export const RELAYED_LINK_PATH = '/v1/replica/node-link';
+export const RELAYED_LINK_HEADER = 'quorate-node';
 export const NODE_LINK_PROTOCOL = 'quorate-node/1';
 
 /** The number of most recently revoked certificates that a node remembers. */
@@ -85,6 +88,8 @@ export const nodeRequests = {
     z.object({}),
     z.object({ targets: z.array(ProbeTargetSchema), isProbed: z.boolean() }),
   ),
+  /** The response is a stream, which carries a link to the replica at `url`. */
+  relay: agentRequest('node.relay', z.object({ url: z.string().max(256) }), z.unknown()),
   /** Requests a new certificate for the node's existing key. */
   renew: agentRequest('node.renew', z.object({}), NodeCertificateSchema),
 };

@@ -17,6 +17,7 @@ import { toPublicKeyPem } from '@quorate/pki/keys';
 import { createIssuer } from '@quorate/pki/leaf';
 import { nodeSerial, parseSubject } from '@quorate/pki/names';
 import type { PeerIdentity } from '@quorate/pki/types';
+import { z } from 'zod';
 import type { ServiceContext } from '../../platform/context';
 import { RETRY, retryOnConflict } from '../../platform/store/retry-on-conflict';
 import { commit, type Txn } from '../../platform/store/txn';
@@ -32,14 +33,15 @@ export type ClientCertificate = { readonly certificate: X509Certificate; readonl
  * The identity that a connecting agent claims. `publicKeyPem` is null for the agent of the replica of this name.
  * `isCertified` means that its certificate was valid when it connected.
  */
-export type NodeCaller = {
-  readonly name: string;
-  readonly publicKeyPem: string | null;
-  readonly serialNumber: string;
-  readonly isCertified: boolean;
+export const NodeCallerSchema = z.object({
+  name: z.string(),
+  publicKeyPem: z.string().nullable(),
+  serialNumber: z.string(),
+  isCertified: z.boolean(),
   /** True for a replica, and for a node whose certificate predates a restore or a recovery. */
-  readonly needsNoRecord: boolean;
-};
+  needsNoRecord: z.boolean(),
+});
+export type NodeCaller = z.infer<typeof NodeCallerSchema>;
 
 export type AdmissionContext = Pick<
   ServiceContext,

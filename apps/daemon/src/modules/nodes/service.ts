@@ -5,7 +5,7 @@
 
 import { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { createLinks } from '@quorate/agent/client/links';
+import { createLinks, type NodeLinks } from '@quorate/agent/client/links';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { NodeInfo } from '@quorate/core/nodes/node';
 import { MAX_REVOKED_SERIALS, nodeCalls, nodeRequests } from '@quorate/core/nodes/node-wire';
@@ -25,6 +25,7 @@ import {
   createAdmission,
   identifyCaller,
   type NodeCaller,
+  NodeCallerSchema,
   type VerifyToken,
 } from './admission';
 import { toNodeInfoWithTrust } from './info';
@@ -32,7 +33,7 @@ import { type PresenceContext, startPresence } from './presence';
 
 type NodesContext = AdmissionContext &
   PresenceContext &
-  Pick<ServiceContext, 'replicaUrls' | 'resources'> & {
+  Pick<ServiceContext, 'client' | 'replicaUrls' | 'resources'> & {
     readonly isReplacingCa: () => boolean;
     readonly revokedCertificates: {
       readonly serials: () => readonly string[];
@@ -79,6 +80,48 @@ const fingerprintCluster = (context: NodesContext): string =>
     context.ca().fingerprint,
     context.revokedCertificates.serials().length,
   ]);
+
+/** Connects a node to a replica that the node cannot reach. Throws `NOT_FOUND` unless that replica responds to this one. */
+const relayLink = ({ client, observer }: NodesContext, url: string, caller: NodeCaller): Promise<Duplex> => {
+  const member = observer.feed.get().members.find(({ isSelf, replicaUrl }) => !isSelf && replicaUrl === url);
+  if (member === undefined || !observer.isResponding(member.id))
+    throw new AppError('NOT_FOUND', { message: `no replica at ${url} responds to this replica` });
+  return client().relayLink(url, caller);
+};
+
+type RequestDeps = Pick<ReturnType<typeof createAdmission>, 'issueCertificate'> & {
+  readonly links: NodeLinks;
+  readonly presence: ReturnType<typeof startPresence>;
+  readonly callers: ReadonlyMap<string, NodeCaller>;
+};
+
+const serveNodeRequests = (
+  context: NodesContext,
+  { links, presence, callers, issueCertificate }: RequestDeps,
+): void => {
+  const requireCaller = (node: string): NodeCaller => {
+    const caller = callers.get(node);
+    if (caller === undefined)
+      throw new AppError('NODE_UNREACHABLE', { message: `the connection to node ${node} was closed` });
+    return caller;
+  };
+  links.handle(nodeRequests.heartbeat, ({ facts }, requester) =>
+    presence.heartbeat(requireCaller(requester.node), facts, requester.signal),
+  );
+  links.handle(nodeRequests.renew, async (_input, { node }) => {
+    const { publicKeyPem } = requireCaller(node);
+    if (publicKeyPem === null)
+      throw new AppError('FORBIDDEN', {
+        message: 'a replica renews its own certificates and cannot request a node certificate',
+      });
+    // With a certificate of the current generation but no record, the node could not connect again.
+    if (!presence.getKnown()?.records.has(node))
+      throw new AppError('STARTING', { message: `node ${node} is not registered yet` });
+    return issueCertificate(node, publicKeyPem);
+  });
+
+  links.handle(nodeRequests.relay, async ({ url }, { node }) => relayLink(context, url, requireCaller(node)));
+};
 
 /** Exposes the cache behind `all`. It is empty before the first call of `all`, and its listeners must not throw. */
 export const createNodeCache = (store: NodesStore, generation: number) => ({
@@ -128,30 +171,10 @@ export const startNodesService = (context: NodesContext, deps: NodesServiceDeps)
     ]);
   });
 
-  const requireCaller = (node: string): NodeCaller => {
-    const caller = callers.get(node);
-    if (caller === undefined)
-      throw new AppError('NODE_UNREACHABLE', { message: `the connection to node ${node} was closed` });
-    return caller;
-  };
-  links.handle(nodeRequests.heartbeat, ({ facts }, requester) =>
-    presence.heartbeat(requireCaller(requester.node), facts, requester.signal),
-  );
-  links.handle(nodeRequests.renew, async (_input, { node }) => {
-    const { publicKeyPem } = requireCaller(node);
-    if (publicKeyPem === null)
-      throw new AppError('FORBIDDEN', {
-        message: 'a replica renews its own certificates and cannot request a node certificate',
-      });
-    // With a certificate of the current generation but no record, the node could not connect again.
-    if (!presence.getKnown()?.records.has(node))
-      throw new AppError('STARTING', { message: `node ${node} is not registered yet` });
-    return issueCertificate(node, publicKeyPem);
-  });
+  serveNodeRequests(context, { links, presence, callers, issueCertificate });
 
-  /** Authenticates an agent, and returns the function that takes over its socket. Throws if the agent is rejected. */
-  const link = (certificate: ClientCertificate): ((socket: Duplex) => void) => {
-    const caller = identifyCaller(context, certificate);
+  /** Admits an agent, and returns the function that takes over its socket. Throws if the agent is rejected. */
+  const link = (caller: NodeCaller, { isRelayed = false } = {}): ((socket: Duplex) => void) => {
     const isDuplicate = (callers.get(caller.name) ?? caller).publicKeyPem !== caller.publicKeyPem;
     const rejection =
       getRejection(caller) ??
@@ -163,7 +186,8 @@ export const startNodesService = (context: NodesContext, deps: NodesServiceDeps)
       const wire = attach(caller.name, socket, () => getRejection(caller));
       linked.set(wire, caller);
       callers.set(caller.name, caller);
-      if (socket instanceof Socket) linkAddresses.set(caller.name, canonicalAddress(socket.remoteAddress ?? ''));
+      if (!isRelayed && socket instanceof Socket)
+        linkAddresses.set(caller.name, canonicalAddress(socket.remoteAddress ?? ''));
       const end = (): void => {
         wire.close();
         linked.delete(wire);
@@ -191,7 +215,8 @@ export const startNodesService = (context: NodesContext, deps: NodesServiceDeps)
     endpoints: {
       generation: async () => ({ generation: context.generation, quorateVersion: QUORATE_VERSION }),
       join,
-      link,
+      link: (certificate: ClientCertificate) => link(identifyCaller(context, certificate)),
+      relayedLink: (header: string) => link(NodeCallerSchema.parse(JSON.parse(header)), { isRelayed: true }),
     },
     store,
   };

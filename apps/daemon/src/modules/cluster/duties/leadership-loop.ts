@@ -15,6 +15,7 @@ import type { Member } from '@quorate/core/cluster/member';
 import { leadershipRank } from '@quorate/core/cluster/member-actions';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { findRestartingOperations } from '@quorate/core/health/safety';
+import type { NetworkFault } from '@quorate/core/nodes/network-faults';
 import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../../platform/context';
 import type { MembershipService } from '../membership/service';
@@ -25,7 +26,7 @@ export type LeadershipLoopContext = Pick<
   ServiceContext,
   'clock' | 'config' | 'etcd' | 'events' | 'logger' | 'observer' | 'signal'
 > &
-  WithClusterStores;
+  WithClusterStores & { readonly getNetworkFaults: () => readonly NetworkFault[] };
 export type LeadershipLoopDeps = {
   readonly fitness: Pick<FitnessMeter, 'measureMembers' | 'measureLocal'>;
   /** Transfers leadership away from this member, and records an event with the reason. */
@@ -84,6 +85,7 @@ export const startLeadershipLoop = (
       self,
       members,
       duties: observer.duties(),
+      poorlyLinked: listPoorlyLinked(context.getNetworkFaults(), members),
       preferredSteadyMs: healthTracker.preferredHealthyMs(members),
       ...measured,
     });
@@ -179,6 +181,12 @@ const createHealthTracker = ({ clock, config, observer }: LeadershipLoopContext)
     },
   };
 };
+
+/** A link to a node that is not a replica does not affect etcd. */
+const listPoorlyLinked = (faults: readonly NetworkFault[], members: readonly Member[]): string[] =>
+  faults
+    .filter(({ networks }) => networks.includes('management'))
+    .flatMap(({ hosts }) => (hosts.every((host) => members.some(({ name }) => name === host)) ? hosts : []));
 
 const withSlowLeader = (duties: Duties, name: string, atMs: number): Duties => ({
   ...duties,

@@ -67,8 +67,11 @@ export const createHostCalls =
       const signal = withTimeout(callerSignal, timeoutMs);
       const send = async (): Promise<unknown> => {
         if (host === context.self().name) return callLocalService(context, { name, input }, signal);
-        const url = context.observer.feed.get().members.find((member) => member.name === host)?.replicaUrl;
-        if (!url) return (await links.call({ node: host, call: hostRelayCall }, { name, input }, { signal })).output;
+        const member = context.observer.feed.get().members.find(({ name: memberName }) => memberName === host);
+        const url = member?.replicaUrl;
+        // If this replica does not reach the other one, a third one can still relay the link to its agent.
+        if (!url || (!context.observer.isResponding(member.id) && links.connectedNodes().includes(host)))
+          return (await links.call({ node: host, call: hostRelayCall }, { name, input }, { signal })).output;
         const request = { url, path: HOST_RELAY_PATH, body: { host, name, input }, signal, timeoutMs };
         return (await context.client().call({ ...request, method: 'POST', schema: HostRelayResponseSchema })).output;
       };
