@@ -196,6 +196,10 @@ test.describe('replicated storage', () => {
     await submit(page, 'Erase and add');
     await expect(getDiskRow(page, 'SERIAL-C0')).toContainText('Up');
 
+    // The button of an incident leads here.
+    await resetAndGoTo(page, '/storage?replace=1');
+    await expect(getDialog(page)).toContainText('Replace disk SERIAL-B1');
+    await page.keyboard.press('Escape');
     await selectAction(page, 'OSD 1', 'Replace…');
     await chooseDisk(/SERIAL-C1/);
     await submit(page, 'Erase and replace');

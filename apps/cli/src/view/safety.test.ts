@@ -19,5 +19,5 @@ it('points to replicated storage for a VM that would hang without it, and names 
   const report = { vms: { withoutFailover: 1 }, hosts, backupGaps: [], setup: null } as unknown as SafetyReport;
   const [, stranded, soleData] = formatSafety(report, [], { hasColor: false, columns: null });
   expect(stranded).toMatch(/web1, if n1 fails: .*\n +to fix: check quorate storage status\n/);
-  expect(soleData).toContain('n1: the only backups of db and 1 more\n');
+  expect(soleData).toContain('n1: all backups of db and 1 more\n');
 });

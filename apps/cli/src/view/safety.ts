@@ -66,7 +66,7 @@ export const formatSafety = (
   return [
     hostTable + (hosts.length > MAX_HOSTS ? `and ${hosts.length - MAX_HOSTS} more hosts (see -o json)\n` : ''),
     formatList('VMs that stay down if their host fails', stranded, vms.withoutFailover),
-    formatList('Data that is lost with its host', soleData, soleData.length),
+    formatList('Data that exists on only one host', soleData, soleData.length),
     formatList('VMs without a recent verified backup', unprotected, vms.withoutBackup) +
       (unprotected.length > 0 ? backupFix : ''),
     stranded.length + unprotected.length > 0

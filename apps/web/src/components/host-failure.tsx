@@ -65,7 +65,7 @@ export const SoleData = ({ host }: { readonly host: HostFailure }) => {
   const data = listSoleData(host);
   return (
     data.length > 0 && (
-      <p className="text-xs leading-6 wrap-anywhere text-soft">Lost with this host: {data.join(', and ')}.</p>
+      <p className="text-xs leading-6 wrap-anywhere text-soft">Only on this host: {data.join(', and ')}.</p>
     )
   );
 };

@@ -61,7 +61,7 @@ export const IncidentCard = ({ incident, children }: IncidentProps & { readonly 
       <style.icon aria-hidden className={`size-7 shrink-0 max-sm:hidden ${style.text}`} />
       <div className="flex min-w-0 grow basis-64 flex-col gap-0.5 wrap-anywhere">
         <h2 className="text-lg leading-tight font-semibold text-balance">
-          <span className="sr-only">{isOpen ? incident.severity : 'ended'}: </span>
+          {isOpen ? <span className="sr-only">{incident.severity}: </span> : 'Ended: '}
           {incident.title}
         </h2>
         <p>

@@ -91,8 +91,8 @@ describe('assessSafety', () => {
     const local = vm('db', { ha: false, hasSharedDisks: false, isRunning: false, onlyOn: 'b' });
     const { hosts } = assess([local, vm('web', { onlyOn: 'a' }), vm('safe')]);
     expect(hosts.map(listSoleData)).toEqual([
-      ['the disks of db', 'the only backups of web'],
-      ['the only backups of db'],
+      ['the disks of db', 'all backups of web'],
+      ['all backups of db'],
       [],
     ]);
   });

@@ -149,13 +149,13 @@ export const listFailureEffects = (host: HostFailure): FailureEffect[] => {
   return effects;
 };
 
-/** Names the data that is lost if the host never returns, such as "the disks of db" and "the only backups of web". */
+/** Names the data that is lost if the host never returns, such as "the disks of db" and "all backups of web". */
 export const listSoleData = ({ soleDisks, soleBackups }: HostFailure): string[] => [
   ...(soleDisks.vms.length > 0
     ? [`the disks of ${formatNames(soleDisks.vms, soleDisks.count, soleDisks.vms.length)}`]
     : []),
   ...(soleBackups.vms.length > 0
-    ? [`the only backups of ${formatNames(soleBackups.vms, soleBackups.count, soleBackups.vms.length)}`]
+    ? [`all backups of ${formatNames(soleBackups.vms, soleBackups.count, soleBackups.vms.length)}`]
     : []),
 ];
 
