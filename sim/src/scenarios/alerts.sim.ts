@@ -5,8 +5,9 @@ import { startCephVmCluster } from '../cluster/ceph-vms';
 import { startCluster } from '../cluster/cluster';
 import { untilNoIncidents } from '../cluster/incidents';
 import { startReceiver } from '../cluster/receiver';
+import type { Server } from '../cluster/server';
 import { createVm, runVmJob, startVmCluster } from '../cluster/vms';
-import { cutPower } from '../faults';
+import { cutLink, cutPower, fillDisk, hangDisk, isolate, type Repair, slowDataDisk } from '../faults';
 import { EPOCH_MS, sleep, world } from '../kernel/world';
 import { MINUTE, SECOND, scenario, until, untilEqual } from '../scenario';
 
@@ -116,3 +117,38 @@ scenario(
     );
   },
 );
+
+type Fault = (host: Server, other: Server) => Repair;
+const PARTIAL_FAULTS: readonly (readonly [name: string, fault: Fault, title: RegExp])[] = [
+  ['a broken link', (host, other) => cutLink(host, other), /^The network link between host-0 and host-1 is down\.$/],
+  [
+    'a lost storage link',
+    (host) => isolate(host, 'both', { network: 'storage' }),
+    /^The storage link of host-0 is down\.$/,
+  ],
+  ['a hung system disk', hangDisk, /^The system disk of host-0 does not respond\.$/],
+  ['a full system disk', fillDisk, /^The data disk on host-0 is full\.$/],
+  ['a slow data disk', (host) => slowDataDisk(host, 15 * SECOND), /^Disk \S+ on host-0 is .*very slow\.$/],
+];
+
+for (const [name, fault, expected] of PARTIAL_FAULTS)
+  scenario(`one incident names ${name}, and ends after the repair`, async () => {
+    const cluster = await startCephVmCluster();
+    const { hooks } = await startReceiver(cluster);
+    await createVm(cluster, 'web', { ha: true, pool: DEFAULT_STORAGE_POOL, node: 'host-0' });
+    await sleep(30 * SECOND);
+    const { admin } = cluster.host(2);
+    const repair = fault(cluster.host(0), cluster.host(1));
+    await sleep(90 * SECOND);
+    const { incidents } = await admin.cluster.status.query();
+    assert.match(incidents.map(({ title }) => title).join(' '), expected);
+    repair();
+    await untilNoIncidents(cluster);
+    await sleep(20 * SECOND);
+    const alerts = hooks.filter(({ state }) => state !== 'worsened');
+    assert.deepEqual(
+      alerts.map(({ id, state }) => `${state} ${id}`),
+      [`raised ${incidents[0]?.id}`, `resolved ${incidents[0]?.id}`],
+      alerts.map(({ state, title }) => `${state}: ${title}`).join(' '),
+    );
+  });

@@ -220,4 +220,4 @@ export type SettingsProblems = {
 };
 
 /** Why the etcd of another replica is unavailable, according to its daemon. */
-export type PeerError = { readonly reason: string; readonly remedy: string; readonly hungDisk?: Disk | undefined };
+export type PeerError = { readonly reason: string; readonly remedy: string; readonly faultyDisk?: Disk | undefined };

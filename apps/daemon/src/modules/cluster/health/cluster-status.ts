@@ -141,7 +141,7 @@ const collectDisks = (facts: ClusterFacts): HealthView['disks'] => [
     isResponding(facts, id) ? status.disks.map((disk) => ({ name: status.name, disk })) : [],
   ),
   ...facts.members.flatMap(({ id, name }) => {
-    const disk = facts.peerErrors.get(id)?.hungDisk;
+    const disk = facts.peerErrors.get(id)?.faultyDisk;
     return disk === undefined ? [] : { name, disk };
   }),
 ];

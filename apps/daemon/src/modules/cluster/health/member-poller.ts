@@ -155,8 +155,8 @@ const pollPeer = (
         peerErrors.delete(member.id);
         // The replica responded with the reason why its etcd is not serving.
         if (isAppError(error) && error.data.refusedBy !== undefined) {
-          const hungDisk = DiskSchema.safeParse(error.data['hungDisk']).data;
-          peerErrors.set(member.id, { reason: error.message, remedy: error.hint, hungDisk });
+          const faultyDisk = DiskSchema.safeParse(error.data['faultyDisk']).data;
+          peerErrors.set(member.id, { reason: error.message, remedy: error.hint, faultyDisk });
         }
         if (!isAbsent(error) && !isInconclusive(error)) await readPeerClock({ client, clock }, member, signal);
       },

@@ -7,11 +7,12 @@ import { X509Certificate } from 'node:crypto';
 import type { Certificate } from '@quorate/core/api/certificates';
 import type { ReclaimStatus } from '@quorate/core/cluster/defragmentation';
 import type { Disk } from '@quorate/core/cluster/disk';
+import { evaluateDisk } from '@quorate/core/cluster/disk';
 import type { JoinPhase } from '@quorate/core/cluster/join-saga';
 import type { PeerLink } from '@quorate/core/cluster/links';
 import { addSample, estimateEtaSeconds, type ProgressSample, percentApplied } from '@quorate/core/cluster/progress';
 import type { Timers } from '@quorate/core/cluster/timers';
-import { AppError } from '@quorate/core/errors/app-error';
+import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import type { JoinRecord, PeerView } from '@quorate/core/join/join-record';
 import type {
   CaKeyResponse,
@@ -193,12 +194,19 @@ const describeReplica = async (deps: ReplicaHandlersDeps): Promise<ReplicaStatus
   // etcd may still respond, but it can commit nothing.
   const hungDisk = deps.disks().find(({ isHung }) => isHung);
   if (hungDisk !== undefined)
-    throw new AppError('ETCD_UNAVAILABLE', { message: `writes to ${hungDisk.path} hang`, data: { hungDisk } });
+    throw new AppError('ETCD_UNAVAILABLE', {
+      message: `writes to ${hungDisk.path} hang`,
+      data: { faultyDisk: hungDisk },
+    });
   // A slow etcd gets the default timeout. If a problem is known, fail early enough for the caller to receive the error.
   const statusRequest = deps.etcd
     .status(deps.getEtcdFailure() === null ? {} : { timeoutMs: 700 })
     .catch((error: unknown) => {
-      throw deps.getEtcdFailure() ?? error;
+      const failure = deps.getEtcdFailure() ?? error;
+      const faultyDisk = deps.disks().find((disk) => disk.use === 'data' && evaluateDisk(disk) !== 'fine');
+      if (faultyDisk === undefined) throw failure;
+      const { code, message, hint } = toAppError(failure);
+      throw new AppError(code, { message, hint, data: { faultyDisk } });
     });
   const [status, etcdData] = await Promise.all([statusRequest, deps.etcdData()]);
   return {
