@@ -102,7 +102,6 @@ export const SCREENSHOTS: readonly Screenshot[] = [
   { name: 'rotate-ca', path: '/certificates', prepare: clickButton(/^Rotate CA/) },
   { name: 'recovery-kit', path: '/certificates?kit=new' },
   { name: 'access-control', path: '/access', height: SHORT },
-  { name: 'alerts', path: '/alerts', height: SHORT },
   { name: 'events', path: '/events' },
   { name: 'diagnostics', path: '/diagnostics' },
   { name: 'projects', path: '/projects', height: SHORT },
