@@ -56,10 +56,17 @@ const RANDOM_FAULTS: readonly RandomFault[] = [
   ({ etcdProcess }) => etcdProcess && faults.freezeProcess(etcdProcess),
   (server, { random }) => faults.isolate(server, random.pick(['both', 'outgoing', 'incoming'] as const)),
   (server, { random }) => faults.isolate(server, 'both', { network: random.pick(['management', 'storage'] as const) }),
-  (server, { cluster, random }) =>
-    faults.cutLink(server, random.pick(cluster.hosts.filter((other) => other !== server)) ?? server, {
-      isOneWay: random.next() < 0.5,
-    }),
+  (server, { cluster, random }) => {
+    const other = random.pick(cluster.hosts.filter((host) => host !== server)) ?? server;
+    const link = { network: random.pick([undefined, 'management', 'storage'] as const), isOneWay: random.next() < 0.5 };
+    const otherOrAll = random.pick([other, null]);
+    return random.pick([
+      () => faults.cutLink(server, other, link),
+      () => faults.cutLink(server, other, link),
+      () => faults.losePackets(server, otherOrAll, { ...link, lossRate: random.pick([0.05, 0.3, 0.7]) }),
+      () => faults.dropLargeFrames(server, otherOrAll, link),
+    ])();
+  },
   (server, { random }) => faults.delayPackets(server, random.pick([300, 3 * SECOND, 8 * SECOND])),
   (server) => faults.delayPackets(server, SECOND, { isLocal: true }),
   (server) => faults.loseReplies(server, 0.1),
