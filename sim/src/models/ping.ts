@@ -1,4 +1,4 @@
-/** iputils' `ping -nq -M do -i SECONDS -s BYTES ADDRESS`. Its packets are drawn only when SIGQUIT asks for the totals. */
+/** iputils' `ping -nq … -i SECONDS -s BYTES ADDRESS`. Its packets are drawn only when SIGQUIT asks for the totals. */
 import { type Host, hosts } from '../kernel/host';
 import { isDropped, MAX_SMALL_PACKET_BYTES } from '../kernel/network';
 import { type Program, runForever } from '../kernel/process';

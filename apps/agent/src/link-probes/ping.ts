@@ -20,7 +20,8 @@ type PingOptions = {
 /** Starts to ping an IP address. `read` returns the packets between the latest totals and those of the previous read. */
 export const startPing = (address: string, { searchPath, intervalMs, packetBytes, onExit }: PingOptions) => {
   const payloadBytes = packetBytes - (isIPv6(address) ? 48 : 28);
-  const options = ['-nq', '-M', 'do', '-i', `${intervalMs / 1_000}`, '-s', `${payloadBytes}`];
+  // Without `-W`, `ping` retries for ten seconds before it counts a packet that the local interface drops.
+  const options = ['-nq', '-W', '0.05', '-M', 'do', '-i', `${intervalMs / 1_000}`, '-s', `${payloadBytes}`];
   let phase: 'starting' | 'started' | 'ready' = 'starting';
   let totals = { sent: 0, received: 0 };
   let previous: PingCounts = { ...totals, lost: 0 };
