@@ -9,7 +9,7 @@ import { createVm, startVmCluster, untilRunning } from '../cluster/vms';
 import { cutLink, cutPower, dropLargeFrames, isolate, losePackets, type Repair } from '../faults';
 import { sleep, world } from '../kernel/world';
 import type { Guest } from '../models/qemu/guests';
-import { MINUTE, SECOND, scenario, until } from '../scenario';
+import { MINUTE, SECOND, scenario, until, untilEqual } from '../scenario';
 import { note } from '../timeline';
 
 const listNodes = async ({ api }: Cluster) =>
@@ -133,3 +133,23 @@ for (const [title, fault] of Object.entries(MANAGEMENT_FAULTS))
     );
     for (const { bootCount, pauseCount } of haGuests) assert.deepEqual([bootCount, pauseCount], [1, 0]);
   });
+
+scenario('the leader moves away from a host whose management port loses packets or drops large frames', async () => {
+  const cluster = await startVmCluster();
+  await sleep(30 * SECOND);
+  for (const [kind, fault] of [
+    ['loss', (host: Server) => losePackets(host, null, { ...MANAGEMENT, lossRate: 0.2 })],
+    ['large-frames', (host: Server) => dropLargeFrames(host, null, MANAGEMENT)],
+  ] as const) {
+    const host = cluster.leader as Server;
+    cluster.api = (cluster.hosts.find((other) => other !== host) as Server).admin;
+    const repair = fault(host);
+    await untilEqual(() => describeFaults(cluster), `${host.name} management ${kind}`, 30 * SECOND);
+    await until('another replica leads', () => cluster.leader !== host, 10 * SECOND);
+    await sleep(MINUTE);
+    assert.notEqual(cluster.leader, host);
+    assert.equal(await describeFaults(cluster), `${host.name} management ${kind}`);
+    repair();
+    await untilEqual(() => describeFaults(cluster), '', 80 * SECOND);
+  }
+});
