@@ -32,14 +32,10 @@ type Fault = {
 const SUBNETS = { management: '10.0.0.0/24', storage: '10.1.0.0/24', both: '10.0.0.0/15' };
 /** A fault is held for this long after it has healed, so that flapping would show. */
 const HOLD_MS = 30_000;
-/** Ceph's connections across a link can stay silent for this long after its repair. */
-const TCP_BACKOFF_MS = 120_000;
 const SHORT_POLL = { ...POLL, timeout: 150_000, interval: 1_000 };
 
 const getPackages = usePackages();
 let cluster: StorageCluster;
-let settledAtMs = 0;
-let lastLink: readonly Member[] = [];
 
 const listAddresses = ({ host }: Member): string => `{ ${host.address}, ${host.address.replace('10.0.', '10.1.')} }`;
 
@@ -142,15 +138,12 @@ const HOST_FAULTS: Record<string, Fault> = {
 };
 
 const prepare = async (): Promise<Roles> => {
-  await sleep(Math.max(0, settledAtMs - performance.now()));
   await waitForNodes(cluster);
+  // The bypass of the previous test ends after five minutes.
+  await expect.poll(async () => (await cluster.api.readCluster()).incidents, POLL).toEqual([]);
   await cluster.waitUntilHealthy();
   const victim = await findCephLeader(cluster);
-  // The link of the previous test can still be bypassed, so this test takes another one.
-  const isUsed = (member: Member): number => Number(lastLink.includes(member));
-  const others = cluster.members.filter((member) => member !== victim).sort((a, b) => isUsed(a) - isUsed(b));
-  const [peer, witness] = others as [Member, Member];
-  lastLink = [victim, peer];
+  const [peer, witness] = cluster.members.filter((member) => member !== victim) as [Member, Member];
   await placeGuests(cluster, witness);
   await cluster.api.quorate(`cluster leader transfer ${victim.name} --yes`);
   return { victim, peer, witness };
@@ -191,7 +184,6 @@ const survive = async (title: string, { start, getCause, failsOver = false, whil
     return `the Linux guests waited up to ${describeGaps(sinceMs).join(', ')}, and afterward up to ${describeGaps(healedAtMs).join(', ')}`;
   } finally {
     await repair();
-    if (getCause?.(roles).kind === 'link' && !failsOver) settledAtMs = performance.now() + TCP_BACKOFF_MS;
   }
 };
 
