@@ -4,7 +4,7 @@ import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { getPoolCapabilities } from '@quorate/core/storage/pool-types';
 import { claimRequests, MAX_VMS_PER_TAKEOVER } from '@quorate/core/vms/claims';
 import { getOwnedVolumes } from '@quorate/core/vms/vm';
-import { findDisk } from '@quorate/core/vms/vm-disks';
+import { getAttachedDisks } from '@quorate/core/vms/vm-disks';
 import { withTimeout } from '@quorate/kit/abort';
 import { runLoop } from '@quorate/kit/loop';
 import { abandonDuringOutage } from '@quorate/kit/outage';
@@ -91,12 +91,15 @@ const findFailoverCause = (vm: ManagedVm): string | undefined => {
   return listFencingPools(vm).length === pools.length ? pools.find(({ lost }) => lost.aborted)?.name : undefined;
 };
 
-/** A guest that stalls while this node's own storage link is faulty has lost its pools in Ceph until that link works. */
-const markStalledPools = (vm: ManagedVm): void => {
-  const { activeRun, context } = vm;
-  for (const slot of activeRun?.stall?.slots ?? []) {
-    const pool = findDisk(vm.record.spec, slot)?.volume.pool;
-    if (pool === undefined || getPoolCapabilities(pool).fencing !== 'blocklist') continue;
+/**
+ * If a guest stalls or a ping fails while this node's own storage link is faulty, the pool in Ceph stays lost until that
+ * link works. Otherwise, each request that gets through would call the failover off.
+ */
+const markStalledPools = ({ activeRun, context, record }: ManagedVm): void => {
+  for (const { slot, volume } of getAttachedDisks(record.spec)) {
+    const { pool } = volume;
+    if (activeRun === null || getPoolCapabilities(pool).fencing !== 'blocklist') continue;
+    if (!activeRun.stall?.slots.includes(slot) && !context.poolWatch?.track(pool).lost.aborted) continue;
     context.poolWatch?.markLost(pool.name, () => {
       if ((context.listLinkFaults?.() ?? []).filter(({ network }) => network === 'storage').length < 2) return null;
       const message = `cannot use storage pool ${pool.name}: this node's storage link is faulty`;

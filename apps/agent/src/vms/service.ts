@@ -46,6 +46,7 @@ type ServiceContext = Pick<
   | 'channels'
   | 'dir'
   | 'etcdDir'
+  | 'listLinkFaults'
   | 'searchPath'
   | 'logger'
   | 'clock'
@@ -111,6 +112,7 @@ export const startVmService = async (agent: ServiceContext, deps: VmDeps): Promi
     ...deps,
     firmware: await startFirmwareService(agent, deps),
     ...{ logger, clock, signal, callReplica, records, spaceGuard, searchPath: agent.searchPath },
+    listLinkFaults: () => agent.listLinkFaults?.() ?? [],
     // The start time of PID 1 is part of the boot ID, because a container restarts without a kernel boot. A simulated
     // host, as in the lab, signals a reboot with the file `boot`.
     boot: `${(await readInitStartTime()) ?? ''}${(await readFileIfExists(join(agent.dir, 'boot'))) ?? ''}`,

@@ -161,7 +161,10 @@ export class Pool {
     if (canSend(host, primary.host, 'storage')) request.arrivedAtMs ??= world.nowMs;
     if (isActive && world.nowMs >= (request.arrivedAtMs ?? Number.NaN) + latencyMs) request.reply ??= request.execute();
     if (request.arrivedAtMs && request.reply === undefined) return false;
-    if (request.reply !== undefined && carriesData(host, primary.host)) {
+    // The pool's ping is small enough for a link that stalls the guests.
+    const isPassing =
+      request.name === 'rbd_directory' ? canConnect(host, primary.host, 'storage') : carriesData(host, primary.host);
+    if (request.reply !== undefined && isPassing) {
       const delayMs = world.random.between(0.5, 3) + drawLatencyMs(primary.host, host, 'storage');
       if (!isGone) schedule(delayMs, request.reply, process);
       return true;

@@ -21,6 +21,8 @@ import type { StorageRecord } from './store';
 type Evidence = Pick<BypassView, 'areGuestsStalled' | 'faults' | 'probes'>;
 
 const CALL_TIMEOUT_MS = 10_000;
+/** Guests stall on and off while packets are lost, so a stall counts for this long. */
+const STALL_COUNTS_MS = 30_000;
 const REASONS = {
   link: 'The link is faulty. The disks at its ends keep their copies, and the other hosts serve the guests',
   host: "Guests have stalled because of the host's storage link",
@@ -29,23 +31,26 @@ const REASONS = {
 
 /** Returns the iteration. It resolves to true if it has changed Ceph. */
 export const createBypassRound = (deps: StorageDeps, observer: CephObserver) => {
-  const { clock, gate } = deps;
+  const { clock } = deps;
   /** The bypass that this replica has applied as the leader, and when it last saw its fault, in monotonic time. */
   let applied: { readonly bypass: Bypass; faultyAtMs: number } | null = null;
+  let stalledAtMs = Number.NEGATIVE_INFINITY;
   return async (signal: AbortSignal): Promise<boolean> => {
-    const observation = isLeader(deps) && gate.isOpen() ? await observer.readRecent(signal) : null;
-    const ceph = observation?.record.setUp === null ? observation.ceph : null;
-    if (observation === null || ceph === null) {
+    const observation = await observeAsLeader(deps, observer, signal);
+    if (observation === null) {
       applied = null;
       return false;
     }
+    const { ceph } = observation;
     const { state } = ceph;
     const current = state.bypass;
-    const evidence = await collectEvidence(deps, { ceph, record: observation.record }, signal);
+    const evidence = await collectEvidence(deps, observation, signal);
+    if (evidence.areGuestsStalled) stalledAtMs = clock.monotonic();
+    const areGuestsStalled = clock.monotonic() - stalledAtMs < STALL_COUNTS_MS;
     if (!isDeepStrictEqual(applied?.bypass, current)) applied = null;
     if (applied !== null && isFaulty(applied.bypass, evidence)) applied.faultyAtMs = clock.monotonic();
     const stableForMs = applied === null ? 0 : clock.monotonic() - applied.faultyAtMs;
-    const bypass = planBypass({ ...evidence, state, stableForMs, nowMs: clock.now() });
+    const bypass = planBypass({ ...evidence, areGuestsStalled, state, stableForMs, nowMs: clock.now() });
     // Another leader can have been interrupted, so a new one applies the current bypass once more.
     if (bypass === current && (current === null || applied !== null)) return false;
 
@@ -59,6 +64,12 @@ export const createBypassRound = (deps: StorageDeps, observer: CephObserver) => 
     recordChange(deps, { ...evidence, state }, bypass);
     return true;
   };
+};
+
+/** Returns null unless this replica leads, the set-up has finished, and Ceph responds. */
+const observeAsLeader = async (deps: StorageDeps, observer: CephObserver, signal: AbortSignal) => {
+  const observation = isLeader(deps) && deps.gate.isOpen() ? await observer.readRecent(signal) : null;
+  return observation?.ceph && observation.record.setUp === null ? { ...observation, ceph: observation.ceph } : null;
 };
 
 const recordChange = (
