@@ -4,7 +4,6 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { join } from 'node:path';
 import type { Job } from '@quorate/core/api/jobs';
 import { parseProxySettings } from '@quorate/kit/proxy-settings';
 import { startTestProxy, type TestProxy } from '@quorate/kit/testing/test-proxy';
@@ -30,9 +29,8 @@ beforeAll(async () => {
   origin = `http://external.test:${(busyServer.address() as AddressInfo).port}`;
   proxy = await startTestProxy();
   replica = await createLocalReplica('127.0.137.1', 'n0');
-  // Backups that stay on this host fail a health check, which raises the alert that the last test needs.
   await replica.serve(
-    { workers: { http_allow_local: true, backup: { enabled: true, dir: join(replica.dataDir, 'backups') } } },
+    { workers: { http_allow_local: true } },
     { proxySettings: parseProxySettings({ HTTP_PROXY: proxy.origin, HTTPS_PROXY: proxy.origin }) },
   );
 });
@@ -60,12 +58,10 @@ it('schedules the retries of a webhook and an image download according to Retry-
 });
 
 it('does not resend an alert before Retry-After allows it', async () => {
-  await replica.call('mutation', 'alerts.putChannel', {
-    name: 'pager',
-    kind: 'webhook',
-    url: `${origin}/alert`,
-    severity: 'info',
-  });
+  for (const name of ['alert', 'broken'])
+    await replica.call('mutation', 'alerts.putChannel', { name, kind: 'webhook', url: `${origin}/${name}` });
+  // A channel that fails is an incident.
+  await expect(replica.call('mutation', 'alerts.testChannel', { name: 'broken' })).rejects.toThrow('429');
   await expect.poll(() => alertTimesMs.length, POLL_OPTIONS).toBeGreaterThan(1);
   const [firstMs = 0, secondMs = 0] = alertTimesMs;
   expect(secondMs - firstMs).toBeGreaterThanOrEqual(ALERT_DELAY_SECONDS * 1_000);

@@ -26,12 +26,13 @@ export const runClients = async ({ web, s3, smtp, internal, caPem }: Targets): P
   const request = { url: web, allowLocal: true, proxySettings, signal };
   const alert = (kind: Channel['kind'], url: string) => {
     const channel = { kind, from: 'quorate@example.test', to: ['ops@example.test'] } as Channel;
-    const message = {
-      id: '1',
-      state: 'test',
-      title: 'Test',
+    const message: AlertMessage = {
+      ...{ id: '1', state: 'test', severity: 'info', code: 'TEST', subject: null, title: 'Test', vms: [] },
+      ...{ effect: '', response: '', evidence: '', since: '2026-01-01T00:00:00Z', until: null, sentBy: 'n0' },
+      cause: { kind: 'cluster', name: 'cluster' },
+      nextStep: { text: '', action: 'show-help', target: null },
       cluster: { id: '1', quorum: '', url: null },
-    } as AlertMessage;
+    };
     return sendAlert({ channel, target: { url, secret: null }, message, nowMs: 0, proxySettings }, signal);
   };
   const clients = {
