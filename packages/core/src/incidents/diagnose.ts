@@ -118,6 +118,8 @@ const replaces = ({ scope, members, vms }: Group, incident: IncidentRecord, isRe
   const { key, hosts, areas } = incident.scope;
   if (key === QUORUM_KEY) return false;
   if (members.some((member) => member.scope.key === key)) return true;
+  // The VMs that a cause has left down keep that cause, even if one of its hosts has the next fault.
+  if (incident.isRecovering && incident.vms.some(({ state }) => state === 'down')) return false;
   if (!isRecent) return hosts.length === 1 && `${hosts}` === `${scope.hosts}` && !incident.isRecovering;
   if (hosts.length > 0) return intersects(hosts, scope.hosts);
   const isVmCause = incident.current.cause.kind === 'vm';

@@ -208,6 +208,15 @@ describe('an incident', () => {
     expect(cluster.alerts).toEqual(['raised warning The network link between n1 and n2 is down.']);
   });
 
+  it('keeps the VMs that its host has left down when a link of that host fails', () => {
+    const cluster = createCluster();
+    const outages = [{ ...outage('db', 'n2', 'down'), pools: [] }];
+    cluster.run(20, deadHost('n2', 'db'));
+    cluster.run(5, { outages });
+    const incidents = cluster.run(20, { outages, published: STORAGE_LINK });
+    expect(incidents.map(({ cause, vms }) => `${cause.kind} ${vms.length}`)).toEqual(['host 1', 'link 0']);
+  });
+
   it('does not hide a later fault', () => {
     const cluster = createCluster();
     const crashed = [outage('old', 'n2', 'down')];
