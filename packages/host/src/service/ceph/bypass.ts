@@ -37,7 +37,7 @@ export const setBypass = async (
   const { osds, bypass: previous } = await readMaps(runtime);
   const stopping = bypass?.kind === 'link' ? [] : osds.filter((osd) => osd.isUp && isBypassed(bypass, osd));
   const ids = stopping.map(({ id }) => `${id}`);
-  if (ids.length > 0 && !(await canStop(ids))) return false;
+  if (!(await canStop(ids))) return false;
   if (!isDeepStrictEqual(previous, bypass)) await runCommands(runtime, ...listCommands(osds, previous, false));
   const record = { prefix: 'config-key set', key: BYPASS_KEY, val: JSON.stringify(bypass) };
   await runCommands(runtime, bypass === null ? { prefix: 'config-key rm', key: BYPASS_KEY } : record);

@@ -45,10 +45,13 @@ const askManager = async (runtime: CephRuntime, request: Command): Promise<boole
   return true;
 };
 
+const canStop = async (runtime: CephRuntime, ids: readonly string[]): Promise<boolean> =>
+  ids.length === 0 || askManager(runtime, { prefix: 'osd ok-to-stop', ids });
+
 /** Implements `checkCephStop`. Throws the errors of `runCommands`. */
 export const isSafeToStop = async (runtime: CephRuntime, host: string): Promise<boolean> => {
   const ids = (await readMaps(runtime)).osds.flatMap((osd) => (osd.host === host && osd.isUp ? [`${osd.id}`] : []));
-  return ids.length === 0 || askManager(runtime, { prefix: 'osd ok-to-stop', ids });
+  return canStop(runtime, ids);
 };
 
 /** Implements `changeCeph`, and returns `isApplied`. Throws `NOT_FOUND` for an unknown OSD, and the errors of `runCommands`. */
@@ -69,7 +72,7 @@ export const applyChange = async (runtime: CephRuntime, change: CephChange): Pro
       return runCommands(runtime, { prefix, flags: 'noout', who: [`${BUCKET_PREFIX}${change.host}`] }).then(() => true);
     }
     case 'setBypass':
-      return setBypass(runtime, change.bypass, (ids) => askManager(runtime, { prefix: 'osd ok-to-stop', ids }));
+      return setBypass(runtime, change.bypass, (ids) => canStop(runtime, ids));
     case 'tune':
       return tune(runtime).then(() => true);
     case 'setReserve': {
