@@ -15,7 +15,12 @@ import { TINY_GREETING, tinyGuestImage } from './tiny-guest';
 const POLL = { timeout: 60_000 };
 
 describe.skipIf(installedQemu === null)('readDiskActivity', () => {
-  it.each([['virtio', 0], ['scsi', 0], ['sata', 1], ['sata', 5]] as const)('sees the write that a %s disk in slot %i has not completed', async (bus, slot) => {
+  it.each([
+    ['virtio', 0],
+    ['scsi', 0],
+    ['sata', 1],
+    ['sata', 5],
+  ] as const)('sees the write that a %s disk in slot %i has not completed', async (bus, slot) => {
     const cwd = await mkdtemp(join(tmpdir(), 'quorate-disk-waits-'));
     onTestFinished(() => rm(cwd, { recursive: true, force: true }));
     const start = async (program: string, args: string[], socket: string) => {

@@ -59,7 +59,9 @@ export const readDiskActivity = async (
     const device = devices.find(({ qdev = '' }) => [path, scsiDiskId(slot), diskDeviceId(slot)].includes(qdev));
     if (device === undefined) continue;
     const first = device.qdev === path ? 0 : FIRST_SCSI_QUEUE;
-    const hasOpenRequests = await (device.qdev === diskDeviceId(slot) ? isSataPortBusy(qmp, slot) : isAnyQueueInUse(qmp, { path, first, count: cpus }));
+    const hasOpenRequests = await (device.qdev === diskDeviceId(slot)
+      ? isSataPortBusy(qmp, slot)
+      : isAnyQueueInUse(qmp, { path, first, count: cpus }));
     const sum = (name: string): number =>
       REQUEST_KINDS.reduce((total, kind) => total + Number(device.stats[`${kind}_${name}`] ?? 0), 0);
     const bytes = Number(device.stats['rd_bytes']) + Number(device.stats['wr_bytes']);

@@ -90,11 +90,7 @@ describe('assessSafety', () => {
   it('names the disks and the backups that exist only on a host, also those of stopped VMs', () => {
     const local = vm('db', { ha: false, hasSharedDisks: false, isRunning: false, onlyOn: 'b' });
     const { hosts } = assess([local, vm('web', { onlyOn: 'a' }), vm('safe')]);
-    expect(hosts.map(listSoleData)).toEqual([
-      ['the disks of db', 'all backups of web'],
-      ['all backups of db'],
-      [],
-    ]);
+    expect(hosts.map(listSoleData)).toEqual([['the disks of db', 'all backups of web'], ['all backups of db'], []]);
   });
 
   it('counts no gap that a VM is exempt from, but still predicts that it stays down', () => {

@@ -93,7 +93,8 @@ const getBootIndex = (vm: SomeVmSettings, kind: VmSettings['bootOrder'][number],
 const getSataController = (slot: number): number => Math.floor((slot - BUILT_IN_SATA_DISKS) / SATA_PORTS);
 
 /** Returns the port of a SATA disk on its controller. */
-const getSataPort = (slot: number): number => (slot < BUILT_IN_SATA_DISKS ? slot : (slot - BUILT_IN_SATA_DISKS) % SATA_PORTS);
+const getSataPort = (slot: number): number =>
+  slot < BUILT_IN_SATA_DISKS ? slot : (slot - BUILT_IN_SATA_DISKS) % SATA_PORTS;
 
 /** Returns the PCI device number of a SATA disk's controller on the root bus, and the disk's port. */
 export const locateSataDisk = (slot: number): { readonly device: number; readonly port: number } => ({
