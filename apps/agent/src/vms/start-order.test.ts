@@ -23,7 +23,7 @@ it('does not give up on a VM while its storage is down after a power-on', async 
   );
   const callReplica = async () => ({ isShuttingDown: false, waiting: [] });
   const context = { ...base, poolWatch, callReplica, boot: 'second', qemu: null } as unknown as VmContext;
-  const spec = { id: 'web', ha: false, startOrder: 0, disks: [{ volume: { pool: { name: 'ceph' } } }] };
+  const spec = { id: 'web', ha: false, startOrder: 0, disks: [{ volume: { pool: { name: 'ceph', type: 'rbd' } } }] };
   const record = { spec, run: { boot: 'first', spec }, migration: null };
   const setState = vi.fn(async (_state: object, changes: object) => Object.assign(record, changes));
   const vm = {
