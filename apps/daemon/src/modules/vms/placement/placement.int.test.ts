@@ -173,7 +173,8 @@ describe('placement rules', () => {
       const links = others.map((to) => ({ from, to }));
       return (await replica.vms.simulateFailure({ nodes: [], replicas: [], isQuorumLost: false, links }, signal)).vms;
     };
-    expect(await cut('n1', 'n2')).toMatchObject([{ restartsOn: null, problem: expect.stringContaining('link') }]);
+    expect(await cut('n1', 'n2')).toEqual([]);
+    expect(await cut('n4', 'n1', 'n2')).toMatchObject([{ restartsOn: null, problem: expect.stringContaining('link') }]);
     expect(await cut('n1', 'n2', 'n3')).toEqual([]);
     expect(await cut('n4', 'n1', 'n2', 'n3')).toMatchObject([{ name: 'db', restartsOn: expect.any(String) }]);
     expect(await simulate('n1', 'n2')).toMatchObject({
