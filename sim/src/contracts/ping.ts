@@ -17,6 +17,8 @@ const PACKETS_PER_STEP = 40;
 export const checkPingContract = async ({ searchPath, address, drop }: PingSubject): Promise<void> => {
   const exits: unknown[] = [];
   const onExit = (stderr: string | null) => void exits.push(stderr);
+  // The link is already down when `ping` starts.
+  const connect = await drop('all');
   const pings = [84, 1_500].map((packetBytes) =>
     startPing(address, { searchPath, intervalMs: INTERVAL_MS, packetBytes, onExit }),
   );
@@ -39,8 +41,10 @@ export const checkPingContract = async ({ searchPath, address, drop }: PingSubje
     return (await Promise.all(pings.map(countPackets))).map(describe);
   };
   try {
-    const expected = { all: ['none', 'none'], half: ['some', 'some'], large: ['all', 'none'] };
-    for (const packets of ['all', 'half', 'large'] as const) {
+    assert.deepEqual(await measure(), ['none', 'none']);
+    await connect();
+    const expected = { half: ['some', 'some'], large: ['all', 'none'] };
+    for (const packets of ['half', 'large'] as const) {
       const repair = await drop(packets);
       assert.deepEqual(await measure(), expected[packets]);
       await repair();

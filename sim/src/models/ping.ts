@@ -17,7 +17,6 @@ const runPing: Program = (self) => {
         totals.received += 1;
     self.stderr.write(`\r${totals.received}/${totals.sent} packets\n`);
   });
-  self.stdout.write(`PING ${address}\n`);
   return runForever();
 };
 

@@ -17,19 +17,23 @@ type PingOptions = {
   readonly onExit: (stderr: string | null) => void;
 };
 
+/**
+ * SIGQUIT kills `ping` until it has installed its handler. Its first line is no sign of that, because iputils 20221126
+ * writes it to a pipe only after the first reply.
+ */
+const START_MS = 1_000;
+
 /** Starts to ping an IP address. `read` returns the packets between the latest totals and those of the previous read. */
 export const startPing = (address: string, { searchPath, intervalMs, packetBytes, onExit }: PingOptions) => {
   const payloadBytes = packetBytes - (isIPv6(address) ? 48 : 28);
   // Without `-W`, `ping` retries for ten seconds before it counts a packet that the local interface drops.
   const options = ['-nq', '-W', '0.05', '-M', 'do', '-i', `${intervalMs / 1_000}`, '-s', `${payloadBytes}`];
-  let phase: 'starting' | 'started' | 'ready' = 'starting';
+  const startedAtMs = performance.now();
   let totals = { sent: 0, received: 0 };
   let previous: PingCounts = { ...totals, lost: 0 };
   const child = execLines('setpriv', ['--pdeathsig', 'KILL', '--', 'ping', ...options, address], {
     env: { PATH: searchPath, LC_ALL: 'C' },
-    onLine: () => {
-      if (phase === 'starting') phase = 'started';
-    },
+    onLine: () => undefined,
     onErrorLine: (line) => {
       const match = /(\d+)\/(\d+) packets/.exec(line);
       if (match !== null) totals = { received: Number(match[1]), sent: Number(match[2]) };
@@ -38,9 +42,7 @@ export const startPing = (address: string, { searchPath, intervalMs, packetBytes
   });
   return {
     requestTotals: (): void => {
-      // SIGQUIT kills `ping` until it has installed its handler, which it does just after it prints its first line.
-      if (phase === 'ready') child.kill('SIGQUIT');
-      if (phase === 'started') phase = 'ready';
+      if (performance.now() - startedAtMs >= START_MS) child.kill('SIGQUIT');
     },
     read: (): PingCounts => {
       const { sent, received, lost } = previous;
