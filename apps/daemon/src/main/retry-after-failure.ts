@@ -58,7 +58,7 @@ const REJOIN_REASONS: { readonly [Name in ExitReason]?: RejoinReason } = {
  */
 export const createRetryHandler = (): ((failedRun: FailedRun) => Promise<RetryDecision>) => {
   const backoff = createBackoff(RETRY_BACKOFF);
-  let lastFailure: { readonly exitReason: ExitReason; readonly sinceMs: number } | null = null;
+  let lastFailure: Failure | null = null;
   return async (failedRun) => {
     const { config, paths, logger, failure, stop } = failedRun;
     const hasServed = (await tryReadIdentity(paths.dataDir))?.hasServed ?? false;
@@ -74,7 +74,8 @@ export const createRetryHandler = (): ((failedRun: FailedRun) => Promise<RetryDe
     )
       return 'end';
     if (lastFailure?.exitReason !== exitReason) {
-      lastFailure = { exitReason, sinceMs: systemClock.monotonic() };
+      const graceMs = exitReason === 'data-missing' ? MISSING_DATA_GRACE_MS : 0;
+      lastFailure = { exitReason, nextRequestAtMs: systemClock.monotonic() + graceMs };
       backoff.reset();
     }
     const delayMs = backoff.next();
@@ -92,9 +93,8 @@ export const createRetryHandler = (): ((failedRun: FailedRun) => Promise<RetryDe
     const retrySocket = await openRetrySocket(failedRun, failure);
     try {
       return await waitForRetry(failedRun, {
-        exitReason,
+        lastFailure,
         delayMs,
-        sinceMs: lastFailure.sinceMs,
         signal: AbortSignal.any([stop, retrySocket.retryRequested]),
       });
     } finally {
@@ -103,19 +103,22 @@ export const createRetryHandler = (): ((failedRun: FailedRun) => Promise<RetryDe
   };
 };
 
+/** The time of the next rejoin request outlasts a run, because a rejoin that was admitted can fail immediately. */
+type Failure = { readonly exitReason: ExitReason; nextRequestAtMs: number };
+
 type WaitOptions = {
-  readonly exitReason: ExitReason;
+  readonly lastFailure: Failure;
   readonly delayMs: number;
-  readonly sinceMs: number;
   readonly signal: AbortSignal;
 };
 
 /** Waits until the next run is due, and sends rejoin requests in the meantime if the exit reason allows them. */
 const waitForRetry = async (
   failedRun: FailedRun,
-  { exitReason, delayMs, sinceMs, signal }: WaitOptions,
+  { lastFailure, delayMs, signal }: WaitOptions,
 ): Promise<RetryDecision> => {
   const { paths, logger, stop } = failedRun;
+  const { exitReason } = lastFailure;
   const readStamp = () => readEtcdDataStamp(paths.etcdDataDir);
   const stampBefore = await readStamp();
   const startedAtMs = systemClock.monotonic();
@@ -130,13 +133,12 @@ const waitForRetry = async (
       : exitReason !== 'removed' && systemClock.monotonic() - startedAtMs >= delayMs);
   const rejoinClient =
     reason === undefined ? null : await createRejoinClient(failedRun, failedRun.failure).catch(() => null);
-  let nextRequestAtMs = exitReason === 'data-missing' ? sinceMs + MISSING_DATA_GRACE_MS : startedAtMs;
   let hasLoggedPendingApproval = false;
   try {
     while (!signal.aborted) {
-      if (rejoinClient !== null && reason !== undefined && systemClock.monotonic() >= nextRequestAtMs) {
+      if (rejoinClient !== null && reason !== undefined && systemClock.monotonic() >= lastFailure.nextRequestAtMs) {
         const response = await rejoinClient.requestRejoin(reason, signal);
-        nextRequestAtMs = systemClock.monotonic() + REJOIN_INTERVAL_MS;
+        lastFailure.nextRequestAtMs = systemClock.monotonic() + REJOIN_INTERVAL_MS;
         if (response?.verdict === 'admitted') {
           await scheduleRejoin(failedRun, response.ticket, reason);
           return 'again';
