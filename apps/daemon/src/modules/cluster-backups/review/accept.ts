@@ -2,7 +2,7 @@
 
 import type { AcceptRestoreInput } from '@quorate/core/api/restore';
 import { describeChangeCounts } from '@quorate/core/cluster-backups/restore/review-text';
-import { AppError } from '@quorate/core/errors/app-error';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { tryParseJson } from '@quorate/core/text/json';
 import { z } from 'zod';
@@ -67,7 +67,13 @@ export const acceptReview = async (
     });
   const writes = offers.filter(({ key }) => chosen.has(getRollBackId(key)));
   await requireProjects(context, writes, signal);
-  await writeInBatches({ etcd, guard: reviewUnchanged(stored.modRevision), signal }, writes, null);
+  try {
+    await writeInBatches({ etcd, guard: reviewUnchanged(stored.modRevision), signal }, writes, null);
+  } catch (error) {
+    // Replicas update the review as the nodes report, and the writes can be repeated.
+    if (isAppError(error, 'CONFLICT')) return acceptReview(context, request, signal);
+    throw error;
+  }
 
   const detail = `Accepted by ${by}, who rolled back ${chosen.size}. ${describeChangeCounts(review)}`;
   const event = await events.toPut({ type: 'cluster.restore-accepted', subject: id, detail }, signal);
