@@ -246,7 +246,8 @@ describe.runIf(hasOpenTofu() && hasQemu() && canRunOverlay())('OpenTofu', { time
     expect(await tofu().run('plan')).toContain('must be replaced');
     configureVmOnce({ disks: { 0: { image: 'debain/13' } } });
     expect(await tofu().fail('plan')).toContain('image debain/13 is not in any catalog');
-    await apply({ deletion_protection: true });
+    await apply({ deletion_protection: true, needs_ha: false });
+    expect(await replica().query('vms.get', { name: 'vm' })).toMatchObject({ spec: { needsHa: false } });
     expect(await tofu().fail('destroy')).toContain('would delete a protected VM');
     expect(await listNames()).toHaveLength(6);
     await apply({ deletion_protection: false });

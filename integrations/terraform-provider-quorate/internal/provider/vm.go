@@ -46,6 +46,8 @@ func createVM(ctx context.Context, op *operation, planned vmModel) error {
 		PowerState:         planned.PowerState,
 		Ha:                 planned.HA,
 		DeletionProtection: planned.DeletionProtection,
+		NeedsHa:            planned.NeedsHA,
+		NeedsBackup:        planned.NeedsBackup,
 		Isolated:           planned.Isolated,
 		OnPanic:            planned.OnPanic,
 		StartOrder:         planned.StartOrder,
@@ -131,6 +133,8 @@ func readVM(ctx context.Context, op *operation, prior vmModel) (vmModel, error) 
 	current.SecondISO = imageNames.toReference(prior.SecondISO, vm.Spec.SecondIso)
 	current.HA = &vm.Spec.Ha
 	current.DeletionProtection = new(deref(vm.Spec.DeletionProtection))
+	current.NeedsHA = new(vm.Spec.NeedsHa == nil || *vm.Spec.NeedsHa)
+	current.NeedsBackup = new(vm.Spec.NeedsBackup == nil || *vm.Spec.NeedsBackup)
 	current.Isolated = new(deref(vm.Spec.Isolated))
 	current.OnPanic = vm.Spec.OnPanic
 	current.StartOrder = &vm.Spec.StartOrder

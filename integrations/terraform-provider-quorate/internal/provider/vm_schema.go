@@ -19,6 +19,8 @@ type vmModel struct {
 	PowerState         *string              `tfsdk:"power_state"`
 	HA                 *bool                `tfsdk:"ha"`
 	DeletionProtection *bool                `tfsdk:"deletion_protection"`
+	NeedsHA            *bool                `tfsdk:"needs_ha"`
+	NeedsBackup        *bool                `tfsdk:"needs_backup"`
 	Isolated           *bool                `tfsdk:"isolated"`
 	OnPanic            *string              `tfsdk:"on_panic"`
 	StartOrder         *int64               `tfsdk:"start_order"`
@@ -97,6 +99,8 @@ func vmAttributes() attributes {
 		"power_state":          withDefault(running, optional.enum("Power state. A paused VM counts as running.", running, stopped)),
 		"ha":                   automatic.bool("Whether the VM restarts on another node if its node fails. A new VM has HA if it gets a shared default pool."),
 		"deletion_protection":  automatic.bool("Whether Quorate rejects the deletion of the VM."),
+		"needs_ha":             automatic.bool("Whether the VM counts as not protected if it would stay down after a host failure."),
+		"needs_backup":         automatic.bool("Whether the VM counts as not protected without a recent verified backup."),
 		"isolated":             automatic.bool("Whether the VM is kept out of load balancers and bridge networks."),
 		"on_panic":             automatic.enum("Action after a kernel panic in the guest.", "restart", "pause"),
 		"start_order":          automatic.int("VMs with lower numbers start first and stop last."),

@@ -101,6 +101,8 @@ func (u vmUpdate) edit(ctx context.Context) error {
 		SecondIso:          nullableIfChanged(prior.SecondISO, planned.SecondISO),
 		Ha:                 ifChanged(prior.HA, planned.HA),
 		DeletionProtection: ifChanged(prior.DeletionProtection, planned.DeletionProtection),
+		NeedsHa:            ifChanged(prior.NeedsHA, planned.NeedsHA),
+		NeedsBackup:        ifChanged(prior.NeedsBackup, planned.NeedsBackup),
 		Isolated:           ifChanged(prior.Isolated, planned.Isolated),
 		OnPanic:            ifChanged(prior.OnPanic, planned.OnPanic),
 		StartOrder:         ifChanged(prior.StartOrder, planned.StartOrder),
