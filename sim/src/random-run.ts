@@ -43,6 +43,8 @@ const SLOW: Pace = {
     [0.25, 70 * SECOND],
   ],
 };
+/** Most faults last long enough for a failover, a bypass and an incident that names the cause. */
+const LASTING: Pace = { name: 'lasting', gaps: [[1, 30 * SECOND]], durations: [[1, 2 * MINUTE]] };
 const CLOCK_JUMPS_MS = [-2 * MINUTE, 5 * SECOND, 60 * MINUTE];
 
 const RANDOM_FAULTS: readonly RandomFault[] = [
@@ -73,6 +75,14 @@ const RANDOM_FAULTS: readonly RandomFault[] = [
   (server, { random }) => faults.jumpClock(server, random.pick(CLOCK_JUMPS_MS)),
   (server) => faults.hangDisk(server),
   (server) => faults.fillDisk(server),
+  (server, { random }) =>
+    server.findProcesses('ceph-osd').length > 0
+      ? faults.slowDataDisk(server, random.pick([2 * SECOND, 15 * SECOND, Number.POSITIVE_INFINITY]))
+      : null,
+  (server, { random }) => {
+    const [daemon] = server.findProcesses(random.pick(['ceph-mon', 'ceph-mgr', 'ceph-osd']));
+    return daemon && faults.freezeProcess(daemon);
+  },
 ];
 
 /** The faults of all hosts. They are injected only while no other fault is active. */
@@ -179,7 +189,7 @@ export const planRandomRun = (seed: number, faultMinutes: number) => {
   const random = createRandom(seed, 'plan');
   const concurrentFaults = random.pick([1, 2, 3]);
   const nodes = random.pick([0, 0, 1]);
-  const pace = random.pick([RAPID, RAPID, RAPID, SLOW]);
+  const pace = random.pick([RAPID, RAPID, concurrentFaults === 1 ? LASTING : RAPID, SLOW]);
   const administration = ADMINISTRATION[seed % ADMINISTRATION.length] ?? [];
   const workloads = [...EVERYDAY, ...administration];
   const faultText = concurrentFaults === 1 ? 'one fault at a time' : `up to ${concurrentFaults} faults at a time`;
