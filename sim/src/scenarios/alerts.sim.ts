@@ -110,7 +110,13 @@ scenario(
     assert.equal(incidents.length, earlier + 1, JSON.stringify(incidents));
     const { id, title, severity, timeline } = await cluster.api.incidents.get.query({ id: incidents[0]?.id ?? '' });
     assert.deepEqual([title, severity], [`Host ${victim.name} is down.`, 'critical']);
-    assert.match(timeline.map(({ text }) => text).join(' '), /is down\..*web restarted.*ended/);
+    const story = timeline.map(({ text }) => text).join(' ');
+    assert.match(story, /is down\..*web restarted.*ended/);
+    for (const { text } of timeline.slice(
+      0,
+      timeline.findIndex(({ text }) => text.includes('web restarted')),
+    ))
+      assert.doesNotMatch(text, /No VM is down|2 VMs without HA/, story);
     assert.deepEqual(
       hooks.map((hook) => [hook.id, hook.state, hook.severity, hook.title]),
       ['raised', 'resolved'].map((state) => [id, state, 'critical', title]),

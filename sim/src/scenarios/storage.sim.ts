@@ -84,7 +84,9 @@ scenario('a host restarts its frozen Ceph daemons', async () => {
   await until('the daemons are killed', () => frozen.every(({ exit }) => exit !== null), 45 * SECOND);
   await untilStorageIsHealthy(cluster);
   await until('the restarts are recorded', async () => (await listRestarts()).length >= 3, 70 * SECOND);
-  const expected = ['mgr.host-0', 'mon.host-0', 'osd.0'].map((name) => `host-0: ${name} had stopped responding`);
+  const expected = ['mgr.host-0', 'mon.host-0', 'osd.0'].map(
+    (name) => `host-0: ${name} was restarted, because Ceph reported it as down`,
+  );
   assert.deepEqual(await listRestarts(), expected);
 });
 

@@ -66,7 +66,7 @@ const SYMPTOMS = {
       'HA_NODE_NOT_REARMED',
     ] as const),
     ...(['HOST_REPLACEMENT_UNFINISHED', 'POOL_UNUSABLE', 'POOL_NEARLY_FULL', 'IMAGE_UNAVAILABLE'] as const),
-    ...(['LOAD_BALANCER_UNHEALTHY', 'NETWORK_SERVICE_FAILED', 'VM_BACKUP_FAILED'] as const),
+    ...(['LOAD_BALANCER_UNHEALTHY', 'NETWORK_SERVICE_FAILED', 'VM_BACKUP_FAILED', 'VM_UNMANAGED'] as const),
   ],
   network: ['NETWORK_PEER_UNREACHABLE', 'HOST_NETWORK_DEGRADED'],
   storage: [
@@ -176,12 +176,12 @@ const describeLinks: Describe = ({ remedy }, { published, storageHosts }) => {
 };
 
 type StorageDisk = { readonly host: string; readonly osd: number; readonly disk: string };
-const describeStorageDisk = ({ host, osd, disk }: StorageDisk, state: string): Details => ({
+const describeStorageDisk = ({ host, osd, disk }: StorageDisk, state: string, check = 'Check'): Details => ({
   cause: { kind: 'disk', name: `${disk} on ${host}` },
   key: `disk/osd.${osd}`,
   title: `Disk ${disk} on ${host} is ${state}.`,
   nextStep: {
-    text: `Check the disk, its cable and its controller. If the problem persists, replace the disk (OSD ${osd}).`,
+    text: `${check} the disk, its cable and its controller, and replace the disk (OSD ${osd}) if it is faulty.`,
     action: 'replace-disk',
     target: `${osd}`,
   },
@@ -245,7 +245,13 @@ const CAUSES: Partial<Record<HealthCheckCode, Describe>> = {
         : describeStorageDisk(disk, 'out of service because it was very slow'),
     ),
   STORAGE_DISK_DOWN: (_, { published }) =>
-    (published.STORAGE_DISK_DOWN ?? []).map((disk) => describeStorageDisk(disk, 'down')),
+    (published.STORAGE_DISK_DOWN ?? []).map((disk) =>
+      describeStorageDisk(
+        disk,
+        'down',
+        'Wait a minute, in which Quorate restarts its Ceph daemon. If it stays down, check',
+      ),
+    ),
   STORAGE_DATA_UNAVAILABLE: describeStorage,
   STORAGE_NOT_RESPONDING: describeStorage,
   STORAGE_MONITOR_DOWN: describeStorage,

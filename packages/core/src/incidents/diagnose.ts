@@ -200,7 +200,11 @@ const describeGroup = ({ scope, former, members, vms }: Group, head: Candidate):
   const effects = checks.flatMap((check) =>
     check !== head.check && EFFECT_CODES.includes(check.code) ? check.title : [],
   );
-  const withoutVms = isHardware ? ['No VM is down.', ...effects] : [head.check.impact];
+  // Until its lease expires, nothing is known about the VMs of a host that does not respond.
+  const vmEffect = head.check.code === 'MEMBER_UNREACHABLE' ? head.check.impact : 'No VM is down.';
+  const withoutVms = isHardware ? [vmEffect, ...effects] : [head.check.impact];
+  // The title of `VM_UNAVAILABLE` already counts the VMs.
+  const outages = head.check.code === 'VM_UNAVAILABLE' ? [head.check.evidence] : describeOutages(vms);
   return {
     scope,
     description: {
@@ -209,7 +213,7 @@ const describeGroup = ({ scope, former, members, vms }: Group, head: Candidate):
       code,
       subject,
       title: former === undefined ? head.title : `${describeCause(cause)} has recovered. ${head.title}`,
-      effect: (vms.length > 0 ? [...describeOutages(vms), ...effects] : withoutVms).join(' '),
+      effect: (vms.length > 0 ? [...outages, ...effects] : withoutVms).join(' '),
       nextStep: head.nextStep,
     },
     rank: head.rank,

@@ -83,7 +83,7 @@ export const startWatchdog = (runtime: CephRuntime, { logger, signal }: Pick<Hos
     if (entry.downMs < FROZEN_AFTER_MS) return;
     watched.delete(name);
     if (!(await killDaemonProcess(entry.process))) return;
-    logger.warn({ daemon: name }, 'killed a Ceph daemon that has stopped responding');
+    logger.warn({ daemon: name }, 'killed a Ceph daemon that Ceph reports as down');
     restarted = [...restarted, name].slice(-MAX_RESTARTS);
   };
 

@@ -26,7 +26,7 @@ const EVENTS_TIMEOUT_MS = 1_000;
 const ACTION_TEXTS: Partial<Record<EventType, (event: QuorateEvent) => string>> = {
   'storage.bypassed': ({ subject }) => `Replicated storage stopped using ${subject}.`,
   'storage.returned': ({ subject }) => `Replicated storage uses ${subject} again.`,
-  'storage.daemon-restarted': ({ subject, detail }) => `Quorate restarted a Ceph daemon on ${subject}: ${detail}.`,
+  'storage.daemon-restarted': ({ subject, detail }) => `On ${subject}, ${detail}.`,
 };
 
 export const createTracker = (context: TrackerContext, journal: Journal) => {

@@ -143,13 +143,21 @@ export const startComputeHealth = (context: HealthContext, deps: HealthDeps) => 
 /** Creates the function that finds the facts of the checks about VMs. It also passes their outages to the incidents. */
 const createVmFactFinder = ({ clock, setIncidentFacts, signal }: HealthContext, vms: VmsStore) => {
   const tracker = createOutageTracker();
-  const unsubscribe = vms.subscribe(({ before, after }) => tracker.noteChange(before?.value, after?.value));
+  let outages: IncidentFacts['outages'] = [];
+  const unsubscribe = vms.subscribe(({ before, after }) => {
+    const outage = tracker.noteChange(before?.value, after?.value);
+    if (outage === null) return;
+    // The VM's former node no longer lists the VM, so its incident must not wait for the next evaluation.
+    outages = [...outages.filter(({ vm }) => vm !== outage.vm), outage];
+    setIncidentFacts({ outages });
+  });
   signal.addEventListener('abort', unsubscribe, { once: true });
   return (): Partial<PublishedFacts> => {
     const records = vms.cache.all().map(({ value }) => value);
     const problems = findVmProblems(records, vms.cache.status, clock.now());
-    const { outages, restarts } = tracker.evaluate(records, vms.cache.status, clock.now());
-    setIncidentFacts({ outages, restarts });
+    const facts = tracker.evaluate(records, vms.cache.status, clock.now());
+    ({ outages } = facts);
+    setIncidentFacts(facts);
     const { VM_BACKUP_FAILED: _, ...failures } = problems;
     const listed = new Set(Object.values(failures).flatMap((items) => items.map(({ vm }) => vm)));
     return { ...problems, VM_UNAVAILABLE: outages.filter(({ vm }) => !listed.has(vm)) };

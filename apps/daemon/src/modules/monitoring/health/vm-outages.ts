@@ -30,17 +30,33 @@ const findOutageState = (vm: VmRecord, status: VmStatus): VmOutage['state'] | nu
   return isRequested || (state === 'unknown' && vm.task?.isDone !== false) ? null : 'down';
 };
 
+const toOutage = ({ spec }: VmRecord, host: string, state: VmOutage['state']): VmOutage => ({
+  vm: spec.name,
+  host,
+  state,
+  ha: spec.ha,
+  pools: spec.disks.map(({ volume }) => volume.pool.name),
+});
+
 export const createOutageTracker = () => {
   const failovers = new Map<string, Failover>();
   return {
-    /** Call this for every change of a VM's record, because a failover can finish between two evaluations. */
-    noteChange: (before: VmRecord | undefined, after: VmRecord | undefined): void => {
-      if (before === undefined) return;
+    /**
+     * Call this for every change of a VM's record, because a failover can finish between two evaluations. Returns the
+     * outage of a VM whose failover has just begun, or null.
+     */
+    noteChange: (before: VmRecord | undefined, after: VmRecord | undefined): VmOutage | null => {
+      if (before === undefined) return null;
       const { name } = before.spec;
-      if (after?.spec.name !== name || after.desired === 'stopped') return void failovers.delete(name);
+      if (after?.spec.name !== name || after.desired === 'stopped') {
+        failovers.delete(name);
+        return null;
+      }
       const isRestart = after.restartsMs?.length && after.restartsMs.at(-1) !== before.restartsMs?.at(-1);
       const isContinued = failovers.has(name) && failovers.get(name)?.running === undefined;
-      if (isRestart && !isContinued) failovers.set(name, { from: before.node });
+      if (!isRestart || isContinued) return null;
+      failovers.set(name, { from: before.node });
+      return toOutage(after, before.node, 'down');
     },
     evaluate: (
       vms: readonly VmRecord[],
@@ -50,7 +66,7 @@ export const createOutageTracker = () => {
       const outages: VmOutage[] = [];
       const restarts: IncidentFacts['restarts'][number][] = [];
       for (const vm of vms) {
-        const { name, ha, disks } = vm.spec;
+        const { name } = vm.spec;
         const status = getStatus(name);
         const state = findOutageState(vm, status);
         const failover = failovers.get(name);
@@ -63,7 +79,7 @@ export const createOutageTracker = () => {
         }
         if (state === null) continue;
         const host = failover !== undefined && failover.running === undefined ? failover.from : vm.node;
-        outages.push({ vm: name, host, state, ha, pools: disks.map(({ volume }) => volume.pool.name) });
+        outages.push(toOutage(vm, host, state));
       }
       return { outages, restarts };
     },

@@ -65,7 +65,7 @@ export const createRestartCollector = (deps: StorageDeps) => {
         deps.events.record({
           type: 'storage.daemon-restarted',
           subject: host,
-          detail: `${daemon} had stopped responding`,
+          detail: `${daemon} was restarted, because Ceph reported it as down`,
         });
     };
     // A host that cannot be reached keeps its list.
