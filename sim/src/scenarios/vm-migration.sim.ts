@@ -1,11 +1,15 @@
 import assert from 'node:assert/strict';
 import { toClientError } from '@quorate/client/client-error';
+import { DEFAULT_STORAGE_POOL } from '@quorate/core/api/storage';
+import { startCephVmCluster } from '../cluster/ceph-vms';
 import type { Cluster } from '../cluster/cluster';
+import { untilNoIncidents, watchOutages } from '../cluster/incidents';
 import type { Server } from '../cluster/server';
 import { createVm, startVmCluster, untilNoLeftovers, untilRunning } from '../cluster/vms';
-import { atFailpoint, cutLink } from '../faults';
+import { atFailpoint, cutLink, fillDisk, isolate, type Repair } from '../faults';
+import { world } from '../kernel/world';
 import type { Guest } from '../models/qemu/guests';
-import { scenario, until } from '../scenario';
+import { MINUTE, SECOND, scenario, until } from '../scenario';
 import { untilInService } from '../workloads/host-updates';
 
 const FAILPOINTS = ['marked', 'prepared', 'mirrored', 'transferred', 'decided', 'source-released'];
@@ -74,3 +78,28 @@ scenario(
     }
   },
 );
+
+const SWITCHOVER_FAULTS: Record<string, (host: Server) => Repair> = {
+  'full disk': fillDisk,
+  'lost storage link': (host) => isolate(host, 'both', { network: 'storage' }),
+};
+for (const [title, fault] of Object.entries(SWITCHOVER_FAULTS))
+  scenario(`an HA VM runs again after a ${title} on either side of its migration's switchover`, async () => {
+    const runJobsOnLastHost = (server: Server) => server.configure({ workers: { enabled: server.name === 'host-2' } });
+    const cluster = await startCephVmCluster({ install: [runJobsOnLastHost] });
+    cluster.api = cluster.host(2).admin;
+    for (const point of ['transferred', 'decided'])
+      for (const server of [cluster.host(0), cluster.host(1)]) {
+        const name = `${point}-${server.name}`;
+        const guest = await createVm(cluster, name, { ha: true, pool: DEFAULT_STORAGE_POOL, node: 'host-0' });
+        const trap = atFailpoint([cluster.host(2)], `migration.${point}`, () => fault(server));
+        await cluster.api.vms.migrate.mutate({ name, node: 'host-1' });
+        await until('the fault starts', trap.hasFired);
+        const faults = [{ server, sinceMs: world.nowMs, untilMs: Number.POSITIVE_INFINITY }];
+        await watchOutages(cluster, { name, faults, endMs: world.nowMs + MINUTE });
+        const { counter } = guest;
+        await until(`${name} writes`, () => guest.counter > counter, 30 * SECOND);
+        trap.repair();
+        await untilNoIncidents(cluster);
+      }
+  });

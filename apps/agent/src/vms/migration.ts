@@ -232,7 +232,8 @@ const keepOnThisNode = async (
   const { migration, state } = vm.record;
   if (migration === null) return;
   acceptSigned(vm, signed);
-  await (spec === null ? vm.trySave() : vm.save({ spec }));
+  // A full disk must not keep the guest paused. The stored mark stays, so a later agent would repeat these steps.
+  await vm.trySave(spec === null ? undefined : { spec });
   let failure: unknown = null;
   const recordCrash = (error: unknown): Promise<void> => {
     if (vm.context.signal.aborted) throw error;
@@ -244,13 +245,19 @@ const keepOnThisNode = async (
       needsReport: true,
     });
   };
+  // An HA VM cannot store its claim on such a disk. Its guest would stay paused, so it must restart elsewhere.
+  const failOver = async (error: unknown): Promise<void> => {
+    if (!['DISK_FULL', 'DISK_READ_ONLY'].includes(toAppError(error).code)) throw error;
+    await vm.terminate({ state: 'stopped' });
+    await recordCrash(error);
+  };
   if (isStale === true) await vm.terminate({ state: 'stopped' });
   else {
     await switchToNewPool(vm, recordCrash, signal);
     // An agent that died during the start below may not have recorded the Ceph clients or connected the NICs, so the
     // start is repeated.
     if (vm.activeRun?.qmp && (await vm.refreshState(signal)) === 'prelaunch') await vm.terminate({ state: 'stopped' });
-    if (vm.activeRun !== null) await resumeAfterMigration(vm, migration, signal);
+    if (vm.activeRun !== null) await resumeAfterMigration(vm, migration, signal).catch(failOver);
     else if (failure === null && migration.isRunning && state !== 'powered-off')
       await launch(vm, vm.record.spec, { signal }).then(() => announceGuest(requireMigrationMonitor(vm)), recordCrash);
   }

@@ -76,7 +76,7 @@ export const startComputeHealth = (context: HealthContext, deps: HealthDeps) => 
   const publish = (changes: Partial<PublishedFacts>): void => replaceProblems({ ...problems, ...changes });
 
   let hasNodes = false;
-  const findVmFacts = createVmFactFinder(context, vms);
+  const findVmFacts = createVmFactFinder(context, vms, () => evaluateVms());
   const evaluateVms = coalesce(
     // Without nodes, the first one may have joined since the last tick.
     (): void => (hasNodes ? publish(findVmFacts()) : loop.wake()),
@@ -141,8 +141,12 @@ export const startComputeHealth = (context: HealthContext, deps: HealthDeps) => 
 };
 
 /** Creates the function that finds the facts of the checks about VMs. It also passes their outages to the incidents. */
-const createVmFactFinder = ({ clock, setIncidentFacts, signal }: HealthContext, vms: VmsStore) => {
-  const tracker = createOutageTracker();
+const createVmFactFinder = (
+  { clock, setIncidentFacts, signal }: HealthContext,
+  vms: VmsStore,
+  evaluateAgain: () => void,
+) => {
+  const tracker = createOutageTracker(clock);
   let outages: IncidentFacts['outages'] = [];
   const unsubscribe = vms.subscribe(({ before, after }) => {
     const outage = tracker.noteChange(before?.value, after?.value);
@@ -155,7 +159,8 @@ const createVmFactFinder = ({ clock, setIncidentFacts, signal }: HealthContext, 
   return (): Partial<PublishedFacts> => {
     const records = vms.cache.all().map(({ value }) => value);
     const problems = findVmProblems(records, vms.cache.status, clock.now());
-    const facts = tracker.evaluate(records, vms.cache.status, clock.now());
+    const facts = tracker.evaluate(records, vms.cache.status);
+    if (tracker.isWaiting()) evaluateAgain();
     ({ outages } = facts);
     setIncidentFacts(facts);
     const { VM_BACKUP_FAILED: _, ...failures } = problems;

@@ -1,6 +1,7 @@
 /** Finds the VMs that are down or stalled, and remembers from which host a VM has failed over. */
 import type { IncidentFacts, VmOutage } from '@quorate/core/incidents/causes';
 import { isWithin } from '@quorate/core/incidents/record';
+import type { Clock } from '@quorate/kit/clock';
 import type { VmRecord, VmsStore } from '../../resources/definitions/vm';
 import { getOpenChange } from '../../vms/state/change-state';
 import { isMissing, toReportedState } from '../../vms/state/status';
@@ -10,6 +11,8 @@ type Failover = { readonly from: string; running?: { readonly node: string; read
 
 /** An incident copies a finished failover within seconds. */
 const KEEP_MS = 60_000;
+/** After a migration's commit, the guest is paused until its new node resumes it. */
+const RESUME_WITHIN_MS = 10_000;
 const FAILED_STATES: readonly string[] = ['crashed', 'panicked', 'out-of-space', 'io-error', 'missing'];
 
 const getState = ({ node }: VmRecord, status: VmStatus) => {
@@ -38,8 +41,15 @@ const toOutage = ({ spec }: VmRecord, host: string, state: VmOutage['state']): V
   pools: spec.disks.map(({ volume }) => volume.pool.name),
 });
 
-export const createOutageTracker = () => {
+export const createOutageTracker = (clock: Pick<Clock, 'now'>) => {
+  /** When the migration of each VM that has not resumed yet was committed. */
+  const committedAtMs = new Map<string, number>();
   const failovers = new Map<string, Failover>();
+  const findLongPause = (vm: VmRecord, status: VmStatus): 'stalled' | null => {
+    if (!['migrating', 'unknown'].includes(getState(vm, status))) committedAtMs.delete(vm.spec.name);
+    const atMs = committedAtMs.get(vm.spec.name);
+    return atMs === undefined || isWithin(RESUME_WITHIN_MS, atMs, clock.now()) ? null : 'stalled';
+  };
   return {
     /**
      * Call this for every change of a VM's record, because a failover can finish between two evaluations. Returns the
@@ -50,25 +60,30 @@ export const createOutageTracker = () => {
       const { name } = before.spec;
       if (after?.spec.name !== name || after.desired === 'stopped') {
         failovers.delete(name);
+        committedAtMs.delete(name);
         return null;
       }
+      if (after.lastMigration?.attempt !== before.lastMigration?.attempt) committedAtMs.set(name, clock.now());
       const isRestart = after.restartsMs?.length && after.restartsMs.at(-1) !== before.restartsMs?.at(-1);
       const isContinued = failovers.has(name) && failovers.get(name)?.running === undefined;
       if (!isRestart || isContinued) return null;
       failovers.set(name, { from: before.node });
       return toOutage(after, before.node, 'down');
     },
+    /** Returns true while the passing of time alone can begin an outage. */
+    isWaiting: (): boolean => committedAtMs.size > 0,
     evaluate: (
       vms: readonly VmRecord[],
       getStatus: (name: string) => VmStatus,
-      nowMs: number,
     ): Pick<IncidentFacts, 'outages' | 'restarts'> => {
+      const nowMs = clock.now();
       const outages: VmOutage[] = [];
       const restarts: IncidentFacts['restarts'][number][] = [];
       for (const vm of vms) {
         const { name } = vm.spec;
         const status = getStatus(name);
-        const state = findOutageState(vm, status);
+        const pause = findLongPause(vm, status);
+        const state = findOutageState(vm, status) ?? pause;
         const failover = failovers.get(name);
         if (failover !== undefined && state === null && getState(vm, status) === 'running')
           failover.running ??= { node: vm.node, atMs: nowMs };
