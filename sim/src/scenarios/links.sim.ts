@@ -119,6 +119,9 @@ for (const [title, fault] of Object.entries(MANAGEMENT_FAULTS))
       await until(`${third.name} leads`, () => cluster.leader === third, 15 * SECOND);
       const term = third.etcd?.raft.data.term;
       await sleep(10 * SECOND);
+      assert.equal((await third.admin.cluster.status.query()).quorum.toleranceNow, 0);
+      const id = members.find(({ name }) => name === third.name)?.id ?? '';
+      assert.equal((await third.admin.cluster.rebootSafe.query({ id })).after.hasQuorum, false);
       for (const replica of cluster.hosts) for (const end of [a, b]) await operate(cluster, replica, `on-${end.name}`);
       await sleep(MINUTE);
       assert.equal(third.etcd?.raft.data.term, term);

@@ -5,7 +5,8 @@
 
 import { z } from 'zod';
 import { type Member, MemberIdSchema } from '../cluster/member';
-import { reportQuorum, toQuorumMember } from '../cluster/quorum';
+import { type LinkPair, reportPartitionedQuorum } from '../cluster/partitions';
+import { toQuorumMember } from '../cluster/quorum';
 import { QuorumReportSchema } from '../cluster/reports';
 import { pluralize } from '../text/format';
 import type { HealthCheckCode } from './catalog';
@@ -45,6 +46,7 @@ export type Fitness = z.infer<typeof FitnessSchema>;
 
 export type SafetyView = {
   readonly members: readonly Member[];
+  readonly cut?: readonly LinkPair[];
   readonly conditions: readonly HealthCheck[];
   /** The cluster's commit index at the time of the request, or null if the cluster could not confirm it. */
   readonly committedIndex: bigint | null;
@@ -67,8 +69,10 @@ export const findRestartingOperations = (conditions: readonly HealthCheck[]): re
  */
 export const evaluateShutdownSafety = (view: SafetyView, target: Member | null): Safety => {
   const problems = new Map(view.members.map((member) => [member.id, findProblem(view, member)]));
-  const quorumWhere = (isUp: (id: string) => boolean) =>
-    reportQuorum(view.members.map((member) => ({ ...toQuorumMember(member), up: isUp(member.id) })));
+  const quorumWhere = (isUp: (id: string) => boolean) => {
+    const members = view.members.map((member) => ({ ...toQuorumMember(member), up: isUp(member.id) }));
+    return reportPartitionedQuorum({ members, down: [], cut: view.cut ?? [] });
+  };
   const before = quorumWhere((id) => (id === target?.id ? view.fitness.has(id) : problems.get(id) === null));
   const after = quorumWhere((id) => id !== target?.id && problems.get(id) === null);
   const listReasons = (): string[] => {
@@ -85,6 +89,7 @@ export const evaluateShutdownSafety = (view: SafetyView, target: Member | null):
     return [
       `Without ${target.name}, ${after.reachable} of ${after.voters} voters would be available, but quorum requires ${after.needed}.`,
       ...unavailable,
+      ...(view.cut?.length ? ['A link between two replicas is faulty.'] : []),
       ...operations,
     ];
   };

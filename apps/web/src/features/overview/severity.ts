@@ -13,7 +13,10 @@ export const evaluateTolerance = (quorum: QuorumReport): Verdict => {
   if (!quorum.hasQuorum) return { tone: 'critical', label: 'No quorum' };
   if (quorum.voters === 1) return { tone: 'neutral', label: 'No redundancy' };
   if (quorum.toleranceNow === 0)
-    return { tone: quorum.reachable < quorum.voters ? 'warning' : 'neutral', label: 'At risk' };
+    return {
+      tone: quorum.reachable < quorum.voters || quorum.toleranceNominal > 0 ? 'warning' : 'neutral',
+      label: 'At risk',
+    };
   if (quorum.toleranceNow < quorum.toleranceNominal) return { tone: 'warning', label: 'Degraded' };
   return { tone: 'ok', label: 'Healthy' };
 };

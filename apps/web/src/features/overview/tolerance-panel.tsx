@@ -83,6 +83,7 @@ const explainTolerance = (quorum: QuorumReport): string => {
   const missing = voters - reachable;
   if (missing > 0)
     return `${formatPlural(missing, 'voter')} ${missing === 1 ? 'is' : 'are'} unreachable. With all voters up, the cluster tolerates ${formatPlural(toleranceNominal, 'failure')}.`;
+  if (toleranceNow < toleranceNominal) return 'Two voters cannot reach each other.';
   if (toleranceNow === 0) return 'Every voter is required for quorum. Add a third replica to tolerate one failure.';
   return 'The cluster accepts writes as long as a majority of voters can reach each other.';
 };

@@ -85,13 +85,17 @@ export const quorumChecks = {
       return [{ ...quorum, recovered, down: listDownVoters(view) }];
     },
     describe: ({ voters, reachable, down, recovered }) => {
-      if (down.length > 0)
+      if (down.length > 0 || voters > 2)
         return {
           severity: 'warning',
           title: 'One more voter failure will cause a loss of quorum.',
-          impact: 'Only the minimum number of voters is up. Without quorum, the cluster cannot accept writes.',
-          evidence: `${reachable} of ${voters} voters are up; down: ${formatList(down)}`,
-          remedy: `Start ${formatList(down)}. ${describeReplacement(down[0])}`,
+          impact: 'Only the minimum number of voters is available. Without quorum, the cluster cannot accept writes.',
+          ...(down.length === 0
+            ? { evidence: 'two voters cannot reach each other', remedy: 'Repair the link between them.' }
+            : {
+                evidence: `${reachable} of ${voters} voters are up; down: ${formatList(down)}`,
+                remedy: `Start ${formatList(down)}. ${describeReplacement(down[0])}`,
+              }),
         };
       const recovery = recovered
         ? `; recovered from generation ${recovered.fromGeneration} at ${formatTime(recovered.atMs)}`

@@ -1,8 +1,10 @@
 /** Checks whether a replica can be stopped without losing quorum, and restarts a replica after that check. */
 import type { RestartMemberInput, RestartRequest } from '@quorate/core/api/member-operations';
 import type { Member } from '@quorate/core/cluster/member';
+import { findFaultyLinks } from '@quorate/core/cluster/partitions';
 import { AppError } from '@quorate/core/errors/app-error';
 import { evaluateShutdownSafety, type Safety, SafetySchema } from '@quorate/core/health/safety';
+import type { NetworkFault } from '@quorate/core/nodes/network-faults';
 import { requireVoter } from '@quorate/etcd/require-voter';
 import { withTimeout } from '@quorate/kit/abort';
 import type { ServiceContext } from '../../../platform/context';
@@ -14,7 +16,7 @@ export type SafetyContext = Pick<
   ServiceContext,
   'client' | 'clock' | 'etcd' | 'logger' | 'observer' | 'restart' | 'self'
 > &
-  WithClusterStores;
+  WithClusterStores & { readonly getNetworkFaults: () => readonly NetworkFault[] };
 export type SafetyDeps = {
   readonly fitness: FitnessMeter;
   /** Throws if this replica would fail to start again. */
@@ -83,6 +85,7 @@ export const createSafetyChecks = (context: SafetyContext, { fitness, mayRestart
       const safety = evaluateShutdownSafety(
         {
           members,
+          cut: findFaultyLinks(members, context.getNetworkFaults()),
           conditions,
           committedIndex: confirmed?.raftAppliedIndex ?? null,
           fitness: await fitness.measureMembers(voters, signal),

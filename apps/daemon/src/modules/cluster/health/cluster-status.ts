@@ -5,8 +5,9 @@ import { getMemberDuties } from '@quorate/core/cluster/duties';
 import { isJoinLive, type JoinProgress } from '@quorate/core/cluster/join-saga';
 import { buildLinks } from '@quorate/core/cluster/links';
 import type { Member, MemberPhase } from '@quorate/core/cluster/member';
+import { findFaultyLinks, type LinkPair, reportPartitionedQuorum } from '@quorate/core/cluster/partitions';
 import { describeStall, estimateEtaSeconds, percentApplied } from '@quorate/core/cluster/progress';
-import { reportLiveQuorum } from '@quorate/core/cluster/quorum';
+import { describeQuorum, reportLiveQuorum, toQuorumMember } from '@quorate/core/cluster/quorum';
 import { evaluateHealthChecks } from '@quorate/core/health/evaluate';
 import type { HealthView } from '@quorate/core/health/health-view';
 import type { JoinRecord } from '@quorate/core/join/join-record';
@@ -40,7 +41,8 @@ export const buildClusterStatus = (facts: ClusterFacts): ClusterStatus => {
   // A learner never starts an election, so its etcd keeps naming the last leader after that leader is gone.
   const isVoter = facts.etcd?.isLearner === false;
   const leadership = { hasLeader: isVoter && leaderId !== null, isLeaderOverdue: facts.isLeaderOverdue };
-  const quorum = reportLiveQuorum(members, leadership, facts.peerErrors);
+  const cut = findFaultyLinks(members, facts.published?.NETWORK_LINK_FAILED ?? []);
+  const quorum = withCutLinks(reportLiveQuorum(members, leadership, facts.peerErrors), members, cut);
   const self = members.find((member) => member.isSelf);
   return {
     clusterId: facts.clusterId,
@@ -57,7 +59,9 @@ export const buildClusterStatus = (facts: ClusterFacts): ClusterStatus => {
     ...(facts.virtual && {
       virtualIp: { addresses: facts.virtual.addresses, active: leaderId === null ? null : facts.virtual.active },
     }),
-    links: describeLinks(facts, members),
+    links: describeLinks(facts, members).map((link) =>
+      cut.some((ends) => ends.includes(link.fromId) && ends.includes(link.toId)) ? { ...link, state: 'cut' } : link,
+    ),
     joins,
     incidents: [...(facts.incidents ?? [])],
     healthChecks: evaluateHealthChecks(toHealthView(facts, { quorum, members }), facts.published),
@@ -71,6 +75,14 @@ export const buildClusterStatus = (facts: ClusterFacts): ClusterStatus => {
     ],
     observedAt: new Date(facts.nowMs).toISOString(),
   };
+};
+
+/** Lowers the failure tolerance if the cluster depends on a voter that connects two others. */
+const withCutLinks = (quorum: ClusterStatus['quorum'], members: readonly Member[], cut: readonly LinkPair[]) => {
+  if (cut.length === 0) return quorum;
+  const { toleranceNow } = reportPartitionedQuorum({ members: members.map(toQuorumMember), down: [], cut });
+  if (toleranceNow >= quorum.toleranceNow) return quorum;
+  return { ...quorum, toleranceNow, summary: describeQuorum({ ...quorum, toleranceNow }) };
 };
 
 /** Assembles the input of the health checks. */
