@@ -9,6 +9,7 @@ import type { SetupInput } from '@quorate/core/api/session';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
 import type { Origin } from '../../../platform/rpc/actor';
+import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
 import type { AccessView } from '../authentication/access-view';
 import { isDigestOf } from '../authentication/authenticate';
 import { type AccessKeyGetter, requireKey } from '../authentication/signed-secrets';
@@ -105,8 +106,11 @@ export const createSetup = (deps: SetupDeps) => ({
     if (!input.mustChange) requireStrongPassword(input.password, input.userName);
     const id = newUserId(input.seed);
     const user = buildFirstAdmin(id, { ...input, createdBy: 'local administrator', nowMs: deps.clock.now() });
-    const admins = await deps.users.admins(signal);
-    if (admins === null) {
+    return retryOnConflict({ signal }, async () => {
+      if ((await deps.users.get(id, signal)) !== null) return id;
+      if ((await deps.users.admins(signal)) !== null || (await deps.users.byName(input.userName, signal)) !== null)
+        throw await explainFailedSetup(deps, input.userName, signal);
+      // A replica that has just started can create the secret between this read and the write.
       const secretRecord = await deps.setup.get({ signal });
       const credentials = newCredentials(id, {
         password: await deps.hasher.hash(password),
@@ -116,13 +120,10 @@ export const createSetup = (deps: SetupDeps) => ({
         { user, credentials, admins: { stored: null, ids: [id] }, setup: secretRecord },
         { signal },
       );
-      if (result.ok) {
-        await deps.view.waitForRevision(result.revision, signal);
-        return id;
-      }
-    }
-    if ((await deps.users.get(id, signal)) !== null) return id;
-    throw await explainFailedSetup(deps, input.userName, signal);
+      if (!result.ok) return RETRY;
+      await deps.view.waitForRevision(result.revision, signal);
+      return id;
+    });
   },
 });
 
