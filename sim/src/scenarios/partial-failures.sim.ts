@@ -130,10 +130,12 @@ scenario(
 
 scenario('a hung system disk does not keep the other hosts from starting VMs', async () => {
   const { cluster, guests } = await start();
+  const [monitor] = cluster.host(0).findProcesses('ceph-mon');
   const repair = hangDisk(cluster.host(0));
   // The guest keeps writing until its last confirmation expires.
-  await sleep(10 * SECOND);
-  await expectWrites(guests, 50 * SECOND);
+  await sleep(20 * SECOND);
+  assert.ok(monitor?.exit, 'the monitor is killed');
+  await expectWrites(guests, 40 * SECOND);
   await expectWrites([await createVm(cluster, 'new', { ...HA_IN_CEPH, node: 'host-1' })], 10 * SECOND);
   repair();
   await cluster.untilHealthy();

@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { HOST_CALLS, type HostCallInput, type HostCallName, type HostCallOutput } from '@quorate/core/api/host-service';
 import { type CephChange, RELEASED_RATIOS } from '@quorate/core/storage/ceph';
 import { planMonitorMap } from '@quorate/core/storage/moves';
+import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { run } from '../disks/programs';
 import { callHostService } from '../socket';
@@ -112,7 +113,8 @@ describe.skipIf(!hasCeph)('a Ceph of three hosts', { timeout: 400_000 }, () => {
       state.osds.map(() => ({ latencyMs: expect.any(Number), version: expect.any(String) })),
     );
     expect(await call(0, 'checkCephStop', { fsid, host: 'c' })).toEqual({ isSafe: true });
-    expect(await readFile(join(root, '0/mon.log'), 'utf8')).not.toContain('Cache kv ratio');
+    // A monitor that has logged nothing has no log file.
+    expect((await readFileIfExists(join(root, '0/mon.log'))) ?? '').not.toContain('Cache kv ratio');
     await expectData();
   });
 
