@@ -5,7 +5,7 @@
  */
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Cause } from '@quorate/core/api/incidents';
+import { type Cause, ListIncidentsOutputSchema } from '@quorate/core/api/incidents';
 import { afterAll, beforeEach, describe, expect, it } from 'vitest';
 import { saveScreenshot } from '../harness/browser';
 import { runOrThrow } from '../harness/systemd-images';
@@ -137,6 +137,9 @@ const HOST_FAULTS: Record<string, Fault> = {
   },
 };
 
+const PART = process.env['TEST_FAULTS_PART'];
+const FAULTS = { ...(PART !== 'hosts' && LINK_FAULTS), ...(PART !== 'links' && HOST_FAULTS) };
+
 const prepare = async (): Promise<Roles> => {
   await waitForNodes(cluster);
   // The bypass of the previous test ends after five minutes.
@@ -149,14 +152,22 @@ const prepare = async (): Promise<Roles> => {
   return { victim, peer, witness };
 };
 
-const survive = async (title: string, { start, getCause, failsOver = false, whileFaulty }: Fault): Promise<string> => {
-  const roles = await prepare();
+const listIncidentIds = async (): Promise<string[]> =>
+  ListIncidentsOutputSchema.parse(await cluster.api.query('incidents.list')).incidents.map(({ id }) => id);
+
+/** Injects and repairs a fault. Adds the IDs of the incidents that were shown to `shownIds`. */
+const survive = async (title: string, roles: Roles, shownIds: Set<string>): Promise<string> => {
+  const { start, getCause, failsOver = false, whileFaulty } = FAULTS[title] as Fault;
   const { victim, peer, witness } = roles;
   const api = createApi(witness.host);
   const undisturbed = (failsOver ? [peer, witness] : cluster.members).map(({ host }) => host);
   const processes = listGuestProcesses(undisturbed);
   const { id } = (await api.readVm(getTinyVm(victim))).metadata;
-  const listCauses = async () => (await api.readCluster()).incidents.map(({ cause }) => cause);
+  const listCauses = async () => {
+    const { incidents } = await api.readCluster();
+    for (const incident of incidents) shownIds.add(incident.id);
+    return incidents.map(({ cause }) => cause);
+  };
   await expect.poll(listCauses, POLL).toEqual([]);
 
   const sinceMs = performance.now();
@@ -203,11 +214,15 @@ describe('partial failures on replicated storage', INSTALLATION, () => {
   }, INSTALLATION.timeout);
   afterAll(() => (process.env['TEST_KEEP_HOSTS'] === '1' ? cluster?.writes.close() : cluster?.close()), WAIT.timeoutMs);
 
-  const part = process.env['TEST_FAULTS_PART'];
-  const faults = { ...(part !== 'hosts' && LINK_FAULTS), ...(part !== 'links' && HOST_FAULTS) };
-  for (const [title, fault] of Object.entries(faults))
+  for (const [title, { getCause }] of Object.entries(FAULTS))
     it(`survives ${title}`, async () => {
-      await step(title, () => survive(title, fault));
+      const roles = await prepare();
+      const earlierIds = await listIncidentIds();
+      const shownIds = new Set<string>();
+      await step(title, () => survive(title, roles, shownIds));
       await step('verify', () => cluster.verify());
+      // A host that returns must neither add an incident nor replace the one that the others have shown.
+      const newIds = (await listIncidentIds()).filter((id) => !earlierIds.includes(id));
+      if (getCause !== null) expect(newIds.map((id) => shownIds.has(id))).toEqual([true]);
     });
 });

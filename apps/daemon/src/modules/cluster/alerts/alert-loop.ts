@@ -64,6 +64,10 @@ export const startAlertLoop = (context: AlertLoopContext, { store, journal, noti
       // First write the steps that were recorded without a leader, because some of them may turn out to be wrong.
       await flush();
       if (hasLeader) await tracker.readActions(status, runSignal);
+    } catch (error) {
+      // An etcd whose disk hangs still names a leader. Written later, these steps would compete with the true incident.
+      journal.discardChanges();
+      throw error;
     } finally {
       // The status shows the incidents even while etcd rejects writes.
       journal.enqueue(tracker.plan(status, hasLeader), hasLeader);

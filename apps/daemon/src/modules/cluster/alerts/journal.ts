@@ -87,6 +87,10 @@ export const createJournal = ({ observer, self, stores }: JournalContext, store:
      */
     hasPendingChange: (id: string): boolean => steps.some((step) => step.id === id && step.kind === 'put'),
     hasPendingSteps: (): boolean => steps.length > 0,
+    /** Drops the steps that can be planned again from the current facts. */
+    discardChanges: (): void => {
+      steps = filterStepsWithoutLeader(steps, false);
+    },
     enqueue: (newSteps: readonly IncidentStep[], hasLeader: boolean): void => {
       hasStepsWithoutLeader ||= !hasLeader && newSteps.length > 0;
       steps = [...steps, ...newSteps].slice(0, MAX_PENDING_STEPS);
