@@ -53,7 +53,9 @@ export const isolate = (
 
 /** By default, a fault of a link affects both networks and both directions. `isOneWay` affects only what `a` sends. */
 type LinkOptions = { readonly network?: Network | undefined; readonly isOneWay?: boolean };
-type LinkEffect = Pick<NetworkFault, 'isCut' | 'lossRate' | 'dropsLargeFrames'> & { readonly share: string };
+type LinkEffect = Pick<NetworkFault, 'isCut' | 'sparesPings' | 'lossRate' | 'dropsLargeFrames'> & {
+  readonly share: string;
+};
 
 /** Without `b`, the fault affects all links of `a`. */
 const breakLink = (
@@ -70,6 +72,10 @@ const breakLink = (
 
 export const cutLink = (a: Host, b: Host, options: LinkOptions = {}): Repair =>
   breakLink(a, b, { ...options, isCut: true, share: 'all' });
+
+/** Drops the traffic of Ceph between two hosts, but not their pings. */
+export const blockCeph = (a: Host, b: Host): Repair =>
+  breakLink(a, b, { network: 'storage', isCut: true, sparesPings: true, share: 'all TCP' });
 
 /** Drops a share of the packets between two hosts. If `b` is null, all links of `a` are affected. */
 export const losePackets = (a: Host, b: Host | null, options: LinkOptions & { readonly lossRate: number }): Repair =>

@@ -115,6 +115,7 @@ const LINK_FAULTS: Record<string, Fault> = {
 };
 
 const HOST_FAULTS: Record<string, Fault> = {
+  'a link that passes only pings': onLink('storage', { condition: 'ip protocol tcp' }),
   'a port that drops large frames': onStoragePort(LARGE_FRAMES),
   'a hung system disk': {
     start: ({ victim: { host } }) => host.setSystemDiskHung(true).then(() => () => host.setSystemDiskHung(false)),

@@ -13,6 +13,8 @@ export type NetworkFault = {
   readonly network?: Network | undefined;
   /** The packets are dropped. */
   readonly isCut?: boolean;
+  /** Pings on this path always pass, as through a firewall. */
+  readonly sparesPings?: boolean;
   /** The probability that a packet is dropped. */
   readonly lossRate?: number;
   /** Packets of more than `MAX_SMALL_PACKET_BYTES` are dropped. */
@@ -74,8 +76,11 @@ export const getPathQuality = (from: Host, to: Host, network: Network = 'managem
 export const isDropped = (
   from: Host,
   to: Host,
-  { network, isLarge }: { network?: Network; isLarge?: boolean } = {},
+  { network, isLarge, isPing }: { network?: Network; isLarge?: boolean; isPing?: boolean } = {},
 ) => {
+  if (isPing)
+    for (const fault of faults)
+      if (fault.sparesPings && fault.network === network && fault.matches(from, to)) return false;
   const { lossRate, dropsLargeFrames } = getPathQuality(from, to, network);
   return lossRate === 1 || (dropsLargeFrames && isLarge === true) || (lossRate > 0 && world.random.next() < lossRate);
 };

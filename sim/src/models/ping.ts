@@ -11,7 +11,7 @@ const runPing: Program = (self) => {
   self.signalHandlers.set('SIGQUIT', () => {
     const target = [...hosts.values()].find((host) => [host.address, host.storageAddress].includes(address ?? ''));
     const network = target?.address === address ? 'management' : 'storage';
-    const packet = { network, isLarge: getOption('-s') > MAX_SMALL_PACKET_BYTES } as const;
+    const packet = { network, isPing: true, isLarge: getOption('-s') > MAX_SMALL_PACKET_BYTES } as const;
     for (; self.startedAtMs + totals.sent * getOption('-i') * 1_000 <= world.nowMs; totals.sent += 1)
       if (target && !isDropped(self.host, target, packet) && !isDropped(target, self.host, packet))
         totals.received += 1;

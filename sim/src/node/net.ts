@@ -183,11 +183,12 @@ export class Socket extends Duplex {
     const from = this.process.host;
     const remoteAddress = resolveName(target.host ?? 'localhost');
     const isLoopback = remoteAddress?.startsWith('127.');
-    const to = isLoopback ? from : hosts.get(remoteAddress ?? '');
+    const onStorage = [...hosts.values()].find(({ storageAddress }) => storageAddress === remoteAddress);
+    const to = isLoopback ? from : (onStorage ?? hosts.get(remoteAddress ?? ''));
     const remotePort = Number(target.port);
     const attempt = (): void => {
       if (remoteAddress === undefined) this.destroy(systemError('ENOTFOUND', 'getaddrinfo', target.host));
-      else if (to !== undefined && canConnect(from, to)) {
+      else if (to !== undefined && canConnect(from, to, onStorage && 'storage')) {
         const localAddress = isLoopback ? '127.0.0.1' : from.address;
         Object.assign(this, { localAddress, localPort: nextEphemeralPort(), remoteAddress, remotePort });
         this.#establish(findListener(to, remoteAddress, remotePort));

@@ -3,6 +3,8 @@ import { addSample, createLinkHistory, getLinkResult, updateFaults } from './lin
 
 /** The small and the large packets that each kind of sample loses, of 10 and 2. */
 const LOSSES: Record<string, readonly [number, number]> = { '.': [0, 0], x: [10, 2], l: [1, 0], h: [6, 2], L: [0, 2] };
+/** In these samples, the connection to Ceph's port gets no response. */
+const FILTERED = 'th';
 const SYMBOLS = { ok: '.', down: 'D', loss: 'l', 'large-frames': 'F' };
 
 /** Takes one character per sample for each link, and returns one character with the link's result after each sample. */
@@ -14,6 +16,7 @@ const play = (inputs: readonly string[], { isProbed = true } = {}): string[] => 
       addSample(history, {
         small: { sent: 10, received: 10 - small, lost: small },
         large: { sent: 2, received: 2 - large, lost: large },
+        isFiltered: FILTERED.includes(input.charAt(index)),
       });
     }
     updateFaults(
@@ -33,6 +36,7 @@ describe('the faults of links', () => {
     ['ignores a short outage', '.lxxl...', '........'],
     ['does not call a new link working before its first reply', 'xxxx', '??DD'],
     ['ends an outage after five good samples, and sees no loss in it', '.l.l.lxxxl.x.l.....', '........DDDDDDDD...'],
+    ['calls a link down that passes only pings', '.tttttttt.....', '...DDDDDDDDDD.'],
     ['finds missing large frames', '.LLLLL......', '....FFFFFF..'],
     ['does not mistake heavy loss for missing large frames', '.hhhhhh', '.....ll'],
     ['ends a loss a minute after the last one', `l.l.l.l.l${'.'.repeat(30)}`, `........${'l'.repeat(30)}.`],

@@ -3,7 +3,12 @@ import type { LinkFaultKind } from '@quorate/core/nodes/node';
 import type { PingCounts } from './ping';
 
 /** The small and the full-size pings of about two seconds. `small.sent` is never 0. */
-export type Sample = { readonly small: PingCounts; readonly large: PingCounts };
+export type Sample = {
+  readonly small: PingCounts;
+  readonly large: PingCounts;
+  /** True if a connection to one of Ceph's ports got no response. */
+  readonly isFiltered?: boolean;
+};
 /** `samples` starts with the latest one. */
 export type LinkHistory = { samples: readonly Sample[]; readonly faults: Set<LinkFaultKind> };
 
@@ -26,10 +31,13 @@ const isLossy = ({ small, large }: Sample): boolean => [small, large].some((it) 
 const lacksLargeReplies = ({ small, large }: Sample): boolean =>
   large.sent > 0 && large.received === 0 && small.received > 0 && small.lost === 0;
 
+/** A connection can also fail on a lossy link, so it counts only while all pings get replies. */
+const isBlocked = ({ small, isFiltered }: Sample): boolean => isFiltered === true && small.lost === 0;
+
 const RULES: Record<LinkFaultKind, { readonly start: Threshold; readonly end: Threshold }> = {
   down: {
-    start: { count: countLatest(({ small }) => small.received === 0), likely: 2, sure: 3 },
-    end: { count: countLatest(({ small }) => small.received > small.sent / 2), likely: 3, sure: 5 },
+    start: { count: countLatest((it) => it.small.received === 0 || isBlocked(it)), likely: 2, sure: 3 },
+    end: { count: countLatest((it) => it.small.received > it.small.sent / 2 && !isBlocked(it)), likely: 3, sure: 5 },
   },
   loss: {
     start: { count: (samples) => samples.filter(isLossy).length, likely: 2, sure: 5 },

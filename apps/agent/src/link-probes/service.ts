@@ -1,11 +1,12 @@
 /** Pings the replicas and the storage hosts, and supplies the facts `probedHosts` and `linkFaults`. See DESIGN.md. */
 import { lookup } from 'node:dns/promises';
 import { readFile } from 'node:fs/promises';
-import { BlockList, isIPv6 } from 'node:net';
+import { BlockList, connect, isIPv6 } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { isDeepStrictEqual } from 'node:util';
 import type { LinkNetwork, NodeFacts } from '@quorate/core/nodes/node';
 import { nodeRequests, type ProbeTarget } from '@quorate/core/nodes/node-wire';
+import { CEPH_PORTS } from '@quorate/core/storage/ceph';
 import { withTimeout } from '@quorate/kit/abort';
 import { createFeed } from '@quorate/kit/feed';
 import { runLoop } from '@quorate/kit/loop';
@@ -59,7 +60,8 @@ export const startLinkProbes = (context: ProbesContext) => {
   const sample = async (runSignal: AbortSignal): Promise<void> => {
     for (const link of links.values()) link.requestTotals();
     await clock.sleep(TOTALS_WAIT_MS, runSignal);
-    for (const link of links.values()) link.addSample();
+    const cephAddresses = targets.flatMap(({ network, address }) => (network === 'storage' ? address : []));
+    for (const [address, link] of links) link.addSample(cephAddresses.includes(address));
     const histories = [...links.values()].map(({ history }) => history);
     updateFaults(histories, isProbed);
     const next = toFacts(targets, links);
@@ -90,6 +92,7 @@ const startLink = (
     mtu === null
       ? null
       : startPing(address, { searchPath, onExit, intervalMs: LARGE_PING_INTERVAL_MS, packetBytes: mtu });
+  const port = createPortProbe(address);
   return {
     history,
     mtu,
@@ -98,15 +101,45 @@ const startLink = (
       small.requestTotals();
       large?.requestTotals();
     },
-    addSample: (): void => {
+    addSample: (hasCeph: boolean): void => {
       const counts = small.read();
+      const isFiltered = port.finish();
+      if (hasCeph) port.start();
       // A `ping` that gets no CPU time sends nothing, which says nothing about the link.
-      if (counts.sent > 0) addSample(history, { small: counts, large: large?.read() ?? NO_PACKETS });
+      if (counts.sent > 0) addSample(history, { small: counts, large: large?.read() ?? NO_PACKETS, isFiltered });
     },
     stop: (): void => {
       isRunning = false;
+      port.finish();
       small.stop();
       large?.stop();
+    },
+  };
+};
+
+/** Connects to the last of Ceph's ports. Usually nothing listens there, and the refusal shows that the link passes TCP. */
+const createPortProbe = (host: string) => {
+  let attempt: { readonly socket: ReturnType<typeof connect>; hasResponse: boolean } | null = null;
+  let hasWorked = false;
+  return {
+    start: (): void => {
+      const socket = connect({ host, port: CEPH_PORTS.last });
+      const current = { socket, hasResponse: false };
+      socket.on('connect', () => {
+        current.hasResponse = true;
+      });
+      socket.on('error', (error: NodeJS.ErrnoException) => {
+        current.hasResponse = error.code === 'ECONNREFUSED';
+      });
+      attempt = current;
+    },
+    /** Ends the attempt. Returns true if it got no response, although an earlier one did. */
+    finish: (): boolean => {
+      const isSilent = attempt?.hasResponse === false;
+      hasWorked ||= attempt?.hasResponse === true;
+      attempt?.socket.destroy();
+      attempt = null;
+      return isSilent && hasWorked;
     },
   };
 };
