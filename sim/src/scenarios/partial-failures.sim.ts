@@ -6,8 +6,18 @@ import { startCephVmCluster } from '../cluster/ceph-vms';
 import type { Cluster } from '../cluster/cluster';
 import type { Server } from '../cluster/server';
 import { createVm } from '../cluster/vms';
-import { cutLink, cutPower, dropLargeFrames, hangDisk, isolate, losePackets, slowDataDisk } from '../faults';
-import { sleep, world } from '../kernel/world';
+import {
+  blockCeph,
+  cutLink,
+  cutPower,
+  dropLargeFrames,
+  freezeProcess,
+  hangDisk,
+  isolate,
+  losePackets,
+  slowDataDisk,
+} from '../faults';
+import { EPOCH_MS, sleep, world } from '../kernel/world';
 import { type CephCluster, cephClusters } from '../models/ceph/cluster';
 import type { Guest } from '../models/qemu/guests';
 import { MINUTE, SECOND, scenario, until, untilEqual } from '../scenario';
@@ -51,6 +61,7 @@ scenario('guests write within 60 seconds after a link between two hosts fails, a
     () => cutLink(a, b),
     () => cutLink(c, b, { network, isOneWay: true }),
     () => losePackets(a, c, { network, lossRate: 0.3 }),
+    () => blockCeph(b, c),
     () => dropLargeFrames(a, b, { network }),
   ]) {
     const repair = fault();
@@ -141,4 +152,17 @@ scenario('a hung system disk does not keep the other hosts from starting VMs', a
   await cluster.untilHealthy();
   await untilStorageIsHealthy(cluster);
   assert.deepEqual(listBootCounts(guests.slice(1)), [1, 1]);
+});
+
+scenario('an HA VM whose QEMU freezes is restarted within a minute, and a VM without HA is left alone', async () => {
+  const { cluster, guests } = await start();
+  const plain = await createVm(cluster, 'plain', { ha: false, pool: DEFAULT_STORAGE_POOL, node: 'host-0' });
+  await sleep(MINUTE);
+  const frozenAtMs = EPOCH_MS + world.nowMs;
+  for (const guest of [guests[0], plain]) freezeProcess(guest?.process ?? assert.fail());
+  await expectWrites(guests, MINUTE);
+  await sleep(MINUTE);
+  const { state, since } = (await cluster.api.vms.get.query({ name: 'plain' })).status;
+  assert.deepEqual([state, Date.parse(since ?? '') > frozenAtMs], ['unresponsive', true]);
+  assert.deepEqual(listBootCounts([...guests, plain]), [2, 1, 1, 1]);
 });

@@ -54,6 +54,7 @@ export type ExportedBitmaps = { readonly slot: number; readonly stamp: string; r
 
 /** A QEMU process that the agent is tracking. */
 export type ActiveRun = {
+  unresponsiveSince?: string | undefined;
   readonly process: QemuProcess;
   /** A change that is applied to the running process replaces this value. */
   run: NonNullable<LocalVmRecord['run']>;
@@ -159,4 +160,12 @@ export const withQemuOutput = async <T>(
     // After a requested exit, the log may belong to a new process.
     throw activeRun.requestedExit === null ? await addQemuOutput(error, dir, fromByte) : error;
   }
+};
+
+/** Adds to a status since when the VM has been `unresponsive`, because its record has only the previous state. */
+export const dateStatus = (activeRun: ActiveRun | null, { clock }: VmContext, status: VmStatus): VmStatus => {
+  if (activeRun === null) return status;
+  if (status.state !== 'unresponsive') activeRun.unresponsiveSince = undefined;
+  else activeRun.unresponsiveSince ??= new Date(clock.now()).toISOString();
+  return { ...status, since: activeRun.unresponsiveSince ?? status.since };
 };

@@ -21,7 +21,8 @@ import {
 import type { Qmp } from '@quorate/qemu/qmp';
 import { createSerial, type Serial } from '@quorate/qemu/serial';
 import { z } from 'zod';
-import { type ActiveRun, compareWithRun, isCausedByAgent, type ObservedState, observeState } from './active-run';
+import type { ActiveRun, ObservedState } from './active-run';
+import { compareWithRun, dateStatus, isCausedByAgent, observeState } from './active-run';
 import type { VmContext } from './deps';
 import { withReservedSpace } from './full-pool';
 import type { LocalVmRecord } from './record';
@@ -84,7 +85,7 @@ export class ManagedVm {
     const transientState = isWaiting ? null : this.transientState;
     const detail = isWaiting ? WAITING_FOR_BACKUP : this.record.detail;
     const reportedState = migration === null ? (transientState ?? state) : 'migrating';
-    return {
+    return dateStatus(this.activeRun, this.context, {
       id: spec.id,
       state: reportedState,
       since,
@@ -96,7 +97,7 @@ export class ManagedVm {
       change: this.record.change,
       guestAgent: this.activeRun?.guestAgent?.getReport(),
       restore: this.restore.getReport(spec),
-    };
+    });
   }
 
   setTransientState(state: ManagedVm['transientState']): void {
@@ -231,7 +232,7 @@ export class ManagedVm {
         try {
           await callReplica(
             vmRequests.statusChanged,
-            { status: { ...this.status(), state, detail } },
+            { status: { ...this.status(), state, since, detail } },
             withTimeout(signal, 10_000),
           );
           if (this.record.since === since) await this.trySave({ needsReport: false });

@@ -17,11 +17,14 @@ import type { ActiveRun } from './active-run';
 import { DEVICES, startDeviceSync } from './devices/table';
 import { reserveSpace } from './full-pool';
 import { startGuestAgent } from './guest-agent';
+import { findPoolOutage } from './lost-pools';
 import type { ManagedVm } from './managed-vm';
 import { getVmMetrics } from './samples';
 
 /** QEMU responds within milliseconds, unless it is frozen or is waiting for unresponsive storage. */
 const UNRESPONSIVE_AFTER_MS = 5_000;
+/** An HA VM is restarted if QEMU has not responded for this many samples in a row, which takes 40 to 50 seconds. */
+const FROZEN_AFTER_SAMPLES = 4;
 const BOOT_POLL_MS = 500;
 const DISK_POLL_MS = 5_000;
 /** Not a round number, so that the polls do not keep hitting the writes of a guest that writes once a second. */
@@ -51,12 +54,15 @@ export const startSampling = (vm: ManagedVm): void => {
     logger.debug({ vm: vm.record.spec.name, err }, 'failed to collect VM metrics');
   const readGuestMetrics = createGuestMetricsReader(activeRun.process.pid);
   let sampling: Promise<void> | null = null;
+  let frozenSamples = 0;
   const loop = async (): Promise<void> => {
     for (;;) {
       // Trimming does not wait for the sample, which can block indefinitely.
       await (async () => vm.serial.trim())().catch(logFailure);
       // The time for which a backup explains QEMU's silence ends without an event. See `isWaitingForBackup`.
       if (vm.transientState === 'unresponsive') vm.context.onStatusChange();
+      frozenSamples = isFrozenHaVm(vm, activeRun) ? frozenSamples + 1 : 0;
+      if (frozenSamples === FROZEN_AFTER_SAMPLES) killFrozenVm(vm);
       if (sampling === null)
         sampling = takeSample(vm, activeRun, readGuestMetrics)
           .catch(logFailure)
@@ -69,6 +75,21 @@ export const startSampling = (vm: ManagedVm): void => {
   void loop().catch(() => undefined);
   void watchDisks(vm, activeRun).catch(() => undefined);
 };
+
+/** Returns true if QEMU is silent, and neither an operation, its storage, its backup nor its watchdog explains that. */
+const isFrozenHaVm = (vm: ManagedVm, { run }: ActiveRun): boolean =>
+  run.spec.ha &&
+  vm.isIdle &&
+  vm.transientState === 'unresponsive' &&
+  vm.status().state === 'unresponsive' &&
+  vm.context.claims?.describe?.(run.spec.id).state === undefined &&
+  findPoolOutage(vm) === undefined;
+
+/** The replicas then restart the VM as after a crash. */
+const killFrozenVm = (vm: ManagedVm): void =>
+  void vm
+    .terminate({ state: 'crashed', detail: 'QEMU had stopped responding, and was killed', needsReport: true })
+    .catch((err: unknown) => vm.context.logger.error({ vm: vm.record.spec.name, err }, 'failed to kill QEMU'));
 
 /** Keeps `activeRun.stall` current. Rejects when the process exits or the agent stops. */
 const watchDisks = async (vm: ManagedVm, activeRun: ActiveRun): Promise<never> => {
