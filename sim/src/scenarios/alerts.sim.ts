@@ -7,7 +7,7 @@ import { untilNoIncidents } from '../cluster/incidents';
 import { startReceiver } from '../cluster/receiver';
 import type { Server } from '../cluster/server';
 import { createVm, runVmJob, startVmCluster } from '../cluster/vms';
-import { cutLink, cutPower, fillDisk, hangDisk, isolate, type Repair, slowDataDisk } from '../faults';
+import { cutLink, cutPower, dropLargeFrames, fillDisk, hangDisk, isolate, type Repair, slowDataDisk } from '../faults';
 import { EPOCH_MS, sleep, world } from '../kernel/world';
 import { MINUTE, SECOND, scenario, until, untilEqual } from '../scenario';
 
@@ -131,6 +131,19 @@ const PARTIAL_FAULTS: readonly (readonly [name: string, fault: Fault, title: Reg
     'a lost storage link',
     (host) => isolate(host, 'both', { network: 'storage' }),
     /^The storage link of host-0 is down\.$/,
+  ],
+  [
+    'a management port that drops large frames',
+    (host) => dropLargeFrames(host, null, { network: 'management' }),
+    /^The management link of host-0 drops large frames\.$/,
+  ],
+  [
+    'a host on which only Quorate is stopped',
+    ({ agent, daemon }) => {
+      for (const service of [agent, daemon]) void service.stop();
+      return () => [agent, daemon].forEach((service) => void service.start());
+    },
+    /^host-0 is unreachable\.$/,
   ],
   ['a hung system disk', hangDisk, /^The system disk of host-0 does not respond\.$/],
   ['a full system disk', fillDisk, /^The data disk on host-0 is full\.$/],

@@ -59,7 +59,7 @@ export type Incident = z.infer<typeof IncidentSchema>;
 export const IncidentDetailsSchema = IncidentSchema.extend({
   /** Oldest first. A long timeline keeps its first and its latest entries. */
   timeline: z.array(z.object({ at: z.string(), text: z.string() })),
-  /** The health checks that the cause explains. */
+  /** The health checks that the cause explains. The list is empty once the incident has ended. */
   checks: z.array(HealthCheckSchema),
   isMuted: z.boolean(),
   notifiedChannels: z.array(z.string()),

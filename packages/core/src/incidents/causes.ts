@@ -176,12 +176,12 @@ const describeLinks: Describe = ({ remedy }, { published, storageHosts }) => {
 };
 
 type StorageDisk = { readonly host: string; readonly osd: number; readonly disk: string };
-const describeStorageDisk = ({ host, osd, disk }: StorageDisk, state: string, check = 'Check'): Details => ({
+const describeStorageDisk = ({ host, osd, disk }: StorageDisk, state: string): Details => ({
   cause: { kind: 'disk', name: `${disk} on ${host}` },
   key: `disk/osd.${osd}`,
   title: `Disk ${disk} on ${host} is ${state}.`,
   nextStep: {
-    text: `${check} the disk, its cable and its controller, and replace the disk (OSD ${osd}) if it is faulty.`,
+    text: `Check the disk, its cable and its controller, and replace the disk (OSD ${osd}) if it is faulty.`,
     action: 'replace-disk',
     target: `${osd}`,
   },
@@ -245,13 +245,7 @@ const CAUSES: Partial<Record<HealthCheckCode, Describe>> = {
         : describeStorageDisk(disk, 'out of service because it was very slow'),
     ),
   STORAGE_DISK_DOWN: (_, { published }) =>
-    (published.STORAGE_DISK_DOWN ?? []).map((disk) =>
-      describeStorageDisk(
-        disk,
-        'down',
-        'Wait a minute, in which Quorate restarts its Ceph daemon. If it stays down, check',
-      ),
-    ),
+    (published.STORAGE_DISK_DOWN ?? []).map((disk) => describeStorageDisk(disk, 'down')),
   STORAGE_DATA_UNAVAILABLE: describeStorage,
   STORAGE_NOT_RESPONDING: describeStorage,
   STORAGE_MONITOR_DOWN: describeStorage,

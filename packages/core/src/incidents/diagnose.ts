@@ -204,7 +204,8 @@ const describeGroup = ({ scope, former, members, vms }: Group, head: Candidate):
   const vmEffect = head.check.code === 'MEMBER_UNREACHABLE' ? head.check.impact : 'No VM is down.';
   const withoutVms = isHardware ? [vmEffect, ...effects] : [head.check.impact];
   // The title of `VM_UNAVAILABLE` already counts the VMs.
-  const outages = head.check.code === 'VM_UNAVAILABLE' ? [head.check.evidence] : describeOutages(vms);
+  const details = vms.length === 1 ? head.check.impact : `${head.check.evidence}.`;
+  const outages = head.check.code === 'VM_UNAVAILABLE' ? [details] : describeOutages(vms);
   return {
     scope,
     description: {

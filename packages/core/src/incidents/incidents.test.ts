@@ -178,7 +178,7 @@ describe('the cause of an incident', () => {
       ['warning n1 cannot reach the replica n2.'],
     ],
   ])('is found for %s', (_title, situation, expected) => {
-    const incidents = createCluster().run(20, situation);
+    const incidents = createCluster().run(70, situation);
     expect(incidents.map(({ severity, title }) => `${severity} ${title}`)).toEqual(expected);
   });
 });
@@ -199,8 +199,13 @@ describe('an incident', () => {
     ]);
   });
 
+  it('is not opened for a Ceph daemon that returns within a minute', () => {
+    expect(createCluster().run(55, { published: downDisk('n2', 2) })).toEqual([]);
+  });
+
   it('absorbs an incident that turns out to have the same cause', () => {
     const cluster = createCluster();
+    cluster.run(57, { published: downDisk('n2', 2) });
     cluster.run(5, { unreachable: ['n1'], published: downDisk('n2', 2) });
     const fault = { networks: ['management', 'storage'], fault: 'down', hosts: ['n1', 'n2'] } as const;
     cluster.run(60, { unreachable: ['n1'], published: { ...downDisk('n2', 2), NETWORK_LINK_FAILED: [fault] } });

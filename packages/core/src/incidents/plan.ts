@@ -38,6 +38,14 @@ const GRACE_MS = 3_000;
 const ELECTION_GRACE_MS = 5_000;
 /** A replica that an operation restarts is back within this time. A shorter load peak is not an incident either. */
 const LONG_GRACE_MS = 60_000;
+/** A Ceph daemon that has crashed, has frozen or is restarted on request is also back within that time. */
+const PASSING_CODES = [
+  'REPLICAS_SLOW',
+  'STORAGE_DISK_DOWN',
+  'STORAGE_MONITOR_DOWN',
+  'STORAGE_DEGRADED',
+  'STORAGE_CEPH_WARNING',
+];
 /** The other replicas leave the reporter this much time, unless the problem is their own. */
 const FOLLOWER_DELAY_MS = 10_000;
 /** Keeps two replicas that both consider themselves the reporter from taking an incident back and forth in a loop. */
@@ -119,7 +127,7 @@ const getGraceMs = ({ status, hasLeader }: PlanView, { scope, description, check
   const { code } = description;
   if (!hasLeader && scope.key !== QUORUM_KEY) return ELECTION_GRACE_MS;
   if (vms.length > 0) return code === 'HOST_DOWN' ? 0 : GRACE_MS;
-  if (code === 'REPLICAS_SLOW') return LONG_GRACE_MS;
+  if (description.severity === 'warning' && PASSING_CODES.includes(code)) return LONG_GRACE_MS;
   // A host that joins or returns starts its agent last.
   if (code === 'NODE_NOT_READY') return SETTLE_MS;
   if (scope.key !== QUORUM_KEY && description.cause.kind !== 'host') return GRACE_MS;

@@ -48,6 +48,13 @@ export const findNetworkFaults = (nodes: readonly ProbingNode[]): NetworkFault[]
   return [...faults].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, fault]) => fault);
 };
 
+/** Returns true if a host is certainly on, because all trusted nodes that ping its management address get replies. */
+export const answersPings = (host: string, nodes: readonly ProbingNode[]): boolean => {
+  const witnesses = nodes.filter((node) => node.isAlive && isTrustedNode(node));
+  const results = witnesses.flatMap((node) => listPingResults(node, 'management').get(host) ?? []);
+  return results.length > 0 && !results.includes('down');
+};
+
 /** Combines the reports about one network. Only trusted nodes and the `suspects` of a fault are believed. */
 const buildLinkMap = (aliveNodes: readonly ProbingNode[], network: LinkNetwork) => {
   const results = new Map(aliveNodes.map((node) => [node.name, listPingResults(node, network)]));

@@ -1,6 +1,6 @@
 /** Supplies the health checks with the state of each node, the VMs of silent nodes, and the faults of the network. */
 import type { NodeHealth } from '@quorate/core/health/health-view';
-import { findNetworkFaults, type NetworkFault } from '@quorate/core/nodes/network-faults';
+import { answersPings, findNetworkFaults, type NetworkFault } from '@quorate/core/nodes/network-faults';
 import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../platform/context';
 import type { KnownNodes } from '../resources/definitions/node';
@@ -29,6 +29,7 @@ export const startNodeHealth = (context: NodeHealthContext, getKnown: () => Know
       vms
         .filter(({ value }) => value.node === node && value.desired === 'running')
         .map(({ name, value }) => ({ name, ha: value.spec.ha }));
+    const nodes = listNodes().map((node) => toNodeInfoWithTrust(node, context.generation));
     context.setNodeHealth(
       listNodes().map(({ name, isAlive, isDrained, sinceMs, joinedAtMs, facts }) => ({
         name,
@@ -36,10 +37,11 @@ export const startNodeHealth = (context: NodeHealthContext, getKnown: () => Know
         isDrained,
         isNew: sinceMs === joinedAtMs,
         hasSharedUser: facts.hasUnexpectedSharedUser === true,
+        answersPings: !isAlive && answersPings(name, nodes),
         since: new Date(sinceMs).toISOString(),
         vms: isAlive ? [] : listVms(name),
       })),
-      findNetworkFaults(listNodes().map((node) => toNodeInfoWithTrust(node, context.generation))),
+      findNetworkFaults(nodes),
     );
   };
   const everyMs = () => (hasSilentNode() ? INTERVAL_MS.withSilentNode : INTERVAL_MS.otherwise);

@@ -89,14 +89,16 @@ export const IncidentView = ({ id }: { readonly id: string }) => {
     <>
       {failure}
       <IncidentCard incident={incident}>
-        <Button
-          size="small"
-          variant="quiet"
-          disabledReason={isMuted ? 'The alerts are already muted.' : disabledReason}
-          onClick={() => setIsMuting(true)}
-        >
-          {isMuted ? 'Muted' : 'Mute…'}
-        </Button>
+        {incident.until === null && (
+          <Button
+            size="small"
+            variant="quiet"
+            disabledReason={isMuted ? 'The alerts are already muted.' : disabledReason}
+            onClick={() => setIsMuting(true)}
+          >
+            {isMuted ? 'Muted' : 'Mute…'}
+          </Button>
+        )}
       </IncidentCard>
       <Panel title="Timeline" note={alerts} flush>
         <ol aria-label="Timeline" className="divide-y divide-line">

@@ -77,7 +77,7 @@ export const RecoveryKitNotice = () => {
   return (
     <>
       {kit?.problem && (
-        <Notice tone="warning" title={kit.problem === 'never' ? 'Save a recovery kit' : 'Save the recovery kit again'}>
+        <Notice tone="neutral" title={kit.problem === 'never' ? 'Save a recovery kit' : 'Save the recovery kit again'}>
           <p>{describeKit(kit).message}</p>
           <div className="mt-1">
             <Button size="small" icon={LifeBuoy} disabledReason={disabledReason} onClick={() => setIsOpen(true)}>

@@ -162,7 +162,7 @@ export const networkChecks = {
       evidence: describeFirst(faults, (fault) => describeNetworkFault(fault)),
       remedy: faults.every(({ fault }) => fault === 'large-frames')
         ? 'Set the same MTU on the interfaces of the hosts and on the switch ports.'
-        : 'Check the cables, the bonds, the switch ports and the firewalls of these hosts.',
+        : 'Check the cables, the bonds, the switch ports and the firewalls.',
     }),
   }),
 };

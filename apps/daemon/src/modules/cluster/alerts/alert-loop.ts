@@ -2,6 +2,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { type AlertState, type ChannelRecord, getPendingAlert } from '@quorate/core/alerts/channel';
+import type { ClusterStatus } from '@quorate/core/api/cluster';
 import type { Incident } from '@quorate/core/api/incidents';
 import { toAppError } from '@quorate/core/errors/app-error';
 import type { HealthView } from '@quorate/core/health/health-view';
@@ -58,7 +59,7 @@ export const startAlertLoop = (context: AlertLoopContext, { store, journal, noti
     if (journal.stored() === null) return;
     const etcd = observer.etcdStatus();
     const status = observer.feed.get();
-    const hasLeader = etcd !== null && etcd.leaderId !== 0n;
+    const hasLeader = etcd !== null && etcd.leaderId !== 0n && !isAlone(status);
     const flush = async () => hasLeader && journal.flush(etcd.raftTerm, runSignal);
     try {
       // First write the steps that were recorded without a leader, because some of them may turn out to be wrong.
@@ -101,6 +102,15 @@ export const startAlertLoop = (context: AlertLoopContext, { store, journal, noti
     for await (const _ of store.changes(await read(), runSignal)) await read();
   };
   runLoop({ name: 'alert state watch', everyMs: 1_000, signal, logger, run: watchStoredState });
+};
+
+/**
+ * Returns true for a follower that gets timely responses from none of several other voters. Its own link is then at
+ * fault, even if etcd's small packets still pass, and the others report that.
+ */
+const isAlone = ({ members, leaderId, servedBy }: ClusterStatus): boolean => {
+  const others = members.filter(({ role, isSelf }) => role === 'voter' && !isSelf);
+  return leaderId !== servedBy.memberId && others.length > 1 && others.every(({ phase }) => phase !== 'ready');
 };
 
 type DispatcherDeps = Pick<AlertLoopDeps, 'journal' | 'notify'> & { readonly wake: () => void };

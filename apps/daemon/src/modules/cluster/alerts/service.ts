@@ -271,9 +271,10 @@ const createNotifier =
     await recordResult(null);
   };
 
-/** An open incident gets the current text of its checks, because their measurements are not kept up to date. */
+/** Returns the current text of an open incident's checks. The last checks of an ended one do not show its cause. */
 const listChecks = ({ observer }: AlertsContext, { checks, untilMs }: IncidentRecord) => {
-  const failing = untilMs === null ? observer.feed.get().healthChecks : [];
+  if (untilMs !== null) return [];
+  const failing = observer.feed.get().healthChecks;
   return checks.map(
     (check) => failing.find(({ code, subject }) => code === check.code && subject === check.subject) ?? check,
   );

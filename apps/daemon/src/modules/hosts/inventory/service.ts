@@ -149,7 +149,8 @@ const startObserving = (context: InventoryContext, { listHosts, observe, readRec
     // A single failure is usually a host or a service that is restarting, so the next tick decides.
     if (observed.problem?.isFailure && !failedOnce.has(name)) return void failedOnce.add(name);
     failedOnce.delete(name);
-    dueAt.set(name, clock.monotonic() + OBSERVE_INTERVAL_MS);
+    // A failure can be caused by a link, and must not outlast its repair.
+    if (!observed.problem?.isFailure) dueAt.set(name, clock.monotonic() + OBSERVE_INTERVAL_MS);
     await saveObservation(context, { name, ...observed }, signal);
   };
   const run = async (signal: AbortSignal): Promise<void> => {
