@@ -120,6 +120,9 @@ const renderConfig = (runtime: CephRuntime, { fsid, name, address, monitors }: M
     // Quorate pauses guests before they fill the disk.
     'mon_data_avail_warn = 5',
     'mon_data_avail_crit = -1',
+    // Ceph 18.2.7 rejects a restarted monitor until it has made as many connection attempts as its previous process
+    // (ceph/ceph pull request 64122). With the default of 15 seconds between attempts, that took over six minutes.
+    'ms_max_backoff = 0.2',
     'mgr_initial_modules =',
     '[mgr]',
     `mgr_data = ${runtime.dir}/mgr`,

@@ -44,6 +44,10 @@ export const createCeph = (platform: CephPlatform, context: Pick<HostContext, 'l
   const observe = async (): Promise<CephMembership | null> => describeMembership(runtime, await readMember(runtime));
   const takeRestarts = startWatchdog(runtime, context);
   startDiskWatch(runtime, context);
+  // After an upgrade, each daemon must find this version's settings at its next start.
+  ownChanges(async () => readMember(runtime).then((member) => member && saveMember(runtime, member)), signal).catch(
+    (err: unknown) => context.logger.warn({ err }, "failed to update Ceph's configuration"),
+  );
   const done = () => ({});
 
   const handlers: HostHandlers<keyof typeof cephCalls> = {
