@@ -3,7 +3,6 @@
  * it can reach directly. The failure simulation uses these functions.
  */
 
-import type { NetworkFault } from '../nodes/network-faults';
 import type { Link } from './links';
 import { outageSummary } from './outage-summary';
 import { describeQuorum, type QuorumMember, votesNeeded } from './quorum';
@@ -37,16 +36,6 @@ export const findCutLinks = (members: readonly QuorumMember[], links: readonly L
     (state === 'cut' || state === 'one-way') && isUp(fromId) && isUp(toId) ? [[fromId, toId]] : [],
   );
 };
-
-/** Returns the links between members that the nodes' pings show as unusable. etcd can take minutes to notice that. */
-export const findFaultyLinks = (
-  members: readonly Pick<QuorumMember, 'id' | 'name'>[],
-  faults: readonly NetworkFault[],
-): LinkPair[] =>
-  faults.flatMap(({ fault, hosts, networks }): LinkPair[] => {
-    const [a, b] = members.filter(({ name }) => hosts.includes(name));
-    return a && b && fault !== 'loss' && networks.includes('management') ? [[a.id, b.id]] : [];
-  });
 
 /** The members that are up, and which of them can reach each other. */
 export type Topology = {

@@ -160,7 +160,7 @@ export type NodeHealth = SilentHostFacts & {
   /** True if the node's VMs unexpectedly run as the daemon's user. */
   readonly hasSharedUser: boolean;
   /** True if other nodes ping the host, and all of them get replies. */
-  readonly answersPings?: boolean;
+  readonly respondsToPings?: boolean;
 };
 
 /** Returns the name of a member for use in messages, or its ID if it has no name yet. */

@@ -1,4 +1,6 @@
 /** Decides from the nodes' pings which link between two hosts, or which host's own link, is faulty. */
+import type { LinkPair } from '../cluster/partitions';
+import type { QuorumMember } from '../cluster/quorum';
 import { LINK_NETWORKS, type LinkFaultKind, type LinkNetwork, type NodeInfo } from './node';
 import { isTrustedNode, type NodeTrust } from './node-trust';
 
@@ -49,11 +51,21 @@ export const findNetworkFaults = (nodes: readonly ProbingNode[]): NetworkFault[]
 };
 
 /** Returns true if a host is certainly on, because all trusted nodes that ping its management address get replies. */
-export const answersPings = (host: string, nodes: readonly ProbingNode[]): boolean => {
+export const respondsToPings = (host: string, nodes: readonly ProbingNode[]): boolean => {
   const witnesses = nodes.filter((node) => node.isAlive && isTrustedNode(node));
   const results = witnesses.flatMap((node) => listPingResults(node, 'management').get(host) ?? []);
   return results.length > 0 && !results.includes('down');
 };
+
+/** Returns the links between members that the nodes' pings show as unusable. etcd can take minutes to notice that. */
+export const findFaultyLinks = (
+  members: readonly Pick<QuorumMember, 'id' | 'name'>[],
+  faults: readonly NetworkFault[],
+): LinkPair[] =>
+  faults.flatMap(({ fault, hosts, networks }): LinkPair[] => {
+    const [a, b] = members.filter(({ name }) => hosts.includes(name));
+    return a && b && fault !== 'loss' && networks.includes('management') ? [[a.id, b.id]] : [];
+  });
 
 /** Combines the reports about one network. Only trusted nodes and the `suspects` of a fault are believed. */
 const buildLinkMap = (aliveNodes: readonly ProbingNode[], network: LinkNetwork) => {

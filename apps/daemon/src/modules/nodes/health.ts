@@ -1,6 +1,6 @@
 /** Supplies the health checks with the state of each node, the VMs of silent nodes, and the faults of the network. */
 import type { NodeHealth } from '@quorate/core/health/health-view';
-import { answersPings, findNetworkFaults, type NetworkFault } from '@quorate/core/nodes/network-faults';
+import { findNetworkFaults, type NetworkFault, respondsToPings } from '@quorate/core/nodes/network-faults';
 import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../platform/context';
 import type { KnownNodes } from '../resources/definitions/node';
@@ -37,7 +37,7 @@ export const startNodeHealth = (context: NodeHealthContext, getKnown: () => Know
         isDrained,
         isNew: sinceMs === joinedAtMs,
         hasSharedUser: facts.hasUnexpectedSharedUser === true,
-        answersPings: !isAlive && answersPings(name, nodes),
+        respondsToPings: !isAlive && respondsToPings(name, nodes),
         since: new Date(sinceMs).toISOString(),
         vms: isAlive ? [] : listVms(name),
       })),

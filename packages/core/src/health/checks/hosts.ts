@@ -224,7 +224,7 @@ const findSilentNodes = ({ nodes = [], members, peerErrors }: HealthView) =>
     const member = members.find(({ name }) => name === node.name);
     if (node.isAlive || (node.vms.length === 0 && (node.isDrained || member?.maintenance))) return [];
     const isDaemonUp = member !== undefined && (member.isSelf || isUp(member) || peerErrors.has(member.id));
-    return [{ ...node, isHostDown: !isDaemonUp && !node.isNew && !node.answersPings }];
+    return [{ ...node, isHostDown: !isDaemonUp && !node.isNew && !node.respondsToPings }];
   });
 
 /** Returns the silent replicas that are not nodes. Without quorum, this replica may be the one that is partitioned. */

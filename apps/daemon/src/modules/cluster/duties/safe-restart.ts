@@ -1,10 +1,9 @@
 /** Checks whether a replica can be stopped without losing quorum, and restarts a replica after that check. */
 import type { RestartMemberInput, RestartRequest } from '@quorate/core/api/member-operations';
 import type { Member } from '@quorate/core/cluster/member';
-import { findFaultyLinks } from '@quorate/core/cluster/partitions';
 import { AppError } from '@quorate/core/errors/app-error';
 import { evaluateShutdownSafety, type Safety, SafetySchema } from '@quorate/core/health/safety';
-import type { NetworkFault } from '@quorate/core/nodes/network-faults';
+import { findFaultyLinks, type NetworkFault } from '@quorate/core/nodes/network-faults';
 import { requireVoter } from '@quorate/etcd/require-voter';
 import { withTimeout } from '@quorate/kit/abort';
 import type { ServiceContext } from '../../../platform/context';
