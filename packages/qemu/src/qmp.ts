@@ -46,6 +46,8 @@ export type Qmp = {
     check: () => Promise<T | null>,
     options: { readonly signal?: AbortSignal; readonly everyMs: number },
   ) => Promise<T>;
+  /** Returns the number of messages that QEMU has sent, including responses that came too late. */
+  readonly countMessages: () => number;
   /** Resolves when the connection is closed. */
   readonly closed: Promise<void>;
   readonly close: () => void;
@@ -63,8 +65,10 @@ export const openQmp = (socket: Socket, { allowsOutOfBand = false } = {}): Qmp =
   const pending = new Map<number, { line: string; readonly settle: (response: Message | null) => void }>();
   let lastId = 0;
   let hasGreeting = false;
+  let messageCount = 0;
 
   readMessages(socket, (message) => {
+    messageCount += 1;
     if (message.event !== undefined) for (const listener of [...listeners]) listener(message.event, message.data);
     else if (message.id !== undefined) pending.get(message.id)?.settle(message);
     else if (message.QMP !== undefined) {
@@ -136,7 +140,7 @@ export const openQmp = (socket: Socket, { allowsOutOfBand = false } = {}): Qmp =
     }
   };
 
-  return { run, listen, until, closed, close: () => void socket.destroy() };
+  return { run, listen, until, countMessages: () => messageCount, closed, close: () => void socket.destroy() };
 };
 
 /** Parses messages from the socket, and closes the socket on invalid input. */

@@ -23,7 +23,7 @@ import { getVmMetrics } from './samples';
 
 /** QEMU responds within milliseconds, unless it is frozen or is waiting for unresponsive storage. */
 const UNRESPONSIVE_AFTER_MS = 5_000;
-/** An HA VM is restarted if QEMU has not responded for this many samples in a row, which takes 40 to 50 seconds. */
+/** An HA VM is restarted if QEMU has sent nothing for this many samples in a row, which takes 40 to 50 seconds. */
 const FROZEN_AFTER_SAMPLES = 4;
 const BOOT_POLL_MS = 500;
 const DISK_POLL_MS = 5_000;
@@ -55,13 +55,17 @@ export const startSampling = (vm: ManagedVm): void => {
   const readGuestMetrics = createGuestMetricsReader(activeRun.process.pid);
   let sampling: Promise<void> | null = null;
   let frozenSamples = 0;
+  let messageCount: number | undefined;
   const loop = async (): Promise<void> => {
     for (;;) {
       // Trimming does not wait for the sample, which can block indefinitely.
       await (async () => vm.serial.trim())().catch(logFailure);
       // The time for which a backup explains QEMU's silence ends without an event. See `isWaitingForBackup`.
       if (vm.transientState === 'unresponsive') vm.context.onStatusChange();
-      frozenSamples = isFrozenHaVm(vm, activeRun) ? frozenSamples + 1 : 0;
+      // A QEMU that only responds late, as on an overloaded host, is also `unresponsive`, but its guest runs.
+      const isSilent = activeRun.qmp?.countMessages() === messageCount;
+      messageCount = activeRun.qmp?.countMessages();
+      frozenSamples = isSilent && isFrozenHaVm(vm, activeRun) ? frozenSamples + 1 : 0;
       if (frozenSamples === FROZEN_AFTER_SAMPLES) killFrozenVm(vm);
       if (sampling === null)
         sampling = takeSample(vm, activeRun, readGuestMetrics)
