@@ -19,6 +19,7 @@ const CHANNEL = { name: 'constructor', severity: 'warning', quiet: null } as Cha
 type Situation = Partial<Pick<Evidence, 'checks' | 'published' | 'outages' | 'restarts' | 'nodes'>> & {
   readonly unreachable?: readonly string[];
   readonly self?: string;
+  readonly actions?: readonly string[];
 };
 type Options = { readonly channel?: Partial<Channel>; readonly mutes?: readonly MuteRecord[] };
 
@@ -79,8 +80,9 @@ const createCluster = ({ channel, mutes = [] }: Options = {}) => {
     const diagnoses = diagnose(evidence, incidents, nowMs);
     observed = new Map(diagnoses.map(({ scope: { key } }) => [key, observed.get(key) ?? nowMs]));
     const servedBy = { memberId: self, name: self, role: 'voter' as const };
+    const storageActions = (situation.actions ?? []).map((text) => ({ atMs: sinceMs, text }));
     const view = {
-      ...{ nowMs, hasLeader, incidents, restarts, uptimeMs: 60_000, storageActions: [] },
+      ...{ nowMs, hasLeader, incidents, restarts, uptimeMs: 60_000, storageActions },
       status: { members, healthChecks: checks, leaderId: hasLeader ? 'n0' : null, servedBy },
       getObservedMs: (key: string) => nowMs - (observed.get(key) ?? nowMs),
       createId: (key: string) => `${key} ${records.size}`,
@@ -197,6 +199,14 @@ describe('an incident', () => {
       'raised critical VM web is stalled.',
       'resolved critical The storage link between n1 and n2 is down.',
     ]);
+  });
+
+  it('names the latest action last if a fault returns', () => {
+    const cluster = createCluster();
+    cluster.run(10, { published: STORAGE_LINK, actions: ['Bypassed.', 'Returned.'] });
+    const [incident] = cluster.run(10, { published: STORAGE_LINK, actions: ['Bypassed.', 'Returned.', 'Bypassed.'] });
+    expect(incident?.response).toBe('Returned. Bypassed.');
+    expect([...cluster.records.values()][0]?.timeline.slice(1)).toMatchObject([{ text: 'Bypassed.' }]);
   });
 
   it('is not opened for a Ceph daemon that returns within a minute', () => {

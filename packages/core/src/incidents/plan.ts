@@ -164,10 +164,13 @@ const buildRecord = (view: PlanView, diagnosis: Diagnosis): IncidentRecord => {
   const actions = view.storageActions
     .filter(({ atMs }) => scope.areas.includes('storage') && atMs >= sinceMs - SETTLE_MS)
     .map(({ text }) => text);
-  const allActions = [...new Set([...(before?.actions ?? []), ...actions])].slice(0, MAX.actions);
+  // A repeated action moves to the end, because the last sentence must describe the present.
+  const allActions = [...(before?.actions ?? []), ...actions]
+    .filter((text, index, all) => all.lastIndexOf(text) === index)
+    .slice(-MAX.actions);
   const changes = [
     ...(current.title === before?.current.title ? [] : [current.title]),
-    ...allActions.slice(before?.actions.length),
+    ...allActions.slice(allActions.indexOf(before?.actions.at(-1) ?? '') + 1),
     ...describeRestarts(restarts),
     ...(current.effect === before?.current.effect ? [] : [current.effect]),
   ];
