@@ -70,7 +70,7 @@ export const predictFailovers = async (
 
   const sharedPools = new Set(state.pools.flatMap(({ place, isShared }) => (isShared ? [place.name] : [])));
   const aliveNodes = new Set(state.nodes.flatMap(({ name, isAlive }) => (isAlive ? [name] : [])));
-  const getOutage = ({ spec, node, desired, givenUpReason, restartsMs }: VmRecord) => {
+  const getOutage = ({ spec, node, desired, givenUpReason, restartsMs, crashesMs }: VmRecord) => {
     const cached = deps.store.cache.get(spec.name);
     const facts = {
       isRunning: desired === 'running',
@@ -78,6 +78,7 @@ export const predictFailovers = async (
       isNodeAlive: aliveNodes.has(node),
       isGivenUp: spec.ha && givenUpReason !== undefined,
       restartsMs,
+      crashesMs,
     };
     return findOutage(facts, deps.clock.now());
   };
