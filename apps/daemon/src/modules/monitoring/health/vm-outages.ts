@@ -1,6 +1,7 @@
 /** Finds the VMs that are down or stalled, and remembers from which host a VM has failed over. */
 import type { IncidentFacts, VmOutage } from '@quorate/core/incidents/causes';
 import { isWithin } from '@quorate/core/incidents/record';
+import { hasTaskTrait } from '@quorate/core/vms/task-kinds';
 import type { Clock } from '@quorate/kit/clock';
 import type { VmRecord, VmsStore } from '../../resources/definitions/vm';
 import { getOpenChange } from '../../vms/state/change-state';
@@ -28,8 +29,10 @@ const findOutageState = (vm: VmRecord, status: VmStatus): VmOutage['state'] | nu
   if (FAILED_STATES.includes(state)) return 'down';
   if (vm.desired !== 'running') return vm.givenUpReason === undefined ? null : 'down';
   if (state === 'running' || state === 'paused' || state === 'migrating') return null;
-  const isRequested =
-    (vm.task?.isDone === false && vm.task.kind !== 'vm.start') || getOpenChange(vm)?.state === 'pending';
+  const task = vm.task?.isDone === false && vm.task.kind !== 'vm.start' ? vm.task.kind : undefined;
+  // A migration or a snapshot does not explain why a guest has stopped.
+  const mayStop = hasTaskTrait(task, 'createsVm') || hasTaskTrait(task, 'setsPowerState');
+  const isRequested = (state === 'stopped' ? mayStop : task !== undefined) || getOpenChange(vm)?.state === 'pending';
   return isRequested || (state === 'unknown' && vm.task?.isDone !== false) ? null : 'down';
 };
 
