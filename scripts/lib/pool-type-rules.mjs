@@ -1,7 +1,7 @@
 // Keeps the knowledge of a storage pool's type inside its driver and its form. import-rules.mjs applies these rules.
 
 const TYPES_FILE = 'packages/core/src/storage/pool-types.ts';
-const FORM_FILE = 'apps/web/src/features/nodes/pool-dialogs.tsx';
+const FORM_FILE = 'apps/web/src/features/storage/pool-dialogs.tsx';
 /** The files of the drivers on a node, on the replicas and in QEMU's package. A new driver must add its controller. */
 const DRIVER_FILES = [
   /^apps\/agent\/src\/pools\/(?:[^/]+\/|directory[.-])/,

@@ -21,7 +21,7 @@ const BARE_DIALOGS = {
   'features/record-restore/restore-records-dialog.tsx': 'A wizard: preview, restore and undo.',
   'features/restore/restore-dialog.tsx': 'A wizard: review the plan, check again and confirm.',
   'features/session/two-factor-dialog.tsx': 'Shows a secret once.',
-  'features/vms/backup-repositories-panel.tsx': 'Shows a secret.',
+  'features/vms/backups/backup-repositories-panel.tsx': 'Shows a secret.',
   'features/vms/import-progress-step.tsx': 'Shows the progress of an import.',
 };
 

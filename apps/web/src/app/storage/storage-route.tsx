@@ -3,9 +3,9 @@
 import { useSearchParams } from 'next/navigation';
 import { LoadingBoundary } from '../../components/lazy-dialog';
 import { lazyPoolCharts } from '../../features/metrics/lazy-pool-charts';
-import { PoolView } from '../../features/nodes/pool-view';
-import { PoolsPanel } from '../../features/nodes/pools-panel';
-import { StorageSection } from '../../features/replicated-storage/storage-section';
+import { PoolView } from '../../features/storage/pool-view';
+import { PoolsPanel } from '../../features/storage/pools-panel';
+import { StorageSection } from '../../features/storage/storage-section';
 import { AppFrame } from '../app-frame';
 
 /** The storage pools and replicated storage, or one pool if the URL has `?name=`. */

@@ -2,12 +2,12 @@
 
 import { useSearchParams } from 'next/navigation';
 import { BackupAreaSummary } from '../../features/backups/backup-area-summary';
-import { BackupCoveragePanel, MissingBackupsNotice } from '../../features/vms/backup-coverage-panel';
-import { BackupFilesPanel } from '../../features/vms/backup-files-panel';
-import { BackupPoliciesPanel } from '../../features/vms/backup-policies-panel';
-import { BackupRepositoriesPanel } from '../../features/vms/backup-repositories-panel';
-import { SiteRecoveryPanel } from '../../features/vms/site-recovery-panel';
-import { VmBackupsPanel } from '../../features/vms/vm-backups-panel';
+import { BackupCoveragePanel, MissingBackupsNotice } from '../../features/vms/backups/backup-coverage-panel';
+import { BackupFilesPanel } from '../../features/vms/backups/backup-files-panel';
+import { BackupPoliciesPanel } from '../../features/vms/backups/backup-policies-panel';
+import { BackupRepositoriesPanel } from '../../features/vms/backups/backup-repositories-panel';
+import { SiteRecoveryPanel } from '../../features/vms/backups/site-recovery-panel';
+import { VmBackupsPanel } from '../../features/vms/backups/vm-backups-panel';
 import { useIsMember } from '../../lib/project-context';
 import { AppFrame } from '../app-frame';
 

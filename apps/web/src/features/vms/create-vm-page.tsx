@@ -39,7 +39,7 @@ import { getFullName, withFullName } from '../../lib/resources';
 import { Button } from '../../ui/button';
 import { SelectField } from '../../ui/select-field';
 import { Skeleton } from '../../ui/skeleton';
-import { BackupPolicyDialog } from './backup-policy-dialogs';
+import { BackupPolicyDialog } from './backups/backup-policy-dialogs';
 import { CloudInitFileFields } from './cloud-init-dialog';
 import { findHaProblem, withHaDefault } from './create-vm-effects';
 import { ProtectionSection } from './create-vm-protection';

@@ -35,7 +35,7 @@ import { useApi } from '../../lib/api-context';
 import { useComputeMutation } from '../../lib/compute-queries';
 import { ProjectScope, useIsMember, useProjects } from '../../lib/project-context';
 import type { MenuAction } from '../../ui/action-menu';
-import { CreateBackupDialog } from './backup-dialogs';
+import { CreateBackupDialog } from './backups/backup-dialogs';
 import { CloudInitDialog } from './cloud-init-dialog';
 import { getBlockedReason, isOff, type VmOperation } from './describe-vm';
 import { MigrateDialog } from './migrate-dialog';

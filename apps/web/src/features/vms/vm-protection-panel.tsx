@@ -25,8 +25,8 @@ import { Panel } from '../../ui/panel';
 import { StatusLabel } from '../../ui/status-label';
 import type { Tone } from '../../ui/tone';
 import { WarningText } from '../../ui/warning-text';
-import { VmPolicyNote } from './backup-coverage-panel';
-import { VerificationMark } from './backup-table';
+import { VmPolicyNote } from './backups/backup-coverage-panel';
+import { VerificationMark } from './backups/backup-table';
 import { describeFencing } from './describe-vm';
 import type { VmPanelProps } from './vm-values';
 

@@ -1,14 +1,14 @@
 'use client';
 
-import { ComputeFailure, RowButton } from '../../components/compute-components';
-import { usePageContext } from '../../components/page-context';
-import { TimeText } from '../../components/time-text';
-import { useApi } from '../../lib/api-context';
-import { useComputeMutation, useDeletedVmBackups } from '../../lib/compute-queries';
-import { useQueryFlag } from '../../lib/use-query-params';
-import { Button } from '../../ui/button';
-import { DataTable } from '../../ui/data-table';
-import { Panel } from '../../ui/panel';
+import { ComputeFailure, RowButton } from '../../../components/compute-components';
+import { usePageContext } from '../../../components/page-context';
+import { TimeText } from '../../../components/time-text';
+import { useApi } from '../../../lib/api-context';
+import { useComputeMutation, useDeletedVmBackups } from '../../../lib/compute-queries';
+import { useQueryFlag } from '../../../lib/use-query-params';
+import { Button } from '../../../ui/button';
+import { DataTable } from '../../../ui/data-table';
+import { Panel } from '../../../ui/panel';
 import { describeLocation } from './backup-destinations';
 
 /** Lists the backups of one VM, or of all VMs, that are in their recovery period. Shows nothing if there are none. */

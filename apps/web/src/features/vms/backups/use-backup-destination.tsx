@@ -3,13 +3,13 @@
 import { getPoolCapabilities } from '@quorate/core/storage/pool-types';
 import { useQuery } from '@tanstack/react-query';
 import { useController } from 'react-hook-form';
-import { useTRPC } from '../../lib/api-context';
-import { useAllowedPools, useNodes, usePools } from '../../lib/compute-queries';
-import { formatList } from '../../lib/format';
-import { useIsMember } from '../../lib/project-context';
-import { Notice } from '../../ui/notice';
-import { SelectField } from '../../ui/select-field';
-import { Skeleton } from '../../ui/skeleton';
+import { useTRPC } from '../../../lib/api-context';
+import { useAllowedPools, useNodes, usePools } from '../../../lib/compute-queries';
+import { formatList } from '../../../lib/format';
+import { useIsMember } from '../../../lib/project-context';
+import { Notice } from '../../../ui/notice';
+import { SelectField } from '../../../ui/select-field';
+import { Skeleton } from '../../../ui/skeleton';
 import { type BackupDestination, listBackupDestinations } from './backup-destinations';
 
 const AUTOMATIC: BackupDestination = { value: 'automatic', label: 'Automatic', input: {}, isOnSameNode: false };

@@ -5,10 +5,10 @@ import type { Vm } from '@quorate/core/api/vms';
 import { describeRestore } from '@quorate/core/vm-backups/instant-restore';
 import { Undo2 } from 'lucide-react';
 import { useState } from 'react';
-import { ConfirmDialog } from '../../components/confirm-dialog';
-import { Button } from '../../ui/button';
-import { Notice } from '../../ui/notice';
-import { ProgressBar } from '../../ui/progress-bar';
+import { ConfirmDialog } from '../../../components/confirm-dialog';
+import { Button } from '../../../ui/button';
+import { Notice } from '../../../ui/notice';
+import { ProgressBar } from '../../../ui/progress-bar';
 
 type Props = { readonly vm: Vm; readonly restore: VmRestoreStatus };
 

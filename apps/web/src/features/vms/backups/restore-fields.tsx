@@ -3,9 +3,9 @@
 // The fields of the restore dialog that choose the NICs and the identity of the restored VM.
 
 import { useFormContext, useWatch } from 'react-hook-form';
-import { FormCheckbox } from '../../components/form/fields';
-import { type NicDraft, toNicRequests } from './vm-draft';
-import { NicFields } from './vm-fields';
+import { FormCheckbox } from '../../../components/form/fields';
+import { type NicDraft, toNicRequests } from '../vm-draft';
+import { NicFields } from '../vm-fields';
 
 type NetworkDraft = { hasNoNetwork: boolean; hasOtherNics: boolean; nics: readonly NicDraft[] };
 

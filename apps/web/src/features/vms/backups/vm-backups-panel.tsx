@@ -6,16 +6,17 @@ import type { VmBackup } from '@quorate/core/api/vm-backups';
 import type { Vm } from '@quorate/core/api/vms';
 import { Archive, CalendarClock } from 'lucide-react';
 import { useState } from 'react';
-import { ComputeFailure, JobNotice } from '../../components/compute-components';
-import { ListState } from '../../components/list-state';
-import { usePageContext } from '../../components/page-context';
-import { useApi } from '../../lib/api-context';
-import { useComputeMutation, useVmBackups } from '../../lib/compute-queries';
-import { ProjectScope, useIsMember } from '../../lib/project-context';
-import { Button } from '../../ui/button';
-import { Empty } from '../../ui/empty';
-import { Notice } from '../../ui/notice';
-import { Panel } from '../../ui/panel';
+import { ComputeFailure, JobNotice } from '../../../components/compute-components';
+import { ListState } from '../../../components/list-state';
+import { usePageContext } from '../../../components/page-context';
+import { useApi } from '../../../lib/api-context';
+import { useComputeMutation, useVmBackups } from '../../../lib/compute-queries';
+import { ProjectScope, useIsMember } from '../../../lib/project-context';
+import { Button } from '../../../ui/button';
+import { Empty } from '../../../ui/empty';
+import { Notice } from '../../../ui/notice';
+import { Panel } from '../../../ui/panel';
+import { getBlockedReason } from '../describe-vm';
 import { VmPolicyNote } from './backup-coverage-panel';
 import {
   CopyBackupDialog,
@@ -26,7 +27,6 @@ import {
 } from './backup-dialogs';
 import { type BackupAction, BackupTable } from './backup-table';
 import { DeletedBackupsPanel } from './deleted-backups-panel';
-import { getBlockedReason } from './describe-vm';
 import { RestoreInPlaceDialog } from './restore-in-place-dialog';
 
 type OpenDialog =

@@ -7,8 +7,8 @@ import {
 } from '@quorate/core/api/vm-backup-policies';
 import { describeDestination } from '@quorate/core/descriptions/vm-backup-policy';
 import { getPoolCapabilities } from '@quorate/core/storage/pool-types';
-import { toNumber } from '../../components/form/form-rules';
-import { capitalizeSentence } from '../../lib/format';
+import { toNumber } from '../../../components/form/form-rules';
+import { capitalizeSentence } from '../../../lib/format';
 
 type Destination = VmBackupPolicySpec['destination'];
 

@@ -3,14 +3,14 @@
 // The table of VM backups, and the label for the result of a verification.
 
 import { BACKUP_DAMAGE_TEXTS, type VmBackup } from '@quorate/core/api/vm-backups';
-import { RowButton, VmLink } from '../../components/compute-components';
-import { usePageContext } from '../../components/page-context';
-import { TimeText } from '../../components/time-text';
-import { capitalizeSentence, formatBytes } from '../../lib/format';
-import { navigate } from '../../lib/navigate';
-import { ActionMenu } from '../../ui/action-menu';
-import { DataTable } from '../../ui/data-table';
-import { StatusLabel } from '../../ui/status-label';
+import { RowButton, VmLink } from '../../../components/compute-components';
+import { usePageContext } from '../../../components/page-context';
+import { TimeText } from '../../../components/time-text';
+import { capitalizeSentence, formatBytes } from '../../../lib/format';
+import { navigate } from '../../../lib/navigate';
+import { ActionMenu } from '../../../ui/action-menu';
+import { DataTable } from '../../../ui/data-table';
+import { StatusLabel } from '../../../ui/status-label';
 import { describeLocation } from './backup-destinations';
 
 export type BackupAction = 'restore' | 'restore-in-place' | 'verify' | 'copy' | 'delete';

@@ -6,16 +6,16 @@ import { type VmBackupPolicy, vmBackupPolicyKind } from '@quorate/core/api/vm-ba
 import { LabelSelectorSchema } from '@quorate/core/resources/label-selector';
 import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import { CalendarClock, Trash2 } from 'lucide-react';
-import { ConfirmDialog } from '../../components/confirm-dialog';
-import { FormCheckbox, FormSelect, FormText } from '../../components/form/fields';
-import { FormDialog, NameField } from '../../components/form/form-dialog';
-import { useApiForm } from '../../components/form/use-api-form';
-import { useToFullName } from '../../components/project-components';
-import { useApi, useTRPC } from '../../lib/api-context';
-import { useAllowedPools, useComputeMutation } from '../../lib/compute-queries';
-import { describeCron } from '../../lib/describe-timing';
-import { useProjectOptions } from '../../lib/project-context';
-import { toUpdateInput, withFullName } from '../../lib/resources';
+import { ConfirmDialog } from '../../../components/confirm-dialog';
+import { FormCheckbox, FormSelect, FormText } from '../../../components/form/fields';
+import { FormDialog, NameField } from '../../../components/form/form-dialog';
+import { useApiForm } from '../../../components/form/use-api-form';
+import { useToFullName } from '../../../components/project-components';
+import { useApi, useTRPC } from '../../../lib/api-context';
+import { useAllowedPools, useComputeMutation } from '../../../lib/compute-queries';
+import { describeCron } from '../../../lib/describe-timing';
+import { useProjectOptions } from '../../../lib/project-context';
+import { toUpdateInput, withFullName } from '../../../lib/resources';
 import { listPolicyDestinations, toPolicyDraft, toPolicyInput } from './backup-policy-draft';
 
 const CODE_FIELD = { mono: true, autoCapitalize: 'none', autoComplete: 'off', spellCheck: false } as const;

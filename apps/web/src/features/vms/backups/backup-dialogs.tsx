@@ -14,21 +14,21 @@ import type { Vm } from '@quorate/core/api/vms';
 import { getLocalName, toFullName } from '@quorate/core/resources/names';
 import { Archive, ArchiveRestore, CalendarClock, Copy, Trash2 } from 'lucide-react';
 import type { z } from 'zod';
-import { vmPagePath } from '../../components/compute-components';
-import { ConfirmDialog } from '../../components/confirm-dialog';
-import { FormCheckbox, FormSelect, FormText } from '../../components/form/fields';
-import { FormDialog, NameField } from '../../components/form/form-dialog';
-import { toOptional } from '../../components/form/form-rules';
-import { useApiForm } from '../../components/form/use-api-form';
-import { TimeText } from '../../components/time-text';
-import { useApi } from '../../lib/api-context';
-import { useComputeMutation } from '../../lib/compute-queries';
-import { navigate } from '../../lib/navigate';
-import { CopyFields } from './copy-fields';
+import { vmPagePath } from '../../../components/compute-components';
+import { ConfirmDialog } from '../../../components/confirm-dialog';
+import { FormCheckbox, FormSelect, FormText } from '../../../components/form/fields';
+import { FormDialog, NameField } from '../../../components/form/form-dialog';
+import { toOptional } from '../../../components/form/form-rules';
+import { useApiForm } from '../../../components/form/use-api-form';
+import { TimeText } from '../../../components/time-text';
+import { useApi } from '../../../lib/api-context';
+import { useComputeMutation } from '../../../lib/compute-queries';
+import { navigate } from '../../../lib/navigate';
+import { CopyFields } from '../copy-fields';
+import { NEW_NIC, validateNics } from '../vm-draft';
+import { PlacementFields } from '../vm-fields';
 import { getRestoredNics, RestoreIdentityFields, RestoreNetworkFields, toRestoredNicRequests } from './restore-fields';
 import { DestinationField, useBackupDestination } from './use-backup-destination';
-import { NEW_NIC, validateNics } from './vm-draft';
-import { PlacementFields } from './vm-fields';
 
 const DAYS = [
   { value: '*', label: 'Every day' },

@@ -6,16 +6,16 @@ import { describeDiskChange } from '@quorate/core/descriptions/disk-change';
 import { useQuery } from '@tanstack/react-query';
 import { ArchiveRestore } from 'lucide-react';
 import { useState } from 'react';
-import { vmPagePath } from '../../components/compute-components';
-import { ConfirmDialog } from '../../components/confirm-dialog';
-import { ReadFailure } from '../../components/failure-notice';
-import { TimeText } from '../../components/time-text';
-import { useTRPC } from '../../lib/api-context';
-import { POLL_MS } from '../../lib/compute-queries';
-import { navigate } from '../../lib/navigate';
-import { Checkbox } from '../../ui/checkbox';
-import { Notice } from '../../ui/notice';
-import { Skeleton } from '../../ui/skeleton';
+import { vmPagePath } from '../../../components/compute-components';
+import { ConfirmDialog } from '../../../components/confirm-dialog';
+import { ReadFailure } from '../../../components/failure-notice';
+import { TimeText } from '../../../components/time-text';
+import { useTRPC } from '../../../lib/api-context';
+import { POLL_MS } from '../../../lib/compute-queries';
+import { navigate } from '../../../lib/navigate';
+import { Checkbox } from '../../../ui/checkbox';
+import { Notice } from '../../../ui/notice';
+import { Skeleton } from '../../../ui/skeleton';
 
 type Props = { readonly backup: VmBackup; readonly onClose: () => void };
 
