@@ -27,8 +27,8 @@ import { useFault } from './shell/use-fault';
 type AppFrameProps = {
   /** The title of the browser tab. It is also the heading, unless the page is one of several tabs. */
   readonly title: string;
-  /** One sentence next to the heading that explains the page's purpose. */
-  readonly description?: string;
+  /** A `Help` icon next to the heading. */
+  readonly help?: ReactNode;
   /** Renders page-level buttons next to the heading. */
   readonly actions?: (page: PageContext) => ReactNode;
   /** Set this if the page renders its own `h1`. */
@@ -45,7 +45,7 @@ type AppFrameProps = {
  * arrives. It passes the live status and the user's permissions to its children. See apps/web/README.md.
  */
 export const AppFrame = (props: AppFrameProps) => {
-  const { title, description, actions, ownHeading, isDetail = false, showsIncidents, children } = props;
+  const { title, help, actions, ownHeading, isDetail = false, showsIncidents, children } = props;
   const view = useCurrentView()?.view;
   const { status, failure, connection, retry } = useLive();
   const currentUser = useCurrentUser();
@@ -82,10 +82,8 @@ export const AppFrame = (props: AppFrameProps) => {
       {fault === null && <SuspendedBanner healthChecks={status.healthChecks} />}
       <UnconfirmedChangesBanner />
       <RequestWarningsBanner />
-      {!ownHeading && (
-        <PageHeader title={title} description={description} isDetail={isDetail} actions={actions?.(page)} />
-      )}
-      <div className={`flex min-w-0 flex-col gap-4 ${isStale ? 'grayscale' : ''}`}>
+      {!ownHeading && <PageHeader title={title} help={help} isDetail={isDetail} actions={actions?.(page)} />}
+      <div className={`flex min-w-0 flex-col gap-3 ${isStale ? 'grayscale' : ''}`}>
         <ViewName value={ownHeading || isDetail ? null : (view?.label ?? null)}>{children(page)}</ViewName>
       </div>
     </PageContextProvider>

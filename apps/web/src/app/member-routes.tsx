@@ -14,7 +14,7 @@ import { AppFrame } from './app-frame';
 export const MemberOverviewRoute = () => {
   const project = useProject();
   return (
-    <AppFrame title="Overview" description="Your quotas and virtual machines.">
+    <AppFrame title="Overview">
       {() => (
         <>
           <ProjectSummaries />
@@ -26,25 +26,13 @@ export const MemberOverviewRoute = () => {
 };
 
 /** The jobs of the member's projects. */
-export const MemberTasksRoute = () => (
-  <AppFrame title="Tasks" description="Operations on your VMs, images and backups.">
-    {() => <ProjectTasksPanel />}
-  </AppFrame>
-);
+export const MemberTasksRoute = () => <AppFrame title="Tasks">{() => <ProjectTasksPanel />}</AppFrame>;
 
 /** The events of the member's projects. */
 export const MemberEventsRoute = () => {
   const project = useProject();
-  return (
-    <AppFrame title="Events" description="Recent changes in your projects.">
-      {() => <EventLogPanel key={project} />}
-    </AppFrame>
-  );
+  return <AppFrame title="Events">{() => <EventLogPanel key={project} />}</AppFrame>;
 };
 
 /** The member's own API tokens. */
-export const MemberTokensRoute = () => (
-  <AppFrame title="API tokens" description="Tokens give the CLI, OpenTofu and scripts access to your projects.">
-    {(page) => <ApiTokensPanel {...page} />}
-  </AppFrame>
-);
+export const MemberTokensRoute = () => <AppFrame title="API tokens">{(page) => <ApiTokensPanel {...page} />}</AppFrame>;

@@ -38,11 +38,11 @@ export const PageTabs = ({ label, tabs }: PageTabsProps) => {
     >
       {tabs.map((tab) => (
         <Fragment key={tab.href}>
-          {tab.startsGroup && <span aria-hidden className="mx-1 my-2.5 shrink-0 border-l border-line" />}
+          {tab.startsGroup && <span aria-hidden className="mx-1 my-2 shrink-0 border-l border-line" />}
           <PageLink
             href={tab.href}
             aria-current={tab.isCurrent ? 'page' : undefined}
-            className="border-b-2 border-transparent px-3 py-2 font-medium whitespace-nowrap text-soft hover:text-ink focus-visible:-outline-offset-2 aria-[current=page]:border-accent aria-[current=page]:text-ink"
+            className="border-b-2 border-transparent px-3 py-1.5 font-medium whitespace-nowrap text-soft hover:text-ink focus-visible:-outline-offset-2 aria-[current=page]:border-accent aria-[current=page]:text-ink"
           >
             {tab.label}
           </PageLink>

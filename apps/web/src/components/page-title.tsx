@@ -9,27 +9,27 @@ type PageTitleProps = {
   /** The accessible name of the heading, if it says more than `title`. */
   readonly label?: string | undefined;
   readonly badge?: ReactNode;
-  /** One sentence. A phone shows it only to screen readers. */
-  readonly description?: string | undefined;
+  /** A `Help` icon. */
+  readonly help?: ReactNode;
   readonly actions?: ReactNode;
 };
 
 /** The first row of a page, with its `h1` and its buttons. */
-export const PageTitle = ({ parent, title, label, badge, description, actions }: PageTitleProps) => (
-  <div className="flex min-h-9 flex-wrap items-center gap-x-3 gap-y-2">
+export const PageTitle = ({ parent, title, label, badge, help, actions }: PageTitleProps) => (
+  <div className="flex min-h-8 flex-wrap items-center gap-x-3 gap-y-2">
     {parent && (
-      <span className="-mr-2 flex items-center gap-1 text-xl text-soft">
+      <span className="-mr-2 flex items-center gap-1 text-lg text-soft">
         <PageLink href={parent.href} className="rounded-sm hover:text-ink hover:underline">
           {parent.label}
         </PageLink>
         <ChevronRight aria-hidden className="size-4" />
       </span>
     )}
-    <h1 aria-label={label} className="text-xl leading-tight font-semibold tracking-tight wrap-anywhere">
+    <h1 aria-label={label} className="text-lg leading-tight font-semibold tracking-tight wrap-anywhere">
       {title}
     </h1>
+    {help}
     {badge}
-    {description && <p className="min-w-0 flex-1 basis-0 pt-0.5 text-xs text-soft max-md:sr-only">{description}</p>}
     {actions && <div className="ml-auto flex flex-wrap items-center gap-2">{actions}</div>}
   </div>
 );

@@ -34,7 +34,7 @@ export const WithStatusLine = ({ children }: { readonly children: ReactNode }) =
       <section
         ref={setElement}
         aria-label="Status messages"
-        className="-mx-4 -mt-4 flex flex-col empty:hidden sm:-mx-6 sm:-mt-5"
+        className="-mx-4 -mt-3 flex flex-col empty:hidden sm:-mx-6"
       />
       {children}
     </LineContext>
@@ -70,7 +70,7 @@ export const StatusMessage = (props: StatusMessageProps) => {
   const isShown = isTop || isExpanded;
   const style = TONE_STYLES[tone];
   const Icon = icon ?? style.icon;
-  const frame = `flex items-start gap-2 border-b px-4 py-1.5 sm:px-6 ${style.fill} ${style.edge}`;
+  const frame = `flex items-start gap-2 border-b px-4 py-1 sm:px-6 ${style.fill} ${style.edge}`;
   return createPortal(
     <div className={isShown ? `${frame} ${isTop ? 'order-first' : ''}` : 'sr-only'}>
       <Icon aria-hidden className={`mt-1.5 size-4 shrink-0 ${style.text}`} />

@@ -30,6 +30,8 @@ export type Column<Row> = {
   readonly isDescendingFirst?: boolean;
   /** Right-aligned cells are styled for numbers. */
   readonly align?: 'left' | 'right';
+  /** Keeps the cell on one line, and cuts it off at 8, 14 or 28 rem. A cell that is a string gets a tooltip. */
+  readonly truncate?: keyof typeof MAX_WIDTHS;
   /** Hides the column until the user chooses it. Requires `columnChoiceId`. */
   readonly isHiddenByDefault?: boolean;
 };
@@ -51,6 +53,8 @@ type DataTableProps<Row> = {
   readonly isWide?: boolean;
   /** A selection checkbox in front of the row heading. */
   readonly checkbox?: ((row: Row) => ReactNode) | undefined;
+  /** The checkbox in the heading row that selects all rows. */
+  readonly checkboxForAll?: ReactNode;
   /** Attributes of the `<tr>`, such as `aria-label` or a background class. */
   readonly rowProps?: (row: Row) => ComponentProps<'tr'>;
   /** Adds a column chooser. The choice is stored in the browser under this ID. */
@@ -127,7 +131,18 @@ const useDataTable = <Row,>({ label, rows, getRowId, columns, columnChoiceId, se
   return { sortedRows: table.getRowModel().rows, allColumns, choice, setChoice, isSortedHere: clientSort !== null };
 };
 
-const SPACING = 'px-3 py-2 first:pl-4 last:pr-4 2xl:px-4';
+const SPACING = 'px-2.5 py-1.5 first:pl-4 last:pr-4';
+const MAX_WIDTHS = { narrow: 'max-w-32', normal: 'max-w-56', wide: 'max-w-md' } as const;
+
+const renderCell = <Row,>({ cell, truncate }: Column<Row>, row: Row): ReactNode => {
+  const content = cell(row);
+  if (truncate === undefined) return content;
+  return (
+    <div title={typeof content === 'string' ? content : undefined} className={`truncate ${MAX_WIDTHS[truncate]}`}>
+      {content}
+    </div>
+  );
+};
 
 /**
  * A table with sortable columns. It scrolls horizontally if the page is too narrow, and the region is focusable so that
@@ -154,8 +169,14 @@ export const DataTable = <Row,>(props: DataTableProps<Row>) => {
       <table aria-label={label} data-cards={actions || props.isWide ? '' : undefined} className="w-full text-left">
         <thead className="text-xs text-faint">
           <tr className="border-b border-line">
-            {columns.map(({ id, header, align, state }) => (
-              <ColumnHeading key={id} header={header} isRight={align === 'right'} state={state} />
+            {columns.map(({ id, header, align, state }, index) => (
+              <ColumnHeading
+                key={id}
+                header={header}
+                isRight={align === 'right'}
+                state={state}
+                checkbox={index === 0 && props.checkboxForAll}
+              />
             ))}
             {hasLastColumn && (
               <th scope="col" aria-label={actions ? 'Actions' : 'Columns'} className={`w-0 ${SPACING}`}>
@@ -176,7 +197,7 @@ export const DataTable = <Row,>(props: DataTableProps<Row>) => {
             <tr key={id} {...rowProps?.(row)}>
               {columns.map((column, index) =>
                 index === 0 ? (
-                  <RowHeading key={column.id} checkbox={checkbox?.(row)} content={column.cell(row)} />
+                  <RowHeading key={column.id} checkbox={checkbox?.(row)} content={renderCell(column, row)} />
                 ) : (
                   <DataCell key={column.id} column={column} row={row} />
                 ),
@@ -197,6 +218,7 @@ export const DataTable = <Row,>(props: DataTableProps<Row>) => {
 type ColumnHeadingProps<Row> = {
   readonly header: string;
   readonly isRight: boolean;
+  readonly checkbox: ReactNode;
   readonly state: TableColumn<Features, Entry<Row>>;
 };
 
@@ -206,7 +228,7 @@ const SORT_STYLES = {
   none: { ariaSort: undefined, Icon: ChevronsUpDown },
 } as const;
 
-const ColumnHeading = <Row,>({ header, isRight, state }: ColumnHeadingProps<Row>) => {
+const ColumnHeading = <Row,>({ header, isRight, checkbox, state }: ColumnHeadingProps<Row>) => {
   const direction = state.getIsSorted();
   const { ariaSort, Icon } = SORT_STYLES[direction || 'none'];
   return (
@@ -215,6 +237,7 @@ const ColumnHeading = <Row,>({ header, isRight, state }: ColumnHeadingProps<Row>
       aria-sort={ariaSort}
       className={`font-medium whitespace-nowrap ${SPACING} ${isRight ? 'text-right' : ''}`}
     >
+      {checkbox && <span className="mr-3 inline-flex w-4 align-top">{checkbox}</span>}
       {state.getCanSort() ? (
         <button
           type="button"
@@ -236,7 +259,7 @@ const RowHeading = ({ checkbox, content }: { readonly checkbox: ReactNode; reado
     {checkbox === undefined ? (
       content
     ) : (
-      <div className="flex items-start gap-4">
+      <div className="flex items-start gap-3">
         <span className="flex h-5 w-4 shrink-0 items-center">{checkbox}</span>
         <div className="min-w-0">{content}</div>
       </div>
@@ -249,6 +272,6 @@ const DataCell = <Row,>({ column, row }: { readonly column: Column<Row>; readonl
     data-label={column.header}
     className={`align-top ${SPACING} ${column.align === 'right' ? 'text-right whitespace-nowrap tabular-nums' : ''}`}
   >
-    {column.cell(row)}
+    {renderCell(column, row)}
   </td>
 );

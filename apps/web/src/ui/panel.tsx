@@ -7,7 +7,7 @@ type PanelProps = {
   /** The element ID, for use as a link or focus target. */
   readonly id?: string;
   readonly title: string;
-  /** A short summary that is shown next to the title. */
+  /** A short summary or a `Help` icon that is shown next to the title. */
   readonly note?: ReactNode;
   readonly actions?: ReactNode;
   /** Removes the padding, for tables and lists that extend to the edges. */
@@ -30,7 +30,7 @@ export const Panel = ({ id, title, note, actions, flush = false, children }: Pan
         className={
           isRepeated && !note && !actions
             ? 'sr-only'
-            : 'flex min-h-12 flex-wrap items-center gap-x-3 gap-y-1 border-b border-line px-4 py-2'
+            : 'flex min-h-10 flex-wrap items-center gap-x-3 gap-y-1 border-b border-line px-4 py-1'
         }
       >
         <h2 id={headingId} className={isRepeated ? 'sr-only' : 'text-sm font-semibold'}>
@@ -39,7 +39,7 @@ export const Panel = ({ id, title, note, actions, flush = false, children }: Pan
         {note && <div className="text-xs text-faint">{note}</div>}
         {actions && <div className="ml-auto flex flex-wrap items-center justify-end gap-2">{actions}</div>}
       </div>
-      <div className={`flex min-w-0 grow flex-col ${flush ? '' : 'p-4'}`}>{children}</div>
+      <div className={`flex min-w-0 grow flex-col ${flush ? '' : 'px-4 py-3'}`}>{children}</div>
     </section>
   );
 };

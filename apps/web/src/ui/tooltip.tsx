@@ -9,6 +9,8 @@ const CLOSE_AFTER_MS = 120;
 
 type TooltipProps = {
   readonly text: ReactNode;
+  /** Also opens on a click or tap. Set this if the element has no other action. */
+  readonly opensOnClick?: boolean;
   /** A single focusable element. */
   readonly children: ReactNode;
 };
@@ -20,7 +22,7 @@ type TooltipProps = {
  * It is built on the browser's Popover API, because the library's tooltip would be a tenth of the page's JavaScript.
  * The position is set through the CSSOM, which the Content-Security-Policy allows.
  */
-export const Tooltip = ({ text, children }: TooltipProps) => {
+export const Tooltip = ({ text, opensOnClick = false, children }: TooltipProps) => {
   const [isOpen, setIsOpen] = useState(false);
   const anchor = useRef<HTMLSpanElement>(null);
   const timer = useRef<ReturnType<typeof setTimeout>>(undefined);
@@ -55,8 +57,8 @@ export const Tooltip = ({ text, children }: TooltipProps) => {
       ref={anchor}
       className="contents"
       onPointerEnter={(event) => event.pointerType !== 'touch' && scheduleOpen(true, OPEN_AFTER_MS)}
-      onPointerLeave={() => scheduleOpen(false, CLOSE_AFTER_MS)}
-      onPointerDown={() => scheduleOpen(false, 0)}
+      onPointerLeave={(event) => event.pointerType !== 'touch' && scheduleOpen(false, CLOSE_AFTER_MS)}
+      onPointerDown={() => scheduleOpen(opensOnClick, 0)}
       onFocus={(event) => event.target.matches(':focus-visible') && scheduleOpen(true, 0)}
       onBlur={() => scheduleOpen(false, 0)}
     >

@@ -14,11 +14,7 @@ const tabs = [
 ] as const;
 
 /** The Access control page, with tabs for users, API tokens and sessions. */
-export const AccessRoute = () => (
-  <AppFrame title="Access control" description="Manage users, roles, API tokens and active sessions.">
-    {(page) => <Access page={page} />}
-  </AppFrame>
-);
+export const AccessRoute = () => <AppFrame title="Access control">{(page) => <Access page={page} />}</AppFrame>;
 
 const Access = ({ page }: { readonly page: PageContext }) => {
   const [query] = useQueryParams();

@@ -5,7 +5,5 @@ import { AppFrame } from '../app-frame';
 
 /** The Account page, where users manage their own password, 2FA and sessions. */
 export const AccountRoute = () => (
-  <AppFrame title="Account" description="Manage your password, two-factor authentication (2FA), passkeys and sessions.">
-    {({ disabledReason }) => <AccountPage disabledReason={disabledReason} />}
-  </AppFrame>
+  <AppFrame title="Account">{({ disabledReason }) => <AccountPage disabledReason={disabledReason} />}</AppFrame>
 );

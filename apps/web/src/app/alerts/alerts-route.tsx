@@ -3,8 +3,4 @@
 import { AlertsPage } from '../../features/alerts/alerts-page';
 import { AppFrame } from '../app-frame';
 
-export const AlertsRoute = () => (
-  <AppFrame title="Alerts" description="Each incident sends its alerts to these channels.">
-    {() => <AlertsPage />}
-  </AppFrame>
-);
+export const AlertsRoute = () => <AppFrame title="Alerts">{() => <AlertsPage />}</AppFrame>;

@@ -5,7 +5,7 @@ import { AppFrame } from '../app-frame';
 
 /** Applies a manifest. `?kind=KIND&name=FULL-NAME` starts with the manifest of that resource. */
 export const ApplyRoute = () => (
-  <AppFrame title="Apply manifest" description="Create and update resources from YAML." isDetail>
+  <AppFrame title="Apply manifest" isDetail>
     {() => <ApplyPage />}
   </AppFrame>
 );

@@ -1,6 +1,7 @@
 'use client';
 
 import { Upload } from 'lucide-react';
+import { Help } from '../../components/help';
 import { createLazyDialog, usePreloadDialogs } from '../../components/lazy-dialog';
 import { BackupsPanel } from '../../features/backups/backups-panel';
 import { TakeSnapshotButton } from '../../features/backups/take-snapshot-button';
@@ -23,7 +24,13 @@ export const BackupsRoute = () => {
 const Snapshots = () => (
   <AppFrame
     title="Cluster backups"
-    description="Backups of the cluster state (etcd snapshots), verified by a test restore. They do not include VM disks."
+    help={
+      <Help
+        topic="cluster backups"
+        to="guides/cluster-backups"
+        text="Cluster backups contain the configuration of the cluster. They do not contain VM disks."
+      />
+    }
     actions={({ disabledReasonFor }) => (
       <>
         <Button icon={Upload} disabledReason={disabledReasonFor('admin')} onClick={() => navigate('/backups?import=1')}>

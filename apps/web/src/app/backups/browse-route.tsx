@@ -12,11 +12,7 @@ const restoreDialog = createLazyDialog(() =>
 export const BrowseRoute = () => {
   usePreloadDialogs(restoreDialog);
   return (
-    <AppFrame
-      title="Browse a cluster backup"
-      isDetail
-      description="Inspect the records in a backup, compare them with the current state, and find deleted records."
-    >
+    <AppFrame title="Browse a cluster backup" isDetail>
       {() => <BrowseView restoreDialog={restoreDialog.Component} />}
     </AppFrame>
   );

@@ -4,11 +4,4 @@ import { CertificatesPage } from '../../features/certificates/certificates-page'
 import { AppFrame } from '../app-frame';
 
 /** The Certificates page, which lists all TLS certificates with their expiry dates. */
-export const CertificatesRoute = () => (
-  <AppFrame
-    title="Certificates"
-    description="View the cluster's TLS certificates, their expiry dates and how they are renewed."
-  >
-    {() => <CertificatesPage />}
-  </AppFrame>
-);
+export const CertificatesRoute = () => <AppFrame title="Certificates">{() => <CertificatesPage />}</AppFrame>;

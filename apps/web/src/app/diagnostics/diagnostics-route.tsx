@@ -14,11 +14,7 @@ const database = createLazyComponent(
 );
 
 /** The Diagnostics page, with the host stats, logs and metrics history of each replica. */
-export const DiagnosticsRoute = () => (
-  <AppFrame title="Diagnostics" description="View the resource usage, metrics history and logs of each replica.">
-    {() => <DiagnosticsPage />}
-  </AppFrame>
-);
+export const DiagnosticsRoute = () => <AppFrame title="Diagnostics">{() => <DiagnosticsPage />}</AppFrame>;
 
 const DiagnosticsPage = () => {
   const tab = useSearchParams().get('tab');

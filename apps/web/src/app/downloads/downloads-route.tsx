@@ -4,8 +4,4 @@ import { DownloadsPage } from '../../features/downloads/downloads-page';
 import { AppFrame } from '../app-frame';
 
 /** The Downloads page, with the CLI and the client library. */
-export const DownloadsRoute = () => (
-  <AppFrame title="Downloads" description="Use this cluster from a terminal or from your own programs.">
-    {() => <DownloadsPage />}
-  </AppFrame>
-);
+export const DownloadsRoute = () => <AppFrame title="Downloads">{() => <DownloadsPage />}</AppFrame>;

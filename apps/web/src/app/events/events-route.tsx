@@ -12,11 +12,7 @@ import { AppFrame } from '../app-frame';
 const TABS = ['audit'] as const;
 
 /** The Events page, with tabs for the event log and the audit log. */
-export const EventsRoute = () => (
-  <AppFrame title="Events" description="What happened in the cluster, and who changed what.">
-    {(page) => <EventsPage page={page} />}
-  </AppFrame>
-);
+export const EventsRoute = () => <AppFrame title="Events">{(page) => <EventsPage page={page} />}</AppFrame>;
 
 const EventsPage = ({ page }: { readonly page: PageContext }) => {
   const project = useProject();

@@ -18,22 +18,13 @@ import { HostPage } from './host-page';
 export const HostsRoute = () => {
   const params = useSearchParams();
   const name = params.get('name');
-  if (!name && params.get('tab') === 'devices')
-    return (
-      <AppFrame title="Devices" description="A device is PCI or USB hardware that VMs can request by name.">
-        {() => <DevicesPanel />}
-      </AppFrame>
-    );
+  if (!name && params.get('tab') === 'devices') return <AppFrame title="Devices">{() => <DevicesPanel />}</AppFrame>;
   return name ? (
     <AppFrame title={name} ownHeading>
       {() => <HostPage key={name} name={name} />}
     </AppFrame>
   ) : (
-    <AppFrame
-      title="Hosts"
-      description="A host runs a replica of the control plane, a node for VMs, or both."
-      actions={() => <ClusterShutdownAction />}
-    >
+    <AppFrame title="Hosts" actions={() => <ClusterShutdownAction />}>
       {() => <HostList />}
     </AppFrame>
   );

@@ -5,7 +5,7 @@ import { ImagesPanel } from '../../features/vms/images-panel';
 import { AppFrame } from '../app-frame';
 
 export const ImagesRoute = () => (
-  <AppFrame title="Images" description="Cloud images and installer ISOs for creating VMs.">
+  <AppFrame title="Images">
     {({ currentUser }) => (
       <>
         <ImagesPanel />

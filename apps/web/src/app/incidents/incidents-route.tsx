@@ -12,7 +12,7 @@ export const IncidentsRoute = () => {
       {() => <IncidentView id={id} />}
     </AppFrame>
   ) : (
-    <AppFrame title="Incidents" description="An incident is one cause with all its effects." showsIncidents>
+    <AppFrame title="Incidents" showsIncidents>
       {() => <IncidentList />}
     </AppFrame>
   );

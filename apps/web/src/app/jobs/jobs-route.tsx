@@ -17,7 +17,6 @@ const TABS = ['queues', 'schedules', 'workers'] as const;
 export const JobsRoute = () => (
   <AppFrame
     title="Jobs"
-    description="Background jobs are stored in the replicated queue and run on any available worker."
     actions={(page) => (
       <Button
         variant="primary"

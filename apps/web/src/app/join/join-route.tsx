@@ -12,11 +12,7 @@ import { replaceQuery, withTableOrders } from '../../lib/navigate';
 import { AppFrame } from '../app-frame';
 
 /** The Add replica page, with the join wizards, the joins in progress and the join tokens. */
-export const JoinRoute = () => (
-  <AppFrame title="Add replica" description="Join a new host to the cluster as a replica, and manage join tokens.">
-    {(page) => <Join {...page} />}
-  </AppFrame>
-);
+export const JoinRoute = () => <AppFrame title="Add replica">{(page) => <Join {...page} />}</AppFrame>;
 
 const Join = ({ status, disabledReasonFor }: PageContext) => {
   const urlState = parseWizardState(new URLSearchParams(useSearchParams()));

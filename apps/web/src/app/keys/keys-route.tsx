@@ -4,11 +4,4 @@ import { KeysPanel } from '../../features/kv/keys-panel';
 import { AppFrame } from '../app-frame';
 
 /** The Key-value store page. */
-export const KeysRoute = () => (
-  <AppFrame
-    title="Key-value store"
-    description="Store small, strongly consistent values for your applications, such as the address of a primary database."
-  >
-    {() => <KeysPanel />}
-  </AppFrame>
-);
+export const KeysRoute = () => <AppFrame title="Key-value store">{() => <KeysPanel />}</AppFrame>;

@@ -13,11 +13,7 @@ import { AppFrame } from '../app-frame';
 const TABS = ['security-groups', 'load-balancers', 'check'] as const;
 
 /** The Networks page, with tabs for networks, security groups, load balancers and the connection check. */
-export const NetworksRoute = () => (
-  <AppFrame title="Networks" description="Connect VMs across nodes, filter their traffic and balance connections.">
-    {() => <NetworksPage />}
-  </AppFrame>
-);
+export const NetworksRoute = () => <AppFrame title="Networks">{() => <NetworksPage />}</AppFrame>;
 
 const NetworksPage = () => {
   const params = useSearchParams();

@@ -3,8 +3,4 @@
 import { ProjectsPanel } from '../../features/projects/projects-panel';
 import { AppFrame } from '../app-frame';
 
-export const ProjectsRoute = () => (
-  <AppFrame title="Projects" description="A project gives a team its own VMs, images, networks and quotas.">
-    {() => <ProjectsPanel />}
-  </AppFrame>
-);
+export const ProjectsRoute = () => <AppFrame title="Projects">{() => <ProjectsPanel />}</AppFrame>;

@@ -14,7 +14,6 @@ import { AppFrame } from '../app-frame';
 export const ReplicasRoute = () => (
   <AppFrame
     title="Replicas"
-    description="The control plane replicas, with their etcd roles and health."
     actions={(page) => (
       <Button
         variant="primary"

@@ -4,11 +4,4 @@ import { SettingsPage } from '../../features/settings/settings-page';
 import { AppFrame } from '../app-frame';
 
 /** The Settings page, with the cluster settings, the serving replica's configuration and the display preferences. */
-export const SettingsRoute = () => (
-  <AppFrame
-    title="Settings"
-    description="Edit the cluster settings, view this replica's configuration, and set your display preferences."
-  >
-    {() => <SettingsPage />}
-  </AppFrame>
-);
+export const SettingsRoute = () => <AppFrame title="Settings">{() => <SettingsPage />}</AppFrame>;

@@ -24,12 +24,12 @@ export const AppShell = ({ path, children }: AppShellProps) => {
   return (
     <ClockProvider offsetMs={status ? Date.parse(status.observedAt) - receivedAtMs : 0}>
       <NavRail path={path} status={status} />
-      <div className="lg:pl-56">
+      <div className="lg:pl-48">
         <ShellHeader path={path} status={status} />
         <main
           id="main"
           tabIndex={-1}
-          className="mx-auto flex max-w-[140rem] flex-col gap-4 p-4 outline-none sm:px-6 sm:py-5"
+          className="mx-auto flex max-w-[140rem] flex-col gap-3 px-4 py-3 outline-none sm:px-6"
         >
           <WithStatusLine>
             <ServingNotice />

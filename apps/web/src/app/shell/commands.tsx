@@ -6,7 +6,6 @@ import { useEffect, useEffectEvent, useRef, useState } from 'react';
 import { createLazyDialog, usePreloadDialogs } from '../../components/lazy-dialog';
 import { navigate } from '../../lib/navigate';
 import { useCurrentUser } from '../../lib/session/session-context';
-import { findRoute } from '../routes';
 import { toKeyCommand } from './shortcuts';
 
 const palette = createLazyDialog(() => import('./palette').then((file) => file.Palette));
@@ -27,7 +26,11 @@ export const Commands = ({ members }: { readonly members: readonly Member[] }) =
   usePreloadDialogs(palette, help);
   const onKey = useEffectEvent((event: KeyboardEvent) => {
     // Use the event's timestamp, because a busy page may handle the event late.
-    const command = toKeyCommand(toKeyPress(event), event.timeStamp - prefixPressedAtMs.current < PREFIX_TIMEOUT_MS);
+    const command = toKeyCommand(
+      toKeyPress(event),
+      event.timeStamp - prefixPressedAtMs.current < PREFIX_TIMEOUT_MS,
+      role,
+    );
     prefixPressedAtMs.current = command?.kind === 'prefix' ? performance.now() : NEVER;
     if (command === null || command.kind === 'prefix') return;
     // While a dialog of the page is open, ignore all shortcuts except the one for the palette.
@@ -39,7 +42,7 @@ export const Commands = ({ members }: { readonly members: readonly Member[] }) =
       return;
     event.preventDefault();
     if (command.kind !== 'go') setOpen(command.kind);
-    else if (findRoute(command.path, role) !== null) navigate(command.path);
+    else navigate(command.path);
   });
   useEffect(() => {
     const stop = new AbortController();

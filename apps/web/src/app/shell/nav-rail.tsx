@@ -9,7 +9,7 @@ type NavRailProps = { readonly path: string; readonly status: ClusterStatus | un
 /** The fixed navigation sidebar for wide windows. */
 export const NavRail = ({ path, status }: NavRailProps) => (
   <aside
-    className="fixed inset-y-0 left-0 z-30 hidden w-56 flex-col gap-3 overflow-y-auto border-r border-line bg-surface px-3 pt-3 pb-4 lg:flex"
+    className="fixed inset-y-0 left-0 z-30 hidden w-48 flex-col gap-3 overflow-y-auto border-r border-line bg-surface px-3 pt-2 pb-4 lg:flex"
     aria-label="Navigation"
   >
     <div className="flex h-8 items-center gap-2.5 px-2.5">

@@ -15,7 +15,7 @@ export const useCurrentView = () =>
 
 type PageHeaderProps = {
   readonly title: string;
-  readonly description: string | undefined;
+  readonly help: ReactNode;
   readonly isDetail: boolean;
   readonly actions: ReactNode;
 };
@@ -24,7 +24,7 @@ type PageHeaderProps = {
  * The title row of a page, and the tabs of its navigation entry. All tabs of an entry share the entry's name as their
  * visible title. A detail page has its own title, and a link to its list in place of the tabs.
  */
-export const PageHeader = ({ title, description, isDetail, actions }: PageHeaderProps) => {
+export const PageHeader = ({ title, help, isDetail, actions }: PageHeaderProps) => {
   const current = useCurrentView();
   const { selected, roles } = useProjectSelection();
   const tabbed = current !== null && !isDetail && current.entry.views.length > 1 ? current : null;
@@ -46,7 +46,7 @@ export const PageHeader = ({ title, description, isDetail, actions }: PageHeader
             </span>
           )
         }
-        description={description}
+        help={help}
         actions={actions}
       />
       {tabbed && (

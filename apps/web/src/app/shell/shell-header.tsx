@@ -30,7 +30,7 @@ export const ShellHeader = ({ path, status }: ShellHeaderProps) => {
   const areTasksShown = useDeferredRender(taskList);
   return (
     <header className="sticky top-0 z-20 border-b border-line bg-surface">
-      <div className="mx-auto flex min-h-14 max-w-[140rem] flex-wrap items-center gap-x-2 gap-y-2 px-4 py-2 sm:gap-x-5 sm:px-6">
+      <div className="mx-auto flex min-h-12 max-w-[140rem] flex-wrap items-center gap-x-2 gap-y-2 px-4 py-1.5 sm:gap-x-5 sm:px-6">
         <NavDrawer path={path} />
         <ProjectSwitcher path={path} />
         <ConnectionBadge

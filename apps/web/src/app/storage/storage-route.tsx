@@ -13,7 +13,7 @@ export const StorageRoute = () => {
   const name = useSearchParams().get('name');
   if (!name)
     return (
-      <AppFrame title="Storage" description="A storage pool is a directory or a Ceph pool that holds VM disks.">
+      <AppFrame title="Storage">
         {({ currentUser }) => (
           <>
             <PoolsPanel />

@@ -14,14 +14,7 @@ import { AppFrame } from '../app-frame';
 const TABS = ['policies', 'coverage', 'repositories', 'site'] as const;
 
 /** The VM backups page, with tabs for backups, policies, coverage, repositories and site recovery. */
-export const VmBackupsRoute = () => (
-  <AppFrame
-    title="VM backups"
-    description="Schedule, verify and restore the backups of all VMs, including deleted VMs."
-  >
-    {() => <VmBackupsPage />}
-  </AppFrame>
-);
+export const VmBackupsRoute = () => <AppFrame title="VM backups">{() => <VmBackupsPage />}</AppFrame>;
 
 const VmBackupsPage = () => {
   const params = useSearchParams();

@@ -57,8 +57,6 @@ export const VmsRoute = () => {
       </AppFrame>
     </ProjectScope>
   ) : (
-    <AppFrame title="VMs" description="Virtual machines that run on the nodes of this cluster.">
-      {() => <VmsPanel key={selected} />}
-    </AppFrame>
+    <AppFrame title="VMs">{() => <VmsPanel key={selected} />}</AppFrame>
   );
 };

@@ -70,7 +70,7 @@ export const HostView = (props: HostViewProps) => {
         <PageTitle
           parent={{ href: '/hosts', label: 'Hosts' }}
           title={name}
-          description={host && describeHost(host, areNodesKnown)}
+          badge={host && <p className="text-xs text-soft">{describeHost(host, areNodesKnown)}</p>}
           actions={host && <ActionMenu name={name} size="normal" actions={actions} />}
         />
         {host && <PageTabs label="Host sections" tabs={links} />}
