@@ -131,5 +131,5 @@ const isOtherReplicaUnreachableError = (message: ConsoleMessage, page: Page): bo
 export const saveScreenshot = async (page: Page, name: string): Promise<void> => {
   if (process.env['QUORATE_PICTURES'] !== '1') return;
   await page.evaluate(() => window.scrollTo(0, 0));
-  await page.screenshot({ path: testDir('screenshots', `${name}.png`), fullPage: true });
+  await page.screenshot({ path: testDir('screenshots', `${name}.png`), fullPage: true, animations: 'disabled' });
 };

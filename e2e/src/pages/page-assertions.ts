@@ -127,3 +127,15 @@ const installTabTracker = (page: Page): Promise<void> =>
     ];
     Object.assign(window, { tabTracker: { hasWrapped: () => hasWrapped, problems } });
   });
+
+/** Saves NAME-light.png, NAME-dark.png and NAME-phone.png in .quorate/test/screenshots, if QUORATE_PICTURES=1 is set. */
+export const saveScreenshots = async (page: Page, name: string): Promise<void> => {
+  if (process.env['QUORATE_PICTURES'] !== '1') return;
+  const viewport = page.viewportSize() ?? DEFAULT_VIEWPORT;
+  for (const variant of ['dark', 'phone', 'light'] as const) {
+    await page.emulateMedia({ colorScheme: variant === 'dark' ? 'dark' : 'light' });
+    await page.setViewportSize(variant === 'phone' ? NARROW_VIEWPORT : viewport);
+    await expectLoaded(page);
+    await saveScreenshot(page, `${name}-${variant}`);
+  }
+};

@@ -33,6 +33,8 @@ export class Cluster {
   isRollingBack = false;
   /** An API token with the admin role. */
   token = '';
+  /** Ends the checks that watch the cluster. */
+  isClosed = false;
   readonly #options: ClusterOptions;
   #hostCount = 0;
 
@@ -64,14 +66,19 @@ export class Cluster {
     return this.#options.usesSocket ? this.host(0).admin : createApi(replicas, token);
   }
 
-  /** Starts the first replica, and creates the first administrator. */
-  async create(): Promise<void> {
+  /** Starts the first replica. */
+  async boot(): Promise<void> {
     const first = this.host(0);
     first.powerOn();
     first.daemon.start();
     await until('the first replica is ready', async () => (await first.admin.cluster.status.query()).quorum.hasQuorum);
+  }
+
+  /** Starts the first replica, and creates the first administrator. */
+  async create(): Promise<void> {
+    await this.boot();
     const apiToken = { name: 'simulator', role: 'admin' } as const;
-    const created = await first.admin.access.init.mutate({
+    const created = await this.host(0).admin.access.init.mutate({
       userName: ADMINISTRATOR.name,
       password: ADMINISTRATOR.password,
       apiToken,
@@ -156,7 +163,7 @@ export class Cluster {
       else if (leaders.get(term) !== server) violate(`term ${raft.data.term} has two leaders`);
       leaders.set(term, server);
     }
-    schedule(WATCH_EVERY_MS, () => this.#watchLeaders(leaders), world.root);
+    if (!this.isClosed) schedule(WATCH_EVERY_MS, () => this.#watchLeaders(leaders), world.root);
   }
 }
 

@@ -113,7 +113,7 @@ export const untilNoLeftovers = async (cluster: Cluster): Promise<void> => {
  * deadline long before a VM runs twice. A restore or recovery discards leases, so it ends the check.
  */
 const watchLeases = (cluster: Cluster, latest = { term: 0, index: 0 }): void => {
-  if (cluster.rollbackCount > 0) return;
+  if (cluster.rollbackCount > 0 || cluster.isClosed) return;
   for (const { etcd } of cluster.hosts) {
     latest.term = Math.max(latest.term, etcd?.raft.data.term ?? 0);
     latest.index = Math.max(latest.index, etcd?.state.appliedIndex ?? 0);

@@ -7,20 +7,34 @@ import { tmpdir } from 'node:os';
 import { dirname, join, relative } from 'node:path';
 import { createInterface } from 'node:readline';
 import { buildServedSimulator } from '../../build.mjs';
-import type { Credentials, FromSimulator, ServedOptions, Target, ToSimulator, Traffic } from './messages';
+import { createCalls } from './calls';
+import { type Clients, createClients } from './clients';
+import type { Controls, Credentials, FromSimulator, ServedOptions, Target, ToSimulator, Traffic } from './messages';
+import { createPatches, type Patches } from './patches';
 
-export type ServedCluster = Credentials & {
-  /** The public listener of the first replica, `host-0`. It serves plain HTTP. */
-  readonly url: string;
-  /** The admin socket of the first replica. */
-  readonly socketPath: string;
-  /** Returns the errors that the replicas have logged, the violations of safety, and the calls without a model. */
-  readonly faults: () => readonly string[];
-  readonly close: () => Promise<void>;
-};
+export type ServedCluster = Credentials &
+  Clients &
+  Patches & {
+    /** Faults, further hosts and the simulated clock. */
+    readonly hosts: Controls;
+    /** The public listeners of all hosts, by their number. */
+    readonly urls: readonly string[];
+    /** The public listener of the first replica, `host-0`. It serves plain HTTP. */
+    readonly url: string;
+    /** The admin socket of the first replica. */
+    readonly socketPath: string;
+    /**
+     * Returns the violations of safety, the calls without a model, and the errors that the replicas have logged. After an
+     * injected fault, only the internal errors of requests count.
+     */
+    readonly faults: () => readonly string[];
+    readonly close: () => Promise<void>;
+  };
 
 /** Starts a new cluster that has only its administrator. Close the previous cluster first. */
 export type ServeCluster = (options?: ServedOptions) => Promise<ServedCluster>;
+
+const MAX_HOSTS = 7;
 
 /**
  * Starts the simulator as a child process, which exits with the calling process. Loading and warming up the simulator
@@ -42,17 +56,18 @@ export const startSimulator = async (dashboardDir?: string): Promise<ServeCluste
   const sockets = new Map<number, Socket>();
   let connectionCount = 0;
   let timeline: string[] = [];
-  let onStarted: (message: Exclude<FromSimulator, Traffic>) => void = () => undefined;
+  const calls = createCalls(send);
+  let patches = createPatches(calls.call);
   createInterface({ input: child.stdout as Socket }).on('line', (line) => timeline.push(line));
-  child.on('exit', (code, signal) => onStarted({ kind: 'failed', reason: `it has exited with ${signal ?? code}` }));
+  child.on('exit', (code, signal) => calls.abort(`the simulator has exited with ${signal ?? code}`));
   child.on('message', (message: FromSimulator) => {
-    if (message.kind !== 'traffic') return onStarted(message);
+    if (message.kind !== 'traffic') return calls.receive(message, patches);
     const socket = sockets.get(message.id);
     if (message.data === 'close') socket?.destroySoon();
     else if (message.data === 'end') socket?.end();
     else socket?.write(message.data);
   });
-  if (dashboardDir !== undefined) send({ kind: 'install', dashboard: await readFiles(dashboardDir) });
+  if (dashboardDir !== undefined) void calls.call('install', await readFiles(dashboardDir));
 
   const forward = async (address: ListenOptions, target: Target): Promise<Server> => {
     const server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => {
@@ -71,28 +86,47 @@ export const startSimulator = async (dashboardDir?: string): Promise<ServeCluste
     const directory = await mkdtemp(join(tmpdir(), 'quorate-'));
     const socketPath = join(directory, 'admin.sock');
     const servers: Server[] = [];
-    for (let replica = 0; replica < (options.replicas ?? 1); replica += 1)
+    for (let replica = 0; replica < MAX_HOSTS; replica += 1)
       servers.push(await forward({ host: '127.0.0.1', port: 0 }, { replica, listener: 'public' }));
     const urls = servers.map((server) => `http://127.0.0.1:${(server.address() as AddressInfo).port}`);
     servers.push(await forward({ path: socketPath }, { replica: 0, listener: 'admin' }));
     const close = async (): Promise<void> => {
-      send({ kind: 'stop' });
+      await calls.call('stop');
       for (const server of servers) server.close();
       for (const socket of sockets.values()) socket.destroy();
       await rm(directory, { recursive: true });
     };
     timeline = [];
-    const result = await new Promise<Exclude<FromSimulator, Traffic>>((resolve) => {
-      onStarted = resolve;
-      send({ kind: 'start', options, urls });
-    });
-    if (result.kind === 'failed') {
+    patches = createPatches(calls.call);
+    const credentials = await calls.call<Credentials>('start', options, urls).catch(async (error: Error) => {
       await close();
-      throw new Error(`The simulator has not started the cluster: ${result.reason}\n${timeline.join('\n')}`);
-    }
-    const faults = () => timeline.filter((line) => / (error|VIOLATION): /.test(line));
-    return { ...result.credentials, url: urls[0] ?? '', socketPath, faults, close };
+      throw new Error(`The simulator has not started the cluster: ${error.message}\n${timeline.join('\n')}`);
+    });
+    const [url = ''] = urls;
+    const toControl =
+      (_target: object, name: string) =>
+      (...args: unknown[]) =>
+        calls.call('control', name, args);
+    return {
+      ...credentials,
+      ...createClients(url, credentials.apiToken),
+      ...patches,
+      hosts: new Proxy({}, { get: toControl }) as Controls,
+      url,
+      urls,
+      socketPath,
+      faults: () => findFaults(timeline),
+      close,
+    };
   };
+};
+
+const findFaults = (timeline: readonly string[]): string[] => {
+  const firstFault = timeline.findIndex((line) => line.includes(' FAULT: '));
+  const isAfterFault = (index: number): boolean => firstFault >= 0 && index > firstFault;
+  return timeline.filter((line, index) =>
+    (isAfterFault(index) ? / (error: request failed|VIOLATION:) / : / (error|VIOLATION): /).test(line),
+  );
 };
 
 const readFiles = async (directory: string): Promise<Map<string, Buffer>> => {
