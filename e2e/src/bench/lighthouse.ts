@@ -143,7 +143,7 @@ const runLighthouse = async (
   // Lighthouse occasionally misses the start of a trace, and recommends a retry in that case.
   const report = first.runtimeError === undefined ? first : await runOnce();
   const requested = JSON.stringify(report.audits['network-requests']?.details ?? {});
-  if (requested.includes('/trpc/cluster.watch') !== isSignedIn) throw new Error('Lighthouse audited the wrong page');
+  if (requested.includes('safety.get') !== isSignedIn) throw new Error('Lighthouse audited the wrong page');
   if (report.runtimeError) throw new Error(`Lighthouse failed: ${report.runtimeError.message}`);
   const getScore = (name: Category) => Math.round((report.categories[name]?.score ?? 0) * 100);
   for (const name of CATEGORIES) {

@@ -3,7 +3,7 @@
  * without a reload. These helpers inject the failure, check the switch and measure how long it took.
  */
 import { performance } from 'node:perf_hooks';
-import { expect, type Locator, type Page, type Response } from '@playwright/test';
+import { expect, type Locator, type Page, type Response, type WebSocket } from '@playwright/test';
 import type { Cluster } from '../harness/cluster';
 import type { Replica } from '../harness/replica';
 import { waitFor } from '../harness/wait-for';
@@ -67,9 +67,15 @@ export const createFailoverPage = (page: Page, cluster: Cluster): FailoverPage =
         const url = new URL(response.url());
         if (url.origin === failedReplica.publicUrl || !url.pathname.startsWith('/trpc/') || response.status() !== 200)
           return;
-        firstResponseMs[url.pathname === '/trpc/cluster.watch' ? 'stream' : 'calls'] ??= performance.now() - startMs;
+        firstResponseMs.calls ??= performance.now() - startMs;
       };
-      page.on('response', onResponse);
+      const onSocket = (socket: WebSocket): void => {
+        if (new URL(socket.url()).host === new URL(failedReplica.publicUrl).host) return;
+        socket.once('framereceived', () => {
+          firstResponseMs.stream ??= performance.now() - startMs;
+        });
+      };
+      page.on('response', onResponse).on('websocket', onSocket);
       try {
         const injection = Promise.resolve(inject());
         await waitFor(() => firstResponseMs.calls !== undefined && firstResponseMs.stream !== undefined, {
@@ -80,7 +86,7 @@ export const createFailoverPage = (page: Page, cluster: Cluster): FailoverPage =
         await injection;
         await expectFailoverFrom(failedReplica);
       } finally {
-        page.off('response', onResponse);
+        page.off('response', onResponse).off('websocket', onSocket);
         const formatMs = (value: number | undefined) => (value === undefined ? '(never)' : `${Math.round(value)} ms`);
         process.stdout.write(
           `${label}: calls answered after ${formatMs(firstResponseMs.calls)}, stream live after ${formatMs(firstResponseMs.stream)}\n`,

@@ -131,11 +131,12 @@ test.describe('dashboard failover', () => {
     const origin = cluster.replica(0);
     const secondTab = await page.context().newPage();
     // After the second tab has loaded, block the serving replica for that tab only, so that the two tabs use different
-    // replicas.
+    // replicas. A route does not cut an open WebSocket, so the tab gets none to that replica, as behind a strict proxy.
+    const servingReplica = await failover.getServingReplica();
+    await secondTab.routeWebSocket(`${servingReplica.publicUrl.replace('http', 'ws')}/**`, (socket) => socket.close());
     await secondTab.goto(origin.publicUrl);
     await expect(createDashboardPage(secondTab).tolerance).toContainText('Survives 1 more failure');
     const secondTabFailover = createFailoverPage(secondTab, cluster);
-    const servingReplica = await failover.getServingReplica();
     if ((await secondTabFailover.getServingReplica()) === servingReplica)
       await secondTabFailover.failOver(servingReplica, {
         label: 'unreachable',

@@ -14,7 +14,6 @@ test.describe('changing VMs in the dashboard', () => {
   /** The `Converged` condition of `web1`, or null to leave the VM as it is. */
   let converged: Pick<Condition, 'message' | 'reason' | 'status'> | null = null;
   let calls: (readonly [procedure: string, input: object])[] = [];
-  const watchedNames: (string | undefined)[] = [];
   const withCondition = (vm: Vm): Vm =>
     vm.metadata.name === 'web1' && converged
       ? { ...vm, status: { ...vm.status, conditions: [{ ...converged, type: 'Converged', since: SINCE }] } }
@@ -33,11 +32,6 @@ test.describe('changing VMs in the dashboard', () => {
           get: (name, signal) => vms.get(name, signal).then(withCondition),
           list: (input, signal) =>
             vms.list(input, signal).then((all) => ({ ...all, items: all.items.map(withCondition) })),
-          watch: async function* (signal, options) {
-            watchedNames.push(options?.name);
-            for await (const message of vms.watch(signal))
-              yield { ...message, changed: message.changed.map(withCondition) };
-          },
           reboot: record('reboot', (input, context) => {
             if (input.name === 'db1') throw new AppError('VM_BUSY', { message: 'VM db1 is being migrated' });
             return vms.reboot(input, context);
@@ -69,16 +63,11 @@ test.describe('changing VMs in the dashboard', () => {
     await expect(notice.getByRole('button', { name: 'Power off…' })).toBeEnabled();
   });
 
-  test('watches only the VM of the page, and shows a change that another client requested', async ({
-    page,
-    vmsPage,
-    replica,
-  }) => {
+  test('shows a change that another client requested', async ({ page, vmsPage, replica }) => {
     converged = { status: 'unknown', reason: 'ShuttingDown', message: 'waiting for the guest' };
     await resetAndGoTo(page, '/vms?name=web1');
     await expectText(page, 'Shutting down');
     await expect(page.getByRole('button', { name: 'Reboot…' })).toHaveAccessibleDescription(/busy \(shutting down\)/);
-    await expect.poll(() => watchedNames.at(-1)).toBe('web1');
     converged = null;
     await replica.call({ method: 'POST', path: '/v1/vms/web1/stop', body: {} });
     await expect(vmsPage.state).toHaveText('stopped');

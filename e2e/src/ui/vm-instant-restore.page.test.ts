@@ -19,10 +19,6 @@ test.describe('a VM that is being restored', () => {
         vms: {
           ...vms,
           get: (name, signal) => vms.get(name, signal).then(withStatus),
-          watch: async function* (signal) {
-            for await (const message of vms.watch(signal))
-              yield { ...message, changed: message.changed.map(withStatus) };
-          },
           undoRestore: (input, context) => {
             undoInput = input;
             return vms.undoRestore(input, context);

@@ -12,6 +12,7 @@ import { readReplicas } from './parse-response';
 import type { ClientPorts } from './ports';
 import type { ReplicaSelector } from './replica-selector';
 import { blamesEndpoint, decideRetry, getBudgetDelayMs, getOverloadDelayMs, MAX_BUDGET_WAIT_MS } from './retry';
+import type { OpenStream } from './socket';
 import { markIfUnknown, mayHaveApplied } from './unknown-outcome';
 import type { Watchdog } from './watchdog';
 
@@ -42,6 +43,7 @@ export type CallDeps = {
   readonly credentials: Credentials;
   readonly keyReleases: KeyReleases;
   readonly send: Send;
+  readonly openStream: OpenStream;
   readonly project?: string | null | undefined;
 };
 export type CallOptions = {

@@ -9,7 +9,7 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
 import type { Problem } from '@quorate/core/errors/problem';
 import { tryParseJson } from '@quorate/core/text/json';
-import { createParser } from 'eventsource-parser';
+import { createParser, type EventSourceMessage } from 'eventsource-parser';
 import { classifyFetchError, describeReason } from './failure-reason';
 import { readErrorBody, readErrorShape, readResult } from './parse-response';
 import type { ClientPorts, FetchInit } from './ports';
@@ -49,12 +49,18 @@ export type RequestTarget = {
   readonly releasedKeys?: readonly string[];
   readonly signal: AbortSignal;
 };
-export type ServerEvent = {
-  /** The event type, which defaults to "message". */
-  readonly type: string;
-  readonly data: string;
-  /** The last ID that the stream has sent, or an empty string before the first one. */
-  readonly lastEventId: string;
+/** `eventId` is the last ID that the stream has sent, with which it can be resumed. */
+export type ServerEvent = { readonly data: unknown; readonly eventId?: string | undefined };
+export type StreamRequest = {
+  /** The procedure's path, such as "cluster.watch". */
+  readonly path: string;
+  readonly input: unknown;
+  /** Set if the procedure is a query. The events are then `LiveResult`s. See `SocketRequest`. */
+  readonly refreshMs?: number | undefined;
+  /** Called when the replica has accepted the stream. */
+  readonly onOpen: () => void;
+  /** Called whenever the replica has sent something. */
+  readonly onBytes: () => void;
 };
 
 /** A query with a longer input is sent with POST, because replicas and proxies limit the length of a URL. */
@@ -91,15 +97,14 @@ export const sendRequest = async (
 };
 
 /**
- * Opens a subscription and yields its events. Calls `onOpen` when the replica accepts the stream, and `onBytes` for
- * each received chunk.
+ * Opens a subscription as server-sent events, and yields them.
  *
  * @throws The same errors as `sendRequest`. The end of the stream is also an error, because the API's streams never
  *   end.
  */
 export async function* openStream(
   ports: Pick<ClientPorts, 'fetch'>,
-  stream: { readonly path: string; readonly input: unknown; readonly onOpen: () => void; readonly onBytes: () => void },
+  stream: StreamRequest,
   target: RequestTarget,
 ): AsyncGenerator<ServerEvent, never> {
   const query = toQueryString(stream.input);
@@ -115,23 +120,20 @@ export async function* openStream(
   if (!response.ok || !isStream || response.body === null)
     throw toResponseError(response, await readBody(response, target), target.url);
   stream.onOpen();
-  const events: ServerEvent[] = [];
-  let lastEventId = '';
-  const parser = createParser({
-    onEvent: ({ event: type = 'message', data, id }) => {
-      lastEventId = id ?? lastEventId;
-      events.push({ type, data, lastEventId });
-    },
-  });
+  const events: EventSourceMessage[] = [];
+  let eventId: string | undefined;
+  const parser = createParser({ onEvent: (event) => events.push(event) });
   const reader = response.body.getReader();
   const decoder = new TextDecoder();
   try {
     for (let chunk = await readChunk(reader, target); chunk !== null; chunk = await readChunk(reader, target)) {
       stream.onBytes();
       parser.feed(decoder.decode(chunk, { stream: true }));
-      for (const event of events.splice(0)) {
-        if (event.type === 'serialized-error') throw toStreamError(event.data, target.url);
-        yield event;
+      for (const { event: type = 'message', data, id } of events.splice(0)) {
+        if (type === 'serialized-error') throw toStreamError(data, target.url);
+        if (type === 'return') throw unreachableError(target.url, 'ended');
+        eventId = id ?? eventId;
+        if (type === 'message') yield { data: JSON.parse(data), eventId: eventId || undefined };
       }
     }
   } finally {
@@ -237,7 +239,7 @@ const notQuorateError = (url: string, status: number): AppError =>
     data: { url, status, reason: 'not-quorate' },
   });
 
-const problemToError = (problem: Problem, response: Response | null): AppError => {
+export const problemToError = (problem: Problem, response: Response | null): AppError => {
   const retryAfter = response?.headers.get('retry-after') ?? null;
   const data = { ...problem.data, requestId: problem.requestId, ...(retryAfter === null ? {} : { retryAfter }) };
   return toReplicaError({ code: problem.code, message: problem.detail, hint: problem.hint, data });

@@ -91,10 +91,9 @@ const subscribe = (deps: CallDeps, op: Operation, observer: Observer): (() => vo
       observer.next({ result: { type: 'started' } });
       observer.next({ result: { type: 'state', state: 'pending', error: null } });
     },
-    onEvent: (event) => {
-      const data: unknown = JSON.parse(event.data);
+    onEvent: ({ data, eventId }) => {
       // tRPC delivers an event that the server sent with `tracked()` together with its ID.
-      const value = event.lastEventId === '' ? data : { id: event.lastEventId, data };
+      const value = eventId === undefined ? data : { id: eventId, data };
       observer.next({ result: { type: 'data', data: value } });
     },
     onLost: (error) => observer.next({ result: { type: 'state', state: 'connecting', error: toLinkError(error) } }),

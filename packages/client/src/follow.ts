@@ -4,7 +4,7 @@
  */
 import { type AppError, toAppError } from '@quorate/core/errors/app-error';
 import { backoffMs, type CallDeps, ensureFreshToken, getFailureReason, withJitter } from './call';
-import { openStream, type ServerEvent, unreachableError } from './exchange';
+import { type ServerEvent, type StreamRequest, unreachableError } from './exchange';
 import { readReplicas } from './parse-response';
 import { SILENT } from './replica-selector';
 import { blamesEndpoint, decideRetry, getBudgetDelayMs } from './retry';
@@ -12,11 +12,7 @@ import { blamesEndpoint, decideRetry, getBudgetDelayMs } from './retry';
 /** The daemon sends a ping every 10 s. This timeout detects a dead stream that a proxy keeps open. */
 const SILENCE_TIMEOUT_MS = 25_000;
 
-export type Stream = {
-  /** The procedure's path, such as "cluster.watch". */
-  readonly path: string;
-  readonly input: unknown;
-  readonly onOpen: () => void;
+export type Stream = Omit<StreamRequest, 'onBytes'> & {
   readonly onEvent: (event: ServerEvent) => void;
   /** Called when the stream is lost, before the client reconnects. */
   readonly onLost: (error: AppError) => void;
@@ -48,7 +44,7 @@ export const followStream = async (deps: CallDeps, stream: Stream): Promise<void
         { url, token },
       )) {
         failures = 0;
-        if (event.lastEventId !== '') lastEventId = event.lastEventId;
+        lastEventId = event.eventId ?? lastEventId;
         stream.onEvent(event);
       }
     } catch (thrown) {
@@ -84,7 +80,7 @@ const prepareReconnect = async (
 
 /** Yields the messages of one connection to one replica. */
 async function* readConnection(
-  { ports, selector, watchdog, project }: CallDeps,
+  { openStream, selector, watchdog, project }: CallDeps,
   stream: Stream,
   target: { readonly url: string; readonly token: string | null },
 ) {
@@ -100,10 +96,8 @@ async function* readConnection(
   try {
     onBytes();
     const events = openStream(
-      ports,
       {
-        path: stream.path,
-        input: stream.input,
+        ...stream,
         onBytes,
         onOpen: () => {
           selector.recordResponse(target.url);
@@ -113,9 +107,7 @@ async function* readConnection(
       { ...target, project, signal: AbortSignal.any([stream.signal, failoverSignal, silence.signal]) },
     );
     for await (const event of events) {
-      if (event.type === 'return') throw unreachableError(target.url, 'ended');
-      if (event.type !== 'message') continue;
-      const discovered = readReplicas(JSON.parse(event.data));
+      const discovered = readReplicas(event.data);
       if (discovered !== null) selector.addReplicas(target.url, discovered);
       yield event;
     }

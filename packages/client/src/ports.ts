@@ -11,12 +11,22 @@ export type FetchInit = {
   readonly redirect?: 'error';
 };
 
+/** The part of the standard `WebSocket` that the client uses. */
+export type ClientSocket = {
+  send(text: string): void;
+  close(): void;
+  addEventListener(type: 'open' | 'close' | 'error', listener: () => void): void;
+  addEventListener(type: 'message', listener: (event: { readonly data: unknown }) => void): void;
+};
+
 /**
  * The platform functions that the client depends on. Browsers and Node.js 20 or later provide them, and tests
  * substitute their own.
  */
 export type ClientPorts = {
   readonly fetch: (url: string, init: FetchInit) => Promise<Response>;
+  /** Opens a WebSocket. Without this, each stream has its own HTTP request. */
+  readonly openSocket?: ((url: string) => ClientSocket) | undefined;
   /** Returns the current time in Unix milliseconds. */
   readonly now: () => number;
   /** Returns the time in milliseconds on a clock that never jumps. */

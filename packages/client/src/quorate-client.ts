@@ -2,6 +2,8 @@
  * Creates the typed API client that the dashboard, the CLI and scripts use. Calls and streams fail over to another
  * replica when the current one fails, and a retried mutation is applied only once. See README.md.
  */
+
+import type { LiveResult } from '@quorate/core/api/socket';
 import { createTRPCClient, type TRPCClient } from '@trpc/client';
 import type { AnyRouter } from '@trpc/server';
 import type { CallDeps, Credentials } from './call';
@@ -9,11 +11,13 @@ import { createCombiningSend } from './combine-calls';
 import { createEndpointList } from './endpoints';
 import { createEnqueueBatcher, type Enqueue } from './enqueue-batcher';
 import { failoverLink } from './failover-link';
+import { followStream } from './follow';
 import { createKeyReleases } from './idempotency-key';
 import { type ClientPorts, platformPorts } from './ports';
 import { createProber } from './prober';
 import { createReplicaSelector, type ServingState } from './replica-selector';
 import { createResultWaiter, type WaitForJob } from './result-waiter';
+import { createStreamOpener } from './socket';
 import { createWatchdog } from './watchdog';
 
 export type QuorateClientOptions = {
@@ -59,12 +63,26 @@ export type ServingView = {
   readonly search: () => Promise<boolean>;
 };
 
+/** A query whose result the replica sends again whenever it changes. */
+export type LiveQuery = {
+  /** The procedure's path, such as "vms.list". */
+  readonly path: string;
+  readonly input: unknown;
+  readonly project: string | undefined;
+  /** The longest time for which a change may go unnoticed, from 1,000 to 300,000 ms. Changes in etcd arrive sooner. */
+  readonly refreshMs: number;
+  readonly onResult: (result: LiveResult) => void;
+  readonly signal: AbortSignal;
+};
+
 export type QuorateClient<Router extends AnyRouter> = {
   readonly api: TRPCClient<Router>;
   /** Enqueues one job, in a request that concurrent calls share. `api.jobs.enqueue` uses the same requests. */
   readonly enqueue: Enqueue;
   /** Waits until a job has finished or is quarantined, in a request that concurrent calls share. */
   readonly waitForJob: WaitForJob;
+  /** Follows a query with failover until its signal aborts. Rejects with an `AppError` that is not retried. */
+  readonly followQuery: (query: LiveQuery) => Promise<void>;
   readonly serving: ServingView;
   /** Returns the current token, for an upload to the serving replica. */
   readonly getToken: Credentials['get'];
@@ -93,6 +111,7 @@ export const createQuorateClient = <Router extends AnyRouter>({
     watchdog: createWatchdog(ports, selector, prober),
     keyReleases: createKeyReleases(),
     send: createCombiningSend(ports),
+    openStream: createStreamOpener(ports),
     credentials: typeof credentials === 'string' ? { get: () => credentials } : credentials,
   };
   const enqueue = createEnqueueBatcher(deps);
@@ -100,6 +119,11 @@ export const createQuorateClient = <Router extends AnyRouter>({
     api: createTRPCClient<Router>({ links: [failoverLink({ ...deps, enqueue })] }),
     enqueue,
     waitForJob: createResultWaiter(deps),
+    followQuery: ({ project: queryProject, onResult, ...query }) =>
+      followStream(
+        { ...deps, project: queryProject },
+        { ...query, onEvent: ({ data }) => onResult(data as LiveResult), onOpen: ignore, onLost: ignore },
+      ),
     getToken: () => deps.credentials.get(),
     serving: {
       state: selector.state,
@@ -111,3 +135,5 @@ export const createQuorateClient = <Router extends AnyRouter>({
     },
   };
 };
+
+const ignore = (): void => undefined;

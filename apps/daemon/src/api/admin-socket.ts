@@ -19,6 +19,7 @@ import type { ApiServices } from '../platform/rpc/services';
 import { createApp } from './http/app';
 import { requestSignal } from './http/request-signal';
 import { parseIdempotencyKey, parseProjectHeader, registerTrpc, releaseIdempotencyKeys } from './http/trpc-plugin';
+import { registerUpgrades } from './http/upgrades';
 import type { LocalPort } from './ports';
 import { registerAuditExport } from './rest/audit-export';
 import { registerConsoleSocket } from './rest/console-socket';
@@ -75,7 +76,7 @@ export const createAdminSocket = async (deps: AdminSocketDeps): Promise<AdminSoc
   await registerTrpc(app.fastify, { context, logger: deps.logger });
   registerAuditExport(app.fastify, { context });
   await registerSnapshotFiles(app.fastify, { context });
-  registerConsoleSocket(app, { context, isForeign: () => false });
+  registerConsoleSocket(app, { context, upgrades: registerUpgrades(app.fastify), isForeign: () => false });
   app.fastify.get('/local/state', async (_request, reply) => reply.send(deps.local.state()));
   app.fastify.post('/local/restart', async (_request, reply) => {
     await deps.local.checkCanRestart?.();

@@ -16,13 +16,16 @@ type PendingCall = {
 
 const procedureTypes = lazy(() => new Map(declaredProcedures().map(({ procedure, type }) => [procedure, type])));
 
+/** Returns the type of the procedure with this dotted name, or undefined if there is none. */
+export const getProcedureType = (path: string) => procedureTypes().get(path);
+
 /**
  * Calls a tRPC procedure from a REST route. `call.path` is the procedure's dotted name, such as `cluster.status`.
  *
  * @throws AppError `INTERNAL` if the router has no such procedure.
  */
 export const callProcedure = (call: Call, reply: FastifyReply): PendingCall => {
-  const type = procedureTypes().get(call.path);
+  const type = getProcedureType(call.path);
   if (type === undefined) throw new AppError('INTERNAL', { message: `unknown procedure ${call.path}` });
   const signal = requestSignal(reply);
   return { signal, result: callTRPCProcedure({ ...call, router: appRouter, type, signal, batchIndex: 0 }) };

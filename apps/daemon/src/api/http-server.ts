@@ -18,6 +18,7 @@ import type { Actor } from '../platform/rpc/actor';
 import type { ApiContext } from '../platform/rpc/init';
 import type { ApiServices } from '../platform/rpc/services';
 import { registerHealthRoutes } from './health-routes';
+import { registerApiSocket } from './http/api-socket';
 import { type App, createApp, type ServerCertificate } from './http/app';
 import { admitByCredentials, authenticate, type Caller, getRequestOrigin, lookUpCaller } from './http/authenticate';
 import { type Dashboard, registerDashboard } from './http/dashboard';
@@ -30,6 +31,7 @@ import { type SelectCertificate, toSelectionOptions } from './http/select-certif
 import { createSessionCookie, registerSessionCookie } from './http/session-cookie';
 import { collectRoutes, createTcpServer, type TcpServer } from './http/tcp-server';
 import { parseIdempotencyKey, parseProjectHeader, registerTrpc, releaseIdempotencyKeys } from './http/trpc-plugin';
+import { registerUpgrades } from './http/upgrades';
 import { registerConsoleSocket } from './rest/console-socket';
 import { OPENAPI_PATH, openApiDocument } from './rest/openapi';
 import { restRoutes } from './rest/routes';
@@ -138,7 +140,13 @@ export const createPublicServer = async (deps: PublicServerDeps): Promise<TcpSer
   registerHealthRoutes(app.fastify, { health: () => deps.services()?.health ?? null, closing: app.closing });
   registerOpenApi(app.fastify);
   await app.fastify.register(restRoutes({ context }));
-  registerConsoleSocket(app, { context, isForeign: (request) => classifySite(request, publicUrls) === 'foreign' });
+  const sockets = {
+    context,
+    upgrades: registerUpgrades(app.fastify),
+    isForeign: (request: FastifyRequest) => classifySite(request, publicUrls) === 'foreign',
+  };
+  registerConsoleSocket(app, sockets);
+  registerApiSocket(app.fastify, { ...sockets, logger });
   await registerTrpc(app.fastify, { context, logger: deps.logger });
   registerDownloads(app.fastify, deps.downloadsDir ?? null);
   const dashboard = await registerDashboard(app.fastify, { directory: deps.dashboardDir, isTls: tls !== null });

@@ -44,7 +44,7 @@ const routes = {
 export const appRouter = t.router(routes);
 
 /** This interval is shorter than the client's `PROBE_EVERY_MS`, so the client does not probe a healthy replica. */
-const PULSE_MS = 500;
+export const PULSE_MS = 500;
 /** Serves `cluster.watch?pulse`. It is a separate router because tRPC sets the ping interval per router. */
 export const pulseRouter = createTrpc(PULSE_MS).router(routes);
 

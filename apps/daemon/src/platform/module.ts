@@ -53,6 +53,7 @@ export const startPlatform = (context: PlatformContext, { isFinalizingRestore, s
       audit,
       events: { list: context.events.list, follow },
       maxAgeMs: context.maxAgeMs,
+      onNextWrite: context.resources.onNextWrite,
       mutations: {
         run,
         getRejection,

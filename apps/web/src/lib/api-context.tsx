@@ -2,21 +2,22 @@
 
 // Provides the API client and the query cache of the current session to React components.
 
-import type { ServingView } from '@quorate/client/quorate-client';
+import type { QuorateClient, ServingView } from '@quorate/client/quorate-client';
 import type { ServingState } from '@quorate/client/replica-selector';
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import type { AppRouter } from '@quorate/daemon/router';
 import { QueryClientProvider } from '@tanstack/react-query';
 import type { TRPCClient, TRPCClientErrorLike } from '@trpc/client';
 import { createTRPCContext, createTRPCOptionsProxy, type TRPCOptionsProxy } from '@trpc/tanstack-react-query';
-import { createContext, type ReactNode, useContext, useState, useSyncExternalStore } from 'react';
+import { createContext, type ReactNode, useContext, useEffect, useState, useSyncExternalStore } from 'react';
 import type { ApiFailure } from './api-failure';
+import { followLiveQueries } from './live/live-queries';
 import { getHomeUrl } from './navigate';
 import { createQueryClient } from './query-client';
 
 export type ApiClient = TRPCClient<AppRouter>;
 /** The tRPC client, together with a view of the replica that it currently uses. */
-export type Api = { readonly api: ApiClient; readonly serving: ServingView; readonly getToken: () => string | null };
+export type Api = Pick<QuorateClient<AppRouter>, 'api' | 'serving' | 'getToken' | 'followQuery'>;
 
 /** Builds the query options, keys and filters of each procedure: `useQuery(trpc.vms.get.queryOptions({ name }))`. */
 export type Trpc = TRPCOptionsProxy<AppRouter>;
@@ -47,6 +48,7 @@ export const ApiProvider = ({ client, onFailure, status, children }: ApiProvider
     if (status) created.setQueryData(trpc.cluster.status.queryKey(), status);
     return created;
   });
+  useEffect(() => followLiveQueries(queryClient, client.followQuery), [queryClient, client]);
   return (
     <ClientContext value={client}>
       <QueryClientProvider client={queryClient}>

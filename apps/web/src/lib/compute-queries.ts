@@ -1,38 +1,30 @@
 'use client';
 
 import { canManageProject } from '@quorate/core/access/project-access';
-/** Queries shared by the pages for VMs, nodes, storage, images and networks. They poll while their data is displayed. */
-import { isJobSettled } from '@quorate/core/jobs/phase';
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { type Trpc, useTRPC } from './api-context';
 import { useLive } from './live/live-context';
 import { useIsMember, useProject, useProjectOptions, useProjects, useRoles } from './project-context';
-import { derivedQueryKey } from './query-options';
+import { LIVE, LIVE_FAST } from './query-options';
 import { reportResponseWarnings } from './request-warnings';
 import { findResource } from './resources';
 import { useApiMutation } from './use-api-mutation';
 
-export const POLL_MS = 3_000;
-/** The polling interval while a job is operating on the displayed resource. */
-export const POLL_BUSY_MS = 500;
-/** Each safety report examines all VMs and backups, so it is polled less often than lists. */
-const SAFETY_POLL_MS = 10_000;
-
 /**
- * Polls the safety report for the VMs of the current project, for all hosts or for one. The query is disabled while
+ * Follows the safety report for the VMs of the current project, for all hosts or for one. The query is disabled while
  * there is no quorum. `report` is then null, and also after an error, because an old report could be falsely positive.
  */
 export const useSafety = (host?: string, isNeeded = true) => {
   const quorum = useLive().status?.quorum;
   const enabled = isNeeded && quorum?.hasQuorum === true;
-  const { trpc, queryKeyHashFn } = useProjectOptions();
+  const { queryKeyHashFn, ...projectOptions } = useProjectOptions();
   const query = useQuery(
     useTRPC().safety.get.queryOptions(
       { host },
       {
-        trpc,
+        ...projectOptions,
         enabled,
-        refetchInterval: SAFETY_POLL_MS,
+        ...LIVE,
         // A report is valid only for the voters that were reachable when it was computed.
         queryKeyHashFn: (key) => queryKeyHashFn([...key, quorum?.voters, quorum?.reachable]),
       },
@@ -41,23 +33,23 @@ export const useSafety = (host?: string, isNeeded = true) => {
   return { query, report: enabled && query.error === null ? (query.data ?? null) : null };
 };
 
-/** Polls the current metrics of each host, by host name. A host whose load is unknown is absent. */
+/** Follows the current metrics of each host, by host name. A host whose load is unknown is absent. */
 export const useHostLoad = (): ReadonlyMap<string, Readonly<Record<string, number>>> => {
-  const query = useQuery(useTRPC().history.hostLoad.queryOptions(undefined, { refetchInterval: SAFETY_POLL_MS }));
+  const query = useQuery(useTRPC().history.hostLoad.queryOptions(undefined, LIVE));
   const hosts = query.error === null ? (query.data?.hosts ?? []) : [];
   return new Map(hosts.map(({ name, metrics }) => [name, metrics]));
 };
 
-/** Polls the list of nodes. The query is disabled for members, who may not read nodes. */
+/** Follows the list of nodes. The query is disabled for members, who may not read nodes. */
 export const useNodes = () => {
   const trpc = useTRPC();
-  return useQuery(trpc.nodes.list.queryOptions({}, { enabled: !useIsMember(), refetchInterval: POLL_MS }));
+  return useQuery(trpc.nodes.list.queryOptions({}, { enabled: !useIsMember(), ...LIVE }));
 };
 
-/** Polls the list of storage pools. */
+/** Follows the list of storage pools. */
 export const usePools = () => {
   const trpc = useTRPC();
-  return useQuery(trpc.pools.list.queryOptions(undefined, { refetchInterval: POLL_MS }));
+  return useQuery(trpc.pools.list.queryOptions(undefined, LIVE));
 };
 
 /** Returns the storage pools that the current project may use. */
@@ -69,83 +61,71 @@ export const useAllowedPools = () => {
   );
 };
 
-/** Polls the list of images. */
+/** Follows the list of images. */
 export const useImages = () => {
   const trpc = useTRPC();
-  return useQuery(trpc.images.list.queryOptions(undefined, { ...useProjectOptions(), refetchInterval: POLL_MS }));
+  return useQuery(trpc.images.list.queryOptions(undefined, { ...useProjectOptions(), ...LIVE }));
 };
 
 /** Returns the ISO images that can be inserted into a CD drive. */
 export const useIsoImages = () =>
   (useImages().data?.items ?? []).filter(({ status }) => status.format === 'iso' && status.phase === 'ready');
 
-/** Polls the image catalogs. */
+/** Follows the image catalogs. */
 export const useImageCatalogs = () => {
   const trpc = useTRPC();
-  return useQuery(trpc.imageCatalogs.list.queryOptions(undefined, { refetchInterval: POLL_MS }));
+  return useQuery(trpc.imageCatalogs.list.queryOptions(undefined, LIVE));
 };
 
-/** Polls the list of networks. */
+/** Follows the list of networks. */
 export const useNetworks = () => {
   const trpc = useTRPC();
-  return useQuery(trpc.networks.list.queryOptions(undefined, { ...useProjectOptions(), refetchInterval: POLL_MS }));
+  return useQuery(trpc.networks.list.queryOptions(undefined, { ...useProjectOptions(), ...LIVE }));
 };
 
-/** Polls the list of security groups. */
+/** Follows the list of security groups. */
 export const useSecurityGroups = () => {
   const trpc = useTRPC();
-  return useQuery(trpc.securityGroups.list.queryOptions({}, { ...useProjectOptions(), refetchInterval: POLL_MS }));
+  return useQuery(trpc.securityGroups.list.queryOptions({}, { ...useProjectOptions(), ...LIVE }));
 };
 
-/** Polls the named PCI and USB devices. A project's member sees those that are granted to the project. */
-export const useDevices = () => useQuery(useTRPC().devices.list.queryOptions({}, { refetchInterval: POLL_MS }));
+/** Follows the named PCI and USB devices. A project's member sees those that are granted to the project. */
+export const useDevices = () => useQuery(useTRPC().devices.list.queryOptions({}, LIVE));
 
-/** Polls the list of load balancers. */
+/** Follows the list of load balancers. */
 export const useLoadBalancers = () => {
   const trpc = useTRPC();
-  return useQuery(trpc.loadBalancers.list.queryOptions({}, { ...useProjectOptions(), refetchInterval: POLL_MS }));
+  return useQuery(trpc.loadBalancers.list.queryOptions({}, { ...useProjectOptions(), ...LIVE }));
 };
 
-/** Polls the list of VM backup policies. */
+/** Follows the list of VM backup policies. */
 export const useVmBackupPolicies = () =>
-  useQuery(
-    useTRPC().vmBackupPolicies.list.queryOptions(undefined, { ...useProjectOptions(), refetchInterval: POLL_MS }),
-  );
+  useQuery(useTRPC().vmBackupPolicies.list.queryOptions(undefined, { ...useProjectOptions(), ...LIVE }));
 
 /** Returns the SSH keys that the current user has saved. */
 export const useSavedSshKeys = () => useQuery(useTRPC().sshKeys.list.queryOptions());
 
-/** Polls the backups of the named VM, or of all VMs if no name is given. */
+/** Follows the backups of the named VM, or of all VMs if no name is given. */
 export const useVmBackups = (vm?: string) => {
   const trpc = useTRPC();
-  return useQuery(
-    trpc.vmBackups.list.queryOptions(vm ? { vm } : {}, { ...useProjectOptions(), refetchInterval: POLL_MS }),
-  );
+  return useQuery(trpc.vmBackups.list.queryOptions(vm ? { vm } : {}, { ...useProjectOptions(), ...LIVE }));
 };
 
-/** Polls the deleted VM backups that can be undeleted, for one VM or for all VMs. */
+/** Follows the deleted VM backups that can be undeleted, for one VM or for all VMs. */
 export const useDeletedVmBackups = (vm?: string) => {
   const trpc = useTRPC();
   const input = { deleted: true, ...(vm ? { vm } : {}) };
-  return useQuery(trpc.vmBackups.list.queryOptions(input, { ...useProjectOptions(), refetchInterval: POLL_MS }));
+  return useQuery(trpc.vmBackups.list.queryOptions(input, { ...useProjectOptions(), ...LIVE }));
 };
 
-/** Polls a job until it has finished. */
+/** Follows a job until it has finished. */
 export const useJob = (id: string) => {
   const trpc = useTRPC();
-  return useQuery(
-    trpc.jobs.show.queryOptions(
-      { id },
-      {
-        refetchInterval: ({ state }) =>
-          state.status === 'error' ? POLL_MS : state.data && isJobSettled(state.data.phase) ? false : POLL_BUSY_MS,
-      },
-    ),
-  );
+  return useQuery(trpc.jobs.show.queryOptions({ id }, LIVE_FAST));
 };
 
-/** The query key of one VM's page. The cached value is the VM, or null if the VM does not exist. */
-export const vmKey = (trpc: Trpc, name: string) => derivedQueryKey(trpc.vms.get.pathKey(), { name });
+/** The query key of one VM's page. */
+export const vmKey = (trpc: Trpc, name: string) => trpc.vms.get.queryKey({ name });
 
 /** Returns a function that refetches all compute queries. */
 export const useRefreshCompute = (): (() => void) => {

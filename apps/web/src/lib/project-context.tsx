@@ -10,6 +10,7 @@ import { createContext, type ReactNode, useContext, useEffect, useEffectEvent, u
 import { useTRPC } from './api-context';
 import { useLive } from './live/live-context';
 import { createTextPreference } from './preference';
+import { LIVE } from './query-options';
 import { findResource } from './resources';
 import { useCurrentUser } from './session/session-context';
 
@@ -20,7 +21,6 @@ type ProjectSelection = {
   readonly roles: RoleHolder;
 };
 
-const PROJECTS_POLL_MS = 10_000;
 const projectPreference = createTextPreference('quorate.project');
 const SelectionContext = createContext<ProjectSelection | null>(null);
 
@@ -30,7 +30,7 @@ export const ProjectScope = createContext<string | null>(null);
 /** Returns true if the user has the cluster role `member`, and therefore sees no cluster administration. */
 export const useIsMember = (): boolean => useCurrentUser().role === 'member';
 
-/** Polls the projects that the user may see, with their quotas and usage. */
+/** Follows the projects that the user may see, with their quotas and usage. */
 export const useProjects = () => {
   const enabled = useLive().status?.quorum.hasQuorum === true;
   return useQuery(
@@ -38,7 +38,7 @@ export const useProjects = () => {
       enabled,
       staleTime: 2_000,
       retryOnMount: false,
-      refetchInterval: PROJECTS_POLL_MS,
+      ...LIVE,
     }),
   );
 };
@@ -50,7 +50,7 @@ export const ProjectProvider = ({ children }: { readonly children: ReactNode }) 
   const identity = useQuery(
     useTRPC().session.whoAmI.queryOptions(undefined, {
       enabled: !roleAllows(user.role, 'operator'),
-      refetchInterval: PROJECTS_POLL_MS,
+      ...LIVE,
     }),
   );
   const roles = { role: user.role, projectRoles: (identity.data ?? user).projectRoles };
@@ -89,7 +89,7 @@ export const useProjectOptions = () => {
   // A cluster with only one project needs no header.
   const hasOtherProjects = (useProjects().data?.items.length ?? 0) > 1;
   const project = current === null || (current === 'default' && !hasOtherProjects) ? undefined : current;
-  return { trpc: { context: { project } }, queryKeyHashFn: (key: QueryKey) => hashKey([...key, project]) };
+  return { project, trpc: { context: { project } }, queryKeyHashFn: (key: QueryKey) => hashKey([...key, project]) };
 };
 
 export type ProjectOptions = ReturnType<typeof useProjectOptions>;

@@ -22,3 +22,16 @@ export const derivedQueryKey = (pathKey: QueryKey, params: Readonly<Record<strin
   ...pathKey,
   { type: 'derived', params },
 ];
+
+/** `refreshMs` is the longest time for which a change outside etcd, such as a VM's usage, may go unnoticed. */
+export type LiveMeta = { readonly refreshMs: number };
+
+/**
+ * Has the replica send a query's result whenever it changes, while the query is displayed. This works for the options
+ * of `queryOptions` and `infiniteQueryOptions`, but not for a `derivedQueryKey`. See `live/live-queries.ts`.
+ */
+export const LIVE = { meta: { refreshMs: 5_000 } satisfies LiveMeta } as const;
+/** `LIVE` for a cheap query that shows progress or the outcome of the user's action. */
+export const LIVE_FAST = { meta: { refreshMs: 1_000 } satisfies LiveMeta } as const;
+/** `LIVE` for a query that is expensive, or whose result rarely changes. */
+export const LIVE_SLOW = { meta: { refreshMs: 30_000 } satisfies LiveMeta } as const;

@@ -3,8 +3,6 @@
  * interpreting them. A client presents a ticket from `vms.console` or `vms.tunnel`, or credentials, in which case the
  * route calls that procedure itself. The WebSocket closes when the session or API token behind the ticket loses access.
  */
-import { ServerResponse } from 'node:http';
-import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import {
   CONSOLE_ERROR_CLOSE_CODE,
@@ -22,7 +20,7 @@ import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { parseFullName } from '@quorate/core/resources/names';
 import { systemClock } from '@quorate/kit/clock';
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import type { WebSocket } from 'ws';
+import type { ServerOptions, WebSocket } from 'ws';
 import {
   CONSOLE_SOCKET_PATH,
   consolePurpose,
@@ -35,6 +33,7 @@ import { checkAccess } from '../../platform/rpc/procedures';
 import { checkProjectRole } from '../../platform/rpc/project-access';
 import type { App } from '../http/app';
 import { getRequestOrigin } from '../http/authenticate';
+import type { Upgrades } from '../http/upgrades';
 import { callTicketProcedure, type FileRouteDeps, toFastifyPath } from './file-transfer';
 
 /** A viewer is disconnected after this many unanswered pings. */
@@ -43,35 +42,17 @@ const MAX_UNANSWERED_PINGS = 3;
 const MAX_CLOSE_REASON_BYTES = 123;
 
 type ConsoleDeps = FileRouteDeps & {
+  readonly upgrades: Upgrades;
   /** Returns true for a request from another site. Browsers do not apply CORS to WebSockets. */
   readonly isForeign: (request: FastifyRequest) => boolean;
 };
 
-/** Registers the console and tunnel routes and the server's handler for WebSocket upgrades. */
+/** Registers the console and tunnel routes. */
 export const registerConsoleSocket = (app: App, deps: ConsoleDeps): void => {
   const { fastify } = app;
-  const heads = new WeakMap<object, Buffer>();
-  // Node.js does not pass upgrade requests to Fastify. Route them manually, so that the usual hooks apply.
-  fastify.server.on('upgrade', (request, socket, head) => {
-    socket.on('error', () => undefined);
-    const response = new ServerResponse(request);
-    try {
-      response.assignSocket(socket as Socket);
-    } catch {
-      // The request was pipelined, and the previous response is still using the socket.
-      return void socket.destroy();
-    }
-    response.shouldKeepAlive = false;
-    response.once('finish', () => socket.end(() => socket.destroy()));
-    // Node.js no longer manages this socket. Until the WebSocket takes over, close it on a timeout or disconnect.
-    for (const event of ['timeout', 'end']) socket.once(event, () => heads.has(request) && socket.destroy());
-    heads.set(request, head);
-    fastify.routing(request, response);
-  });
   const createHandler = (type: StreamType) => async (request: FastifyRequest, reply: FastifyReply) => {
     const { services, vm, target, recheck, holder, project } = await authorize(deps, reply, type);
-    const head = heads.get(request.raw);
-    if (head === undefined)
+    if (!deps.upgrades.isUpgrade(request))
       throw new AppError('INVALID_INPUT', {
         message: 'this endpoint requires a WebSocket connection',
         hint: 'Use "quorate vm console", "quorate port-forward" or the dashboard.',
@@ -84,18 +65,16 @@ export const registerConsoleSocket = (app: App, deps: ConsoleDeps): void => {
     const admission = holder && services.budgets.enter(holder, `${type}s`);
     socket.once('close', () => admission?.leave());
     admission?.enterProject(project);
-    const { WebSocketServer } = await import('ws');
     const guest = await ('port' in target
       ? services.consoles.openTunnel(vm, target.port, closed.signal)
       : services.consoles.open(vm, target.kind, closed.signal));
-    reply.hijack();
-    heads.delete(request.raw);
-    const options = { noServer: true, clientTracking: false, autoPong: false, maxPayload: CONSOLE_MESSAGE_BYTES };
-    const server = new WebSocketServer({
-      ...options,
+    // `relay` notices a stream that has failed during the handshake.
+    guest.on('error', () => undefined);
+    const options: ServerOptions = {
+      maxPayload: CONSOLE_MESSAGE_BYTES,
       handleProtocols: (offered) => offered.has(CONSOLE_PROTOCOL) && CONSOLE_PROTOCOL,
-    });
-    server.handleUpgrade(request.raw, socket, head, (viewer) => {
+    };
+    await deps.upgrades.accept(reply, options, (viewer) => {
       const closeIfRevoked = relay(viewer, guest, { recheck, isTunnel: type === 'tunnel' });
       // These two loops reject only when the console has closed.
       keepAlive(viewer, closeIfRevoked, closed.signal).catch(() => undefined);
@@ -208,8 +187,6 @@ const relay = (
     if (isTunnel && bytes.length === 0) guest.end(() => viewer.resume());
     else if (!guest.write(bytes)) viewer.pause();
   });
-  // Skip the pong if the viewer is not reading, because pongs would be buffered without limit.
-  viewer.on('ping', (bytes) => viewer.bufferedAmount === 0 && viewer.pong(bytes));
   // On an error, the WebSocket closes itself with a suitable status code.
   viewer.on('error', () => guest.destroy());
   viewer.once('close', () => guest.destroy());

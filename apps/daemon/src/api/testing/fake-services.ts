@@ -168,6 +168,7 @@ const fakeFeatureServices = (record: RecordCall, operations: ReturnType<typeof f
     nodes: fakeNodes(false, undefined, operations.add),
     manifests: fakeManifests(),
     maxAgeMs: () => 42_000,
+    onNextWrite: () => () => undefined,
     duties: fakeDuties(clusterStatus),
     restore: fakeRestore(record),
     recovery: fakeRecovery(record),

@@ -339,6 +339,7 @@ export const createResources = (
     /** Keeps copies of other records current with the same watch. See `SharedWatch`. */
     sync: watch.sync,
     onReload: watch.onReload,
+    onNextWrite: watch.onNextWrite,
     /** Returns the store for a kind of resource. */
     of: <R extends ResourceRecord, Report, Index extends string>(definition: ResourceDefinition<R, Report, Index>) => {
       const { plural } = definition.kind;

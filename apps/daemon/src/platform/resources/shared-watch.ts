@@ -120,6 +120,17 @@ export const createSharedWatch = ({ etcd, background }: SharedWatchDeps) => {
      * them. They then report only the differences, and miss a change that was reversed. The listener must not throw.
      */
     onReload: (listener: () => void): void => void reloadListeners.push(listener),
+    /** Calls `listener` once, when the watch has seen another write. Returns a function that cancels this. */
+    onNextWrite: (listener: () => void): (() => void) => {
+      const cancel = (): void => void waiters.delete(waiter);
+      const resolve = (): void => {
+        cancel();
+        listener();
+      };
+      const waiter = { revision: 0n, resolve };
+      waiters.add(waiter);
+      return cancel;
+    },
     /** Returns a revision up to which a loaded copy is complete. */
     revisionOf: (copy: PrefixCopy): bigint => {
       const loadedAt = subscriptions.get(copy)?.loadedAt ?? 0n;

@@ -28,6 +28,8 @@ export interface ApiServices extends MiddlewareHooks {
   readonly budgets: Pick<BudgetsService, 'admitChange' | 'admitHttpRequest' | 'enter'>;
   /** Returns the maximum staleness of a local read, in milliseconds, or null if it is unknown. */
   readonly maxAgeMs: () => number | null;
+  /** Calls the listener once, after the next write to etcd. Returns a function that cancels this. */
+  readonly onNextWrite: (listener: () => void) => () => void;
   readonly mutations: MutationService;
   readonly cpu: CpuLimiter;
   /** Limits the number of pending writes on this replica. */

@@ -8,7 +8,7 @@ import { useState } from 'react';
 import { memberLabel } from '../../components/member-label';
 import { listMemberActions, MEMBER_ACTION_DISPLAY } from '../../features/replicas/member-action';
 import { settingsQuery } from '../../features/settings/settings-query';
-import { useApi, useServingUrl, useTRPC } from '../../lib/api-context';
+import { useServingUrl, useTRPC } from '../../lib/api-context';
 import { navigate, toHref } from '../../lib/navigate';
 import { useRoles } from '../../lib/project-context';
 import { useSession } from '../../lib/session/session-context';
@@ -33,7 +33,7 @@ export const Palette = ({ members, onHelp, onClose }: PaletteProps) => {
   const [text, setText] = useState('');
   const documents = useQuery(documentsQuery);
   const settings = useQuery({
-    ...settingsQuery(useTRPC(), useApi(), members.find(({ isSelf }) => isSelf)?.id ?? ''),
+    ...settingsQuery(useTRPC()),
     enabled: role !== 'member',
   });
   const catalog = listCatalog(role, Object.values(projectRoles).includes('developer'));

@@ -4,7 +4,7 @@ import { useEffect, useState } from 'react';
 import { useServing } from '../../lib/api-context';
 
 /** The interval between readiness probes of the home replica while another replica is in use. */
-const PROBE_INTERVAL_MS = 3_000;
+const PROBE_INTERVAL_MS = 15_000;
 
 export type HomeReplica = {
   /** True if the home replica is ready but not in use. */

@@ -5,12 +5,10 @@
 import { type QueryFilters, useQueryClient } from '@tanstack/react-query';
 import { searchInput } from '../../components/list-search';
 import { type Trpc, useTRPC } from '../../lib/api-context';
-import { ABORT_ON_UNMOUNT, PAGINATED } from '../../lib/query-options';
+import { ABORT_ON_UNMOUNT, LIVE, PAGINATED } from '../../lib/query-options';
 
 const PAGE_SIZE = 100;
-/** These lists are polled, because no subscription reports their changes. */
-const POLL_MS = 10_000;
-const listOptions = { ...PAGINATED, refetchInterval: POLL_MS };
+const listOptions = { ...PAGINATED, ...LIVE };
 const toListInput = (search: string) => ({ limit: PAGE_SIZE, ...searchInput(search) });
 
 /** Lists all users, sorted by name. Requires the admin role. */

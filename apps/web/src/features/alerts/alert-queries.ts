@@ -3,13 +3,13 @@
 import type { ChannelKind } from '@quorate/core/api/alert-channels';
 import { useQueryClient } from '@tanstack/react-query';
 import { type Trpc, useTRPC } from '../../lib/api-context';
-import { ABORT_ON_UNMOUNT } from '../../lib/query-options';
+import { ABORT_ON_UNMOUNT, LIVE } from '../../lib/query-options';
 
-export const POLLING = { ...ABORT_ON_UNMOUNT, refetchInterval: 5_000, refetchIntervalInBackground: false } as const;
+export const ALERT_QUERY = { ...ABORT_ON_UNMOUNT, ...LIVE } as const;
 
-/** Polls the channels and mutes. `search` filters only the channels. */
+/** Follows the channels and mutes. `search` filters only the channels. */
 export const alertsQuery = (trpc: Trpc, search = '') =>
-  trpc.alerts.list.queryOptions(search === '' ? undefined : { search }, POLLING);
+  trpc.alerts.list.queryOptions(search === '' ? undefined : { search }, ALERT_QUERY);
 
 /** Returns a function that invalidates the alert queries after a change. */
 export const useInvalidateAlerts = (): (() => Promise<void>) => {

@@ -21,13 +21,13 @@ import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
 import { Skeleton } from '../../ui/skeleton';
 import { StatusLabel } from '../../ui/status-label';
-import { POLLING } from './alert-queries';
+import { ALERT_QUERY } from './alert-queries';
 
 const muteDialog = createLazyDialog(() => import('./alert-dialogs').then((file) => file.MuteDialog));
 
 /** Shows the open incidents, and lists those that have ended. */
 export const IncidentList = () => {
-  const query = useQuery(useTRPC().incidents.list.queryOptions(undefined, POLLING));
+  const query = useQuery(useTRPC().incidents.list.queryOptions(undefined, ALERT_QUERY));
   const ended = query.data?.incidents.filter(({ until }) => until !== null) ?? [];
   return (
     <>
@@ -76,7 +76,7 @@ export const IncidentList = () => {
 
 /** Shows one incident with its timeline, its VMs and its evidence. */
 export const IncidentView = ({ id }: { readonly id: string }) => {
-  const { data: incident, error } = useQuery(useTRPC().incidents.get.queryOptions({ id }, POLLING));
+  const { data: incident, error } = useQuery(useTRPC().incidents.get.queryOptions({ id }, ALERT_QUERY));
   const disabledReason = usePageContext().disabledReasonFor('operator');
   const [isMuting, setIsMuting] = useState(false);
   usePreloadDialogs(muteDialog);

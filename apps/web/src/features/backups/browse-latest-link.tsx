@@ -5,8 +5,7 @@ import { useQuery } from '@tanstack/react-query';
 import { usePageContext } from '../../components/page-context';
 import { PageLink } from '../../components/page-link';
 import { useTRPC } from '../../lib/api-context';
-
-const REFRESH_MS = 60_000;
+import { LIVE_SLOW } from '../../lib/query-options';
 
 /**
  * A link to the contents of the latest cluster backup. Renders nothing if there is no backup, or if the user's role
@@ -15,9 +14,7 @@ const REFRESH_MS = 60_000;
 export const BrowseLatestLink = () => {
   const trpc = useTRPC();
   const canBrowse = roleAllows(usePageContext().currentUser.role, 'operator');
-  const query = useQuery(
-    trpc.backups.list.queryOptions({ limit: 1 }, { refetchInterval: REFRESH_MS, enabled: canBrowse }),
-  );
+  const query = useQuery(trpc.backups.list.queryOptions({ limit: 1 }, { ...LIVE_SLOW, enabled: canBrowse }));
   const latest = query.data?.snapshots[0];
   if (latest === undefined) return null;
   return (

@@ -2,16 +2,16 @@
 
 import type { Job } from '@quorate/core/api/jobs';
 import { isJobSettled } from '@quorate/core/jobs/phase';
-import { useQuery, useQueryClient } from '@tanstack/react-query';
+import { useQueries, useQuery, useQueryClient } from '@tanstack/react-query';
 import { useEffect } from 'react';
 import { JobPhaseLabel } from '../../components/jobs/job-phase';
 import { PageLink } from '../../components/page-link';
-import { useApi, useTRPC } from '../../lib/api-context';
+import { useTRPC } from '../../lib/api-context';
 import { Button } from '../../ui/button';
 import { Panel } from '../../ui/panel';
 import { ProgressBar } from '../../ui/progress-bar';
 import { StatusLabel } from '../../ui/status-label';
-import { invalidateBackups, operationQuery, operationsQuery } from './backup-queries';
+import { invalidateBackups, operationQuery, operationsQueries } from './backup-queries';
 import { describeOperation, getOperationTitle, getSnapshotName, getVerificationFailure } from './describe-operation';
 
 type OperationsPanelProps = {
@@ -26,10 +26,9 @@ type OperationsPanelProps = {
  * there are no such jobs.
  */
 export const OperationsPanel = ({ trackedJobId, onDismiss, onOpen }: OperationsPanelProps) => {
-  const api = useApi();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
-  const running = useQuery(operationsQuery(trpc, api)).data ?? [];
+  const running = useQueries({ queries: operationsQueries(trpc) }).flatMap(({ data }) => data?.jobs ?? []);
   const queriedJob = useQuery({ ...operationQuery(trpc, trackedJobId ?? ''), enabled: trackedJobId !== null }).data;
   const trackedJob = trackedJobId === null ? undefined : queriedJob;
   const jobs = [...(trackedJob ? [trackedJob] : []), ...running.filter(({ id }) => id !== trackedJob?.id)];

@@ -3,19 +3,15 @@
 import { platformPorts } from '@quorate/client/ports';
 import { keepPreviousData, type QueryClient, queryOptions } from '@tanstack/react-query';
 import type { ApiClient, Trpc } from '../../lib/api-context';
+import { LIVE } from '../../lib/query-options';
 import { invalidateBackups } from './backup-queries';
 import type { Rules } from './policy-draft';
 
-const POLL_MS = 5_000;
 /** The debounce delay of the preview while the user is typing. */
 const DEBOUNCE_MS = 250;
 
-/** Polls the cluster-wide backup policy. */
-export const backupPolicyQuery = (trpc: Trpc) =>
-  trpc.backups.policy.get.queryOptions(undefined, {
-    refetchInterval: POLL_MS,
-    refetchIntervalInBackground: false,
-  });
+/** Follows the cluster-wide backup policy. */
+export const backupPolicyQuery = (trpc: Trpc) => trpc.backups.policy.get.queryOptions(undefined, LIVE);
 
 /**
  * Previews the effect of `rules` after a debounce delay. If `rules` is null, previews a reset to the replicas'

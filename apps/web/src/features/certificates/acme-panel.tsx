@@ -12,6 +12,7 @@ import { TimeText } from '../../components/time-text';
 import { YamlButton } from '../../components/yaml-view';
 import { useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
+import { LIVE_FAST } from '../../lib/query-options';
 import { useQueryParams } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { Fact } from '../../ui/fact';
@@ -25,7 +26,6 @@ const settingsDialog = createLazyDialog(() => import('./acme-dialogs').then((fil
 const renewDialog = createLazyDialog(() => import('./acme-dialogs').then((file) => file.RenewAcmeDialog));
 const deleteDialog = createLazyDialog(() => import('./acme-dialogs').then((file) => file.DeleteAcmeDialog));
 
-const POLL_MS = { busy: 1_000, idle: 30_000 } as const;
 const PHASES = {
   off: {
     tone: 'neutral',
@@ -45,11 +45,7 @@ const isInProgress = (status?: AcmeStatus): boolean => status?.phase === 'pendin
 export const AcmePanel = () => {
   const trpc = useTRPC();
   const queryClient = useQueryClient();
-  const query = useQuery(
-    trpc.acme.get.queryOptions(undefined, {
-      refetchInterval: ({ state }) => (isInProgress(state.data) ? POLL_MS.busy : POLL_MS.idle),
-    }),
-  );
+  const query = useQuery(trpc.acme.get.queryOptions(undefined, LIVE_FAST));
   const [searchParams, updateSearchParams] = useQueryParams();
   usePreloadDialogs(settingsDialog);
   const status = query.data;

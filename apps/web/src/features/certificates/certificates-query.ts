@@ -1,8 +1,5 @@
 import type { Trpc } from '../../lib/api-context';
+import { LIVE_SLOW } from '../../lib/query-options';
 
-/** Certificates change only about once a month. The poll mainly picks up replicas that did not respond before. */
-const POLL_MS = 60_000;
-
-/** Polls the certificates of all replicas for the Certificates page. */
-export const certificatesQuery = (trpc: Trpc) =>
-  trpc.certificates.list.queryOptions(undefined, { refetchInterval: POLL_MS });
+/** Follows the certificates of all replicas for the Certificates page. */
+export const certificatesQuery = (trpc: Trpc) => trpc.certificates.list.queryOptions(undefined, LIVE_SLOW);

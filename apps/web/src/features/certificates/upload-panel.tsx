@@ -8,6 +8,7 @@ import { createLazyDialog, usePreloadDialogs } from '../../components/lazy-dialo
 import { usePageContext } from '../../components/page-context';
 import { useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
+import { LIVE_SLOW } from '../../lib/query-options';
 import { useQueryParams } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { Fact } from '../../ui/fact';
@@ -21,7 +22,7 @@ const deleteDialog = createLazyDialog(() => import('./upload-dialogs').then((fil
 /** Shows the uploaded certificate. The URL parameter `certificate` (`upload`, `delete`) opens a dialog. */
 export const UploadPanel = () => {
   const trpc = useTRPC();
-  const query = useQuery(trpc.uploadedCertificate.get.queryOptions(undefined, { refetchInterval: 30_000 }));
+  const query = useQuery(trpc.uploadedCertificate.get.queryOptions(undefined, LIVE_SLOW));
   const acmeReason = useQuery(trpc.acme.get.queryOptions()).data?.settings
     ? 'Delete the ACME certificate first.'
     : null;

@@ -6,15 +6,12 @@ import { ListState } from '../../components/list-state';
 import { RelativeTime } from '../../components/time-text';
 import { useTRPC } from '../../lib/api-context';
 import { formatBytes, formatCount } from '../../lib/format';
-import { ABORT_ON_UNMOUNT } from '../../lib/query-options';
+import { ABORT_ON_UNMOUNT, LIVE_SLOW } from '../../lib/query-options';
 import { type Column, DataTable } from '../../ui/data-table';
 import { Fact } from '../../ui/fact';
 import { Panel } from '../../ui/panel';
 import { ProgressBar } from '../../ui/progress-bar';
 import { DefragmentPanel } from './defragment-panel';
-
-/** The replica reads all records to count them, so the panel refreshes slowly. */
-const POLL_MS = 30_000;
 
 const BUDGET_COLUMNS: readonly Column<BudgetUsage>[] = [
   { header: 'Data', cell: ({ name }) => BUDGET_TITLES[name], sortValue: ({ name }) => BUDGET_TITLES[name] },
@@ -48,8 +45,7 @@ export const DatabasePanel = () => {
   const query = useQuery(
     useTRPC().database.usage.queryOptions(undefined, {
       ...ABORT_ON_UNMOUNT,
-      refetchInterval: POLL_MS,
-      refetchIntervalInBackground: false,
+      ...LIVE_SLOW,
     }),
   );
   const usage = query.data;

@@ -11,13 +11,11 @@ import { ListState } from '../../components/list-state';
 import { usePageContext } from '../../components/page-context';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { formatBytes, formatPlural, formatRoundTrip, formatSpan } from '../../lib/format';
-import { ABORT_ON_UNMOUNT } from '../../lib/query-options';
+import { ABORT_ON_UNMOUNT, LIVE } from '../../lib/query-options';
 import { saveFile } from '../../lib/save-file';
 import { Button } from '../../ui/button';
 import { type Column, DataTable } from '../../ui/data-table';
 import { Panel } from '../../ui/panel';
-
-const POLL_MS = 3_000;
 
 /** Shows the host stats of one replica or of all replicas, with a button that downloads a debug bundle. */
 export const ReplicaHostsPanel = ({ replica }: { readonly replica?: string }) => {
@@ -26,8 +24,7 @@ export const ReplicaHostsPanel = ({ replica }: { readonly replica?: string }) =>
   const query = useQuery(
     trpc.diagnostics.hosts.queryOptions(undefined, {
       ...ABORT_ON_UNMOUNT,
-      refetchInterval: POLL_MS,
-      refetchIntervalInBackground: false,
+      ...LIVE,
     }),
   );
   const bundle = useMutation({

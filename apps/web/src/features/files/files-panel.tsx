@@ -11,6 +11,7 @@ import { usePageContext } from '../../components/page-context';
 import { RelativeTime } from '../../components/time-text';
 import { useApi, useServing, useTRPC } from '../../lib/api-context';
 import { formatBytes, formatPlural } from '../../lib/format';
+import { LIVE } from '../../lib/query-options';
 import { downloadUrl } from '../../lib/save-file';
 import { useApiMutation } from '../../lib/use-api-mutation';
 import { useOpenDialog, useQueryParams } from '../../lib/use-query-params';
@@ -25,7 +26,6 @@ import { StatusLabel } from '../../ui/status-label';
 import type { Tone } from '../../ui/tone';
 import { UploadDialog } from './upload-dialog';
 
-const POLL_MS = 3_000;
 const TONES = {
   stored: 'ok',
   'too few copies': 'warning',
@@ -93,7 +93,7 @@ export const FilesPanel = () => {
   const disabledReason = usePageContext().disabledReasonFor('operator');
   const [params, updateQuery] = useQueryParams();
   const search = params.get('search') ?? '';
-  const query = useQuery(trpc.files.list.queryOptions(undefined, { refetchInterval: POLL_MS }));
+  const query = useQuery(trpc.files.list.queryOptions(undefined, LIVE));
   const [openDialog, setOpenDialog] = useOpenDialog<StoredFile | 'upload'>('upload');
   const dialogProps = { onClose: () => setOpenDialog(null), onChange: () => query.refetch() };
   const download = useApiMutation({

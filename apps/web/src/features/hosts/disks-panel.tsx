@@ -19,6 +19,7 @@ import { ReadFailure } from '../../components/failure-notice';
 import { usePageContext } from '../../components/page-context';
 import { useTRPC } from '../../lib/api-context';
 import { capitalize, formatList } from '../../lib/format';
+import { LIVE_SLOW } from '../../lib/query-options';
 import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
 import { type Column, DataTable } from '../../ui/data-table';
@@ -32,7 +33,6 @@ import { ManagedHost } from './managed-host';
 
 type Mount = ListHostDisksOutput['mounts'][number];
 
-const POLL_MS = 15_000;
 const SMART_LABELS: Record<Smart['status'], readonly [Tone, string]> = {
   passed: ['ok', 'Passed'],
   warning: ['warning', 'Warning'],
@@ -141,7 +141,7 @@ export const DisksPanel = ({ name }: { readonly name: string }) => (
 );
 
 const CurrentDisks = ({ name }: { readonly name: string }) => {
-  const { data, error } = useQuery(useTRPC().hostDisks.list.queryOptions({ name }, { refetchInterval: POLL_MS }));
+  const { data, error } = useQuery(useTRPC().hostDisks.list.queryOptions({ name }, LIVE_SLOW));
   const disabledReason = usePageContext().disabledReasonFor('admin');
   // The request keeps the list from the time of the click, so an erase applies only to the content that was shown.
   const [request, setRequest] = useState<DiskDialogRequest | null>(null);

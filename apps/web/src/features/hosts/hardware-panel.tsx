@@ -11,6 +11,7 @@ import { ReadFailure } from '../../components/failure-notice';
 import { usePageContext } from '../../components/page-context';
 import { useTRPC } from '../../lib/api-context';
 import { capitalize } from '../../lib/format';
+import { LIVE_SLOW } from '../../lib/query-options';
 import { Button } from '../../ui/button';
 import { type Column, DataTable } from '../../ui/data-table';
 import { Notice } from '../../ui/notice';
@@ -21,7 +22,6 @@ import { ManagedHost } from './managed-host';
 
 type Hardware = ListHostDevicesOutput['devices'][number];
 
-const POLL_MS = 15_000;
 const DETAIL_CLASSES = 'block text-xs font-normal wrap-anywhere text-soft';
 
 const listColumns = (type: Hardware['type']): Column<Hardware>[] => [
@@ -61,7 +61,7 @@ export const HardwarePanel = ({ name }: { readonly name: string }) => (
 );
 
 const CurrentHardware = ({ name }: { readonly name: string }) => {
-  const { data, error } = useQuery(useTRPC().hostDevices.list.queryOptions({ name }, { refetchInterval: POLL_MS }));
+  const { data, error } = useQuery(useTRPC().hostDevices.list.queryOptions({ name }, LIVE_SLOW));
   const disabledReason = usePageContext().disabledReasonFor('admin');
   const [selected, setSelected] = useState<Hardware | null>(null);
   const failure = <ReadFailure error={error} subject="The devices" hasStaleData={data !== undefined} />;

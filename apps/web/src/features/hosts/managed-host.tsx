@@ -8,11 +8,10 @@ import { DocumentLink } from '../../components/document-link';
 import { ReadFailure } from '../../components/failure-notice';
 import { useTRPC } from '../../lib/api-context';
 import { capitalizeSentence } from '../../lib/format';
+import { LIVE } from '../../lib/query-options';
 import { Empty } from '../../ui/empty';
 import { Notice } from '../../ui/notice';
 import { Skeleton } from '../../ui/skeleton';
-
-const POLL_MS = 10_000;
 
 type ManagedHostProps = {
   readonly name: string;
@@ -20,9 +19,9 @@ type ManagedHostProps = {
   readonly children: (report: HostReport, problem: string | null, quorateVersion: string | null) => ReactNode;
 };
 
-/** Polls the report of a host for one of its tabs, and shows why the report is missing or outdated. */
+/** Follows the report of a host for one of its tabs, and shows why the report is missing or outdated. */
 export const ManagedHost = ({ name, children }: ManagedHostProps) => {
-  const { data, error } = useQuery(useTRPC().hosts.get.queryOptions({ name }, { refetchInterval: POLL_MS }));
+  const { data, error } = useQuery(useTRPC().hosts.get.queryOptions({ name }, LIVE));
   const problem = data?.problem ? capitalizeSentence(data.problem) : null;
   return (
     <>

@@ -22,6 +22,7 @@ import { useOperations } from '../../components/tasks/task-queries';
 import { RelativeTime } from '../../components/time-text';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { capitalize, capitalizeSentence } from '../../lib/format';
+import { LIVE_FAST } from '../../lib/query-options';
 import { useApiMutation } from '../../lib/use-api-mutation';
 import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
@@ -37,7 +38,6 @@ import { ApplyNetworkDialog } from './network-preview';
 type NetworkProps = { readonly host: string; readonly network: HostNetworkReport; readonly problem: string | null };
 type Editor = { readonly network: HostNetworkReport; readonly original: HostInterface | null };
 
-const CHANGING_POLL_MS = 2_000;
 const TYPE_LABELS = { ethernet: 'NIC', bond: 'Bond', vlan: 'VLAN', bridge: 'Bridge' } as const;
 const STATE_TONES = { up: 'ok', 'no-carrier': 'warning', down: 'neutral' } as const;
 
@@ -89,9 +89,7 @@ const HostNetwork = ({ host, network, problem }: NetworkProps) => {
   const taskId = trial !== null && isTrialOpen(trial) ? trial.id : startedId;
   const task = useOperations().find(({ id }) => id === taskId);
   const isChanging = taskId !== null && (isTrialOpen(trial) || task === undefined || isTaskOpen(task));
-  useQuery(
-    useTRPC().hosts.get.queryOptions({ name: host }, { enabled: isChanging, refetchInterval: CHANGING_POLL_MS }),
-  );
+  useQuery(useTRPC().hosts.get.queryOptions({ name: host }, { enabled: isChanging, ...LIVE_FAST }));
   const removal = useApiMutation({
     run: (name: string, options) =>
       api.hostNetworks.plan.mutate(

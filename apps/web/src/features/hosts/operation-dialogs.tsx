@@ -14,6 +14,7 @@ import { refreshTasks } from '../../components/tasks/task-queries';
 import { type Trpc, useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
 import { capitalizeSentence, formatList, formatPlural } from '../../lib/format';
+import { LIVE } from '../../lib/query-options';
 import { Checkbox } from '../../ui/checkbox';
 import { Skeleton } from '../../ui/skeleton';
 import { StatusLabel } from '../../ui/status-label';
@@ -21,8 +22,6 @@ import { StatusLabel } from '../../ui/status-label';
 /** Without a name, an update or an upgrade applies to all hosts. */
 export type OperationTarget = { readonly kind: HostOperationKind; readonly name?: string | undefined };
 
-/** A plan queries every voter, and the nodes about every VM. */
-const PLAN_POLL_MS = 10_000;
 const TEXTS = {
   maintenance: {
     verb: 'Start maintenance',
@@ -45,9 +44,7 @@ const refreshHosts = (trpc: Trpc) => [...refreshTasks(trpc), trpc.hosts.pathFilt
 
 /** Loads the plan, and asks for consent to its downtime. More downtime in a later plan clears the checkbox. */
 const usePlan = (target: OperationTarget) => {
-  const plan = useQuery(
-    useTRPC().hostOperations.plan.queryOptions(target, { refetchInterval: PLAN_POLL_MS, gcTime: 0 }),
-  );
+  const plan = useQuery(useTRPC().hostOperations.plan.queryOptions(target, { ...LIVE, gcTime: 0 }));
   const [consent, setConsent] = useState({ confirmed: [] as DowntimeConsent[], allowQuorumLoss: false });
   const hosts = plan.data?.hosts ?? [];
   const vms = hosts.flatMap((host) => host.vms);

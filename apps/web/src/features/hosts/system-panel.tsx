@@ -8,6 +8,7 @@ import { ReadFailure } from '../../components/failure-notice';
 import { TimeText } from '../../components/time-text';
 import { useTRPC } from '../../lib/api-context';
 import { capitalize, capitalizeSentence } from '../../lib/format';
+import { LIVE_SLOW } from '../../lib/query-options';
 import { type Column, DataTable } from '../../ui/data-table';
 import { Fact } from '../../ui/fact';
 import { Panel } from '../../ui/panel';
@@ -66,7 +67,7 @@ const SystemFacts = ({ system, updates, quorateVersion }: HostReport & Pick<Host
 );
 
 const PendingUpdates = ({ name }: { readonly name: string }) => {
-  const { data, error } = useQuery(useTRPC().hosts.listUpdates.queryOptions({ name }, { refetchInterval: 60_000 }));
+  const { data, error } = useQuery(useTRPC().hosts.listUpdates.queryOptions({ name }, LIVE_SLOW));
   return (
     <>
       <ReadFailure error={error} subject="The updates" hasStaleData={data !== undefined} />

@@ -14,14 +14,13 @@ import { useConflictReason } from '../../components/tasks/task-queries';
 import { RelativeTime } from '../../components/time-text';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { capitalize, capitalizeSentence } from '../../lib/format';
+import { LIVE } from '../../lib/query-options';
 import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
 import { type Column, DataTable } from '../../ui/data-table';
 import { Panel } from '../../ui/panel';
 import { StatusLabel } from '../../ui/status-label';
 import { StartOperationDialog } from './operation-dialogs';
-
-const POLL_MS = { busy: 2_000, idle: 10_000 };
 
 const UpdateState = ({ problem, report, quorateVersion }: Host) => {
   if (problem !== null || report === null)
@@ -77,14 +76,7 @@ export const UpdatesPanel = () => {
   const queryClient = useQueryClient();
   const disabledReason = usePageContext().disabledReasonFor('admin');
   const [openDialog, setOpenDialog] = useState<'update' | 'upgrade' | null>(null);
-  const { data, error } = useQuery(
-    trpc.hosts.list.queryOptions(undefined, {
-      refetchInterval: ({ state }) =>
-        conflictReason !== null || state.data?.items.some(({ report }) => report?.updates.isBusy)
-          ? POLL_MS.busy
-          : POLL_MS.idle,
-    }),
-  );
+  const { data, error } = useQuery(trpc.hosts.list.queryOptions(undefined, LIVE));
   const check = useApiMutation({
     run: (input: { name?: string }, idempotency) => api.hostOperations.checkUpdates.mutate(input, idempotency),
     onSettled: () => queryClient.invalidateQueries(trpc.hosts.pathFilter()),

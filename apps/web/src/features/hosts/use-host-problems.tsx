@@ -8,9 +8,8 @@ import { hostPagePath } from '../../components/host-link';
 import { usePageContext } from '../../components/page-context';
 import { PageLink } from '../../components/page-link';
 import { useTRPC } from '../../lib/api-context';
+import { LIVE } from '../../lib/query-options';
 import { StatusLabel } from '../../ui/status-label';
-
-const POLL_MS = 10_000;
 
 /** Lists the problems in a host's last report, with the severities of the corresponding health checks. */
 const listProblems = ({ report, isOnline }: Host) => {
@@ -38,7 +37,7 @@ const listProblems = ({ report, isOnline }: Host) => {
  */
 export const useHostProblems = () => {
   const enabled = usePageContext().currentUser.role === 'admin';
-  const { data } = useQuery(useTRPC().hosts.list.queryOptions(undefined, { enabled, refetchInterval: POLL_MS }));
+  const { data } = useQuery(useTRPC().hosts.list.queryOptions(undefined, { enabled, ...LIVE }));
   return (name: string) => {
     const problems = data?.items.filter((host) => host.name === name).flatMap(listProblems) ?? [];
     if (problems.length === 0) return null;

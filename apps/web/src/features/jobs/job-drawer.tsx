@@ -22,7 +22,7 @@ type JobDrawerProps = {
 };
 
 /**
- * A drawer that polls one job and shows its details and actions. It also copies each update into the cached job lists.
+ * A drawer that follows one job and shows its details and actions. It also copies each update into the cached job lists.
  */
 export const JobDrawer = ({ id, pausedQueues, disabledReason, onMessage, onClose }: JobDrawerProps) => {
   const trpc = useTRPC();

@@ -2,36 +2,26 @@
 
 import type { Job } from '@quorate/core/api/jobs';
 import type { JobPhase } from '@quorate/core/jobs/phase';
-import { isJobFinished } from '@quorate/core/jobs/phase';
 import type { InfiniteData, QueryClient } from '@tanstack/react-query';
 import type { Trpc } from '../../lib/api-context';
 import type { ProjectOptions } from '../../lib/project-context';
-import { ABORT_ON_UNMOUNT, PAGINATED } from '../../lib/query-options';
+import { ABORT_ON_UNMOUNT, LIVE, LIVE_SLOW, PAGINATED } from '../../lib/query-options';
 import type { JobFilter } from './job-filter';
 
-/** The polling interval for queue counts and unfinished jobs while the page is visible. */
-const POLL_MS = 2_000;
-/** A finished job is still polled, less often, because another user can retry it. */
-const POLL_FINISHED_MS = 10_000;
 const PAGE_SIZE = 100;
 /** The number of failed jobs that are fetched to count the failures of the last 24 hours. */
 export const FAILED_JOBS_LIMIT = 50;
-const POLL_FAILED_MS = 30_000;
 
 const jobListInput = (filter: JobFilter) => ({ limit: PAGE_SIZE, ...filter });
 
-/** Polls all queues with their job counts by phase. */
+/** Follows all queues with their job counts by phase. */
 export const queuesQuery = (trpc: Trpc, search = '') =>
   trpc.jobs.queues.queryOptions(search === '' ? undefined : { search }, {
     ...ABORT_ON_UNMOUNT,
-    refetchInterval: POLL_MS,
-    refetchIntervalInBackground: false,
+    ...LIVE,
   });
 
-/**
- * Lists jobs page by page. The query does not poll, because `useJobList` refetches the first page when something
- * changes.
- */
+/** Lists jobs page by page. `useJobList` decides when the list is live. */
 export const jobListQuery = (trpc: Trpc, filter: JobFilter, projectOptions: ProjectOptions) =>
   trpc.jobs.list.infiniteQueryOptions(jobListInput(filter), {
     ...PAGINATED,
@@ -40,24 +30,15 @@ export const jobListQuery = (trpc: Trpc, filter: JobFilter, projectOptions: Proj
     gcTime: 0,
   });
 
-/** Polls one job with its attempts. */
-export const jobQuery = (trpc: Trpc, id: string) =>
-  trpc.jobs.show.queryOptions(
-    { id },
-    {
-      refetchInterval: ({ state }) =>
-        state.status === 'error' || (state.data && isJobFinished(state.data.phase)) ? POLL_FINISHED_MS : POLL_MS,
-      refetchIntervalInBackground: false,
-    },
-  );
+/** Follows one job with its attempts. */
+export const jobQuery = (trpc: Trpc, id: string) => trpc.jobs.show.queryOptions({ id }, LIVE);
 
-/** Polls the newest failed jobs for the overview page. */
+/** Follows the newest failed jobs for the overview page. */
 export const newestFailedQuery = (trpc: Trpc, { enabled }: { readonly enabled: boolean }) =>
   trpc.jobs.list.queryOptions(
     { phase: 'failed' satisfies JobPhase, limit: FAILED_JOBS_LIMIT },
     {
-      refetchInterval: POLL_FAILED_MS,
-      refetchIntervalInBackground: false,
+      ...LIVE_SLOW,
       enabled,
     },
   );

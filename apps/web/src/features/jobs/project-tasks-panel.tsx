@@ -10,9 +10,8 @@ import { ListState } from '../../components/list-state';
 import { usePageContext } from '../../components/page-context';
 import { RelativeTime } from '../../components/time-text';
 import { useTRPC } from '../../lib/api-context';
-import { POLL_MS } from '../../lib/compute-queries';
 import { useProjectOptions } from '../../lib/project-context';
-import { PAGINATED } from '../../lib/query-options';
+import { LIVE, PAGINATED } from '../../lib/query-options';
 import { useQueryParams } from '../../lib/use-query-params';
 import { DataTable } from '../../ui/data-table';
 import { Empty } from '../../ui/empty';
@@ -33,7 +32,7 @@ export const ProjectTasksPanel = () => {
   const query = useInfiniteQuery(
     useTRPC().jobs.list.infiniteQueryOptions(
       { limit: 50, ...searchInput(useSearch()) },
-      { ...PAGINATED, ...useProjectOptions(), refetchInterval: POLL_MS },
+      { ...PAGINATED, ...useProjectOptions(), ...LIVE },
     ),
   );
   const jobs = query.data?.pages.flatMap((page) => page.jobs) ?? [];

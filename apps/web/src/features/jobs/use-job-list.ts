@@ -7,10 +7,11 @@ import { type InfiniteScroll, useInfiniteScroll } from '../../components/infinit
 import { type QueryError, useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
 import { useProjectOptions } from '../../lib/project-context';
+import { LIVE } from '../../lib/query-options';
 import { type QueryChanges, useQueryParams } from '../../lib/use-query-params';
 import { type JobFilter, NO_JOB_FILTER, readJobFilter } from './job-filter';
 import { jobListQuery, keepFirstPage, queuesQuery } from './job-queries';
-import { countActiveJobs, countsSignature, type PhaseCounts, sumCounts } from './queue-sums';
+import { countsSignature, type PhaseCounts, sumCounts } from './queue-sums';
 
 export type JobList = {
   readonly filter: JobFilter;
@@ -46,7 +47,7 @@ export type JobList = {
 /**
  * Loads the job list page by page, with the filter from the URL.
  *
- * While the list is scrolled to the top, the first page is refetched whenever the counts change or any job is active.
+ * While the list is scrolled to the top, its first page is live.
  * When the user scrolls down, the list freezes so that rows do not move.
  */
 export const useJobList = (): JobList => {
@@ -59,7 +60,12 @@ export const useJobList = (): JobList => {
   // biome-ignore lint/correctness/useExhaustiveDependencies: the URL also has parameters that are not filters
   const filter = useMemo(() => readJobFilter(searchParams), [filterKey]);
   const projectOptions = useProjectOptions();
-  const query = useInfiniteQuery(jobListQuery(trpc, filter, projectOptions));
+  const [isPaused, setIsPaused] = useState(false);
+  const [isScrolled, setIsScrolled] = useState(false);
+  const [resetCount, setResetCount] = useState(0);
+  // A search also freezes the list, because it may have scanned many pages to find its results.
+  const isFrozen = isPaused || isScrolled || filter.search !== undefined;
+  const query = useInfiniteQuery({ ...jobListQuery(trpc, filter, projectOptions), ...(!isFrozen && LIVE) });
   const queues = useQuery(queuesQuery(trpc));
   const counts = useMemo(
     () => (queues.data ? sumCounts(queues.data.queues, filter.queue) : null),
@@ -67,13 +73,8 @@ export const useJobList = (): JobList => {
   );
   const signature = counts === null ? '' : countsSignature(counts);
 
-  const [isPaused, setIsPaused] = useState(false);
-  const [isScrolled, setIsScrolled] = useState(false);
-  const [resetCount, setResetCount] = useState(0);
-  // A search also freezes the list, because it may have scanned many pages to find its results.
-  const isFrozen = isPaused || isScrolled || filter.search !== undefined;
   const loadedSignature = useRef(signature);
-  const { refetch, isFetching } = query;
+  const { refetch } = query;
   // biome-ignore lint/correctness/useExhaustiveDependencies: runs only for a new filter and for the first counts
   useEffect(() => {
     if (filter.search !== undefined) loadedSignature.current = signature;
@@ -83,13 +84,13 @@ export const useJobList = (): JobList => {
     keepFirstPage(queryClient, trpc, filter);
     void refetch();
   }, [queryClient, trpc, filter, refetch, signature]);
-  const hasActiveJobs = counts !== null && countActiveJobs(counts) > 0;
-  // Check whether to refresh each time the queue counts are polled.
-  // biome-ignore lint/correctness/useExhaustiveDependencies: `dataUpdatedAt` triggers the check after each poll
   useEffect(() => {
-    if (isFrozen || isFetching || (!hasActiveJobs && signature === loadedSignature.current)) return;
-    refresh();
-  }, [queues.dataUpdatedAt, isFrozen]);
+    if (!isFrozen) loadedSignature.current = signature;
+  }, [isFrozen, signature]);
+  // biome-ignore lint/correctness/useExhaustiveDependencies: runs only when the list starts to update again
+  useEffect(() => {
+    if (!isFrozen) keepFirstPage(queryClient, trpc, filter);
+  }, [isFrozen]);
 
   const jobs = useMemo(() => deduplicateJobs(query.data?.pages.flatMap((page) => page.jobs) ?? []), [query.data]);
   const isCursorExpired = query.error !== null && toApiFailure(query.error).code === 'CURSOR_EXPIRED';

@@ -6,12 +6,10 @@ import type { CreateJoinTokenOutput } from '@quorate/core/api/join-tokens';
 import { type QueryFilters, useQueryClient } from '@tanstack/react-query';
 import { searchInput } from '../../components/list-search';
 import { type Trpc, useApi, useTRPC } from '../../lib/api-context';
-import { PAGINATED } from '../../lib/query-options';
+import { LIVE_FAST, PAGINATED } from '../../lib/query-options';
 import { type ApiMutation, useApiMutation } from '../../lib/use-api-mutation';
 
 const PAGE_SIZE = 50;
-/** The last join is polled because no live stream reports the result of a failed join. */
-const LAST_JOIN_POLL_MS = 2_000;
 
 /**
  * Queries the most recent join tokens. The live stream invalidates the query when a join progresses, and the query is
@@ -24,17 +22,11 @@ export const joinTokenPagesQuery = (trpc: Trpc, search: string) =>
   trpc.joinTokens.list.infiniteQueryOptions({ limit: PAGE_SIZE, ...searchInput(search) }, PAGINATED);
 
 /**
- * Polls the most recent join with a token, even after it has finished. This is the only source of the reason for a
+ * Follows the most recent join with a token, even after it has finished. This is the only source of the reason for a
  * rollback.
  */
 export const lastJoinQuery = (trpc: Trpc, tokenId: string) =>
-  trpc.cluster.addReplicaStatus.queryOptions(
-    { tokenId },
-    {
-      refetchInterval: LAST_JOIN_POLL_MS,
-      refetchIntervalInBackground: false,
-    },
-  );
+  trpc.cluster.addReplicaStatus.queryOptions({ tokenId }, LIVE_FAST);
 
 /** The options for a new join token. `ttl` is a duration such as "1h". */
 type NewJoinToken = {

@@ -3,9 +3,7 @@
 import { keepPreviousData, useQueryClient } from '@tanstack/react-query';
 import { searchInput } from '../../components/list-search';
 import { type Trpc, useTRPC } from '../../lib/api-context';
-import { PAGINATED } from '../../lib/query-options';
-
-const POLL_MS = 3_000;
+import { LIVE, PAGINATED } from '../../lib/query-options';
 
 /**
  * Returns the options of the infinite query for the keys with a prefix. `isLocal` reads the serving replica's local
@@ -20,9 +18,8 @@ export const keyPagesQuery = (
     {
       ...PAGINATED,
       placeholderData: keepPreviousData,
-      // Do not poll during a search, because a search scans all keys.
-      refetchInterval: search === '' ? POLL_MS : false,
-      refetchIntervalInBackground: false,
+      // A search is not live, because it scans all keys.
+      ...(search === '' && LIVE),
     },
   );
 

@@ -1,8 +1,9 @@
 'use client';
 
 import type { QuorateEvent } from '@quorate/core/events/event';
-import { useQuery } from '@tanstack/react-query';
+import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import { useApi, useTRPC } from '../../lib/api-context';
+import { useLive } from '../../lib/live/live-context';
 import { derivedQueryKey } from '../../lib/query-options';
 import { EVENT_MARKS, type Mark, toEditMarks, toEventMarks } from './marks';
 import { type Interval, type Period, toInterval } from './period';
@@ -21,15 +22,16 @@ const PAGE_SIZE = 200;
 /** Limits the requests for each of the two logs, because a filtered page can be empty. */
 const MAX_PAGES = 5;
 const EVENT_DAYS = 30;
-const POLL_MS = 60_000;
 const NO_MARKS: readonly Mark[] = [];
 
-/** Reads the marks of a period from the event log and, for a VM, from its activity. */
+/** Reads the marks of a period from the event log and, for a VM, from its activity, again after each event. */
 export const useMarks = (source: MarkSource, period: Period): Marks => {
   const api = useApi();
   const trpc = useTRPC();
+  const lastEventId = useLive().status?.lastEventId;
   const query = useQuery({
-    queryKey: derivedQueryKey(trpc.history.pathKey(), { marks: source, period }),
+    queryKey: derivedQueryKey(trpc.history.pathKey(), { marks: source, period, lastEventId }),
+    placeholderData: keepPreviousData,
     queryFn: async ({ signal }): Promise<Marks> => {
       const request = { ...toInterval(period, Date.now()), source, signal };
       const logs = await Promise.all([readEvents(api, request), readEdits(api, request)]);
@@ -42,7 +44,6 @@ export const useMarks = (source: MarkSource, period: Period): Marks => {
       const marks = logs.flatMap((log) => log.marks).filter(isInPeriod);
       return { marks: marks.sort((a, b) => b.atMs - a.atMs), notes: notes.filter((note) => note !== false) };
     },
-    refetchInterval: POLL_MS,
   });
   const failure = query.isError ? ['Failed to load the marks for migrations, backups and edits.'] : [];
   return query.data ?? { marks: NO_MARKS, notes: failure };

@@ -2,15 +2,14 @@
 
 import { keepPreviousData } from '@tanstack/react-query';
 import { useMemo } from 'react';
-import { ABORT_ON_UNMOUNT } from '../../lib/query-options';
+import { ABORT_ON_UNMOUNT, LIVE_SLOW } from '../../lib/query-options';
 import { useQueryParams } from '../../lib/use-query-params';
 import { type Period, type Preset, parsePeriod, toPeriodParams } from './period';
 
 /** The options of a query for a period. The previous charts stay visible while another period loads. */
 export const PERIOD_QUERY = {
   ...ABORT_ON_UNMOUNT,
-  refetchInterval: 30_000,
-  refetchIntervalInBackground: false,
+  ...LIVE_SLOW,
   placeholderData: keepPreviousData,
 } as const;
 

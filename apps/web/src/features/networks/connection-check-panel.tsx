@@ -17,9 +17,10 @@ import { toNumber, toOptional } from '../../components/form/form-rules';
 import { useApiForm } from '../../components/form/use-api-form';
 import { SecurityGroupLink } from '../../components/network-display';
 import { useTRPC } from '../../lib/api-context';
-import { POLL_MS, useLoadBalancers, useNetworks } from '../../lib/compute-queries';
+import { useLoadBalancers, useNetworks } from '../../lib/compute-queries';
 import { capitalizeSentence } from '../../lib/format';
 import { useProjectOptions } from '../../lib/project-context';
+import { LIVE } from '../../lib/query-options';
 import { getFullName, toNameOption } from '../../lib/resources';
 import { useQueryParams } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
@@ -142,7 +143,7 @@ const Explanation = ({ input }: { readonly input: ExplainConnectionInput }) => {
   const { data, error } = useQuery(
     useTRPC().securityGroups.explain.queryOptions(input, {
       ...useProjectOptions(),
-      refetchInterval: POLL_MS,
+      ...LIVE,
       gcTime: 0,
     }),
   );

@@ -8,7 +8,7 @@ import { VmLink } from '../../components/compute-components';
 import { ReadFailure } from '../../components/failure-notice';
 import { HostLink } from '../../components/host-link';
 import { useTRPC } from '../../lib/api-context';
-import { POLL_MS } from '../../lib/compute-queries';
+import { LIVE } from '../../lib/query-options';
 import { useQueryParams } from '../../lib/use-query-params';
 import { type Column, DataTable } from '../../ui/data-table';
 import { Fact } from '../../ui/fact';
@@ -25,7 +25,7 @@ const VISIBLE_ROWS = 25;
 
 /** Shows one network's drawing, settings and VMs. The query parameters `vm` and `backends` filter the VMs. */
 export const NetworkDetails = ({ name }: { readonly name: string }) => {
-  const query = useQuery(useTRPC().networks.topology.queryOptions({ name }, { refetchInterval: POLL_MS }));
+  const query = useQuery(useTRPC().networks.topology.queryOptions({ name }, LIVE));
   return (
     <>
       {query.isPending && <Skeleton className="h-64" />}

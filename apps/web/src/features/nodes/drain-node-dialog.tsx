@@ -11,16 +11,14 @@ import { MigrationPlan } from '../../components/migration-plan';
 import { useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
 import { formatList, formatPlural } from '../../lib/format';
+import { LIVE } from '../../lib/query-options';
 import { Checkbox } from '../../ui/checkbox';
 import { Skeleton } from '../../ui/skeleton';
-
-/** A plan queries the nodes about every VM. */
-const PLAN_POLL_MS = 10_000;
 
 /** Shows the plan of a drain and starts the drain. A VM whose downtime the user has not accepted stays on the node. */
 export const DrainNodeDialog = ({ node, onClose }: { readonly node: Node; readonly onClose: () => void }) => {
   const { name } = node.metadata;
-  const plan = useQuery(useTRPC().nodes.planDrain.queryOptions({ name }, { refetchInterval: PLAN_POLL_MS, gcTime: 0 }));
+  const plan = useQuery(useTRPC().nodes.planDrain.queryOptions({ name }, { ...LIVE, gcTime: 0 }));
   // The consent covers the plan that the user saw. More downtime in a later plan clears the checkbox.
   const [consent, setConsent] = useState<DowntimeConsent[]>([]);
   const vms = plan.data?.vms ?? [];

@@ -17,7 +17,8 @@ import { useApiForm } from '../../components/form/use-api-form';
 import { usePageContext } from '../../components/page-context';
 import { RelativeTime } from '../../components/time-text';
 import { useApi, useTRPC } from '../../lib/api-context';
-import { POLL_MS, useComputeMutation } from '../../lib/compute-queries';
+import { useComputeMutation } from '../../lib/compute-queries';
+import { LIVE_FAST } from '../../lib/query-options';
 import { Button } from '../../ui/button';
 import { DataTable } from '../../ui/data-table';
 import { Panel } from '../../ui/panel';
@@ -27,7 +28,6 @@ import type { Tone } from '../../ui/tone';
 type OpenDialog = { readonly kind: 'suspend' } | { readonly kind: 'resume' | 'confirm-off'; readonly name: string };
 type DialogProps = { readonly name: string; readonly onClose: () => void };
 
-const CHANGING_POLL_MS = 1_000;
 const STATES = {
   armed: { tone: 'ok', label: 'Armed' },
   suspending: { tone: 'warning', label: 'Suspending' },
@@ -35,16 +35,10 @@ const STATES = {
   resuming: { tone: 'warning', label: 'Resuming' },
 } as const satisfies Record<HaStatus['state'], { readonly tone: Tone; readonly label: string }>;
 
-const isChanging = (status?: HaStatus): boolean => status?.state === 'suspending' || status?.state === 'resuming';
-
 /** Shows whether HA is suspended, who holds the suspension, and the nodes that need attention. */
 export const HaPanel = () => {
   const disabledReason = usePageContext().disabledReasonFor('admin');
-  const query = useQuery(
-    useTRPC().ha.status.queryOptions(undefined, {
-      refetchInterval: ({ state }) => (isChanging(state.data) ? CHANGING_POLL_MS : POLL_MS),
-    }),
-  );
+  const query = useQuery(useTRPC().ha.status.queryOptions(undefined, LIVE_FAST));
   const [dialog, setDialog] = useState<OpenDialog | null>(null);
   const status = query.data;
   const failure = <ReadFailure error={query.error} subject="The state of HA" hasStaleData={status !== undefined} />;

@@ -22,9 +22,10 @@ import { HostLink } from '../../components/host-link';
 import { ListState } from '../../components/list-state';
 import { usePageContext } from '../../components/page-context';
 import { useApi, useTRPC } from '../../lib/api-context';
-import { POLL_MS, useComputeMutation, useNetworks } from '../../lib/compute-queries';
+import { useComputeMutation, useNetworks } from '../../lib/compute-queries';
 import { formatList } from '../../lib/format';
 import { ProjectScope, useProjects } from '../../lib/project-context';
+import { LIVE } from '../../lib/query-options';
 import { ActionMenu } from '../../ui/action-menu';
 import { DataTable } from '../../ui/data-table';
 import { Empty } from '../../ui/empty';
@@ -37,7 +38,7 @@ type AdoptValues = { toProject: string; newName: string; labels: string; network
 /** Lists the VMs that the cluster has not adopted. Only administrators may read the list. */
 export const UnmanagedVmsPanel = () => {
   const disabledReason = usePageContext().disabledReasonFor('admin');
-  const query = useQuery(useTRPC().vms.listUnmanaged.queryOptions(undefined, { refetchInterval: POLL_MS }));
+  const query = useQuery(useTRPC().vms.listUnmanaged.queryOptions(undefined, LIVE));
   const [dialog, setDialog] = useState<{ readonly action: 'adopt' | 'discard'; readonly vm: UnmanagedVm } | null>(null);
   const vms = query.data?.items ?? [];
   const onClose = (): void => setDialog(null);

@@ -7,7 +7,7 @@ import { isHostDown, joinHosts } from './join-hosts';
 /** The measured values of one host, by host metric ID. Undefined means that the load is unknown. */
 export type HostLoad = Readonly<Record<string, number>> | undefined;
 
-/** Polls the hosts and their load. Without quorum, the nodes cannot be read, but the replicas are still listed. */
+/** Follows the hosts and their load. Without quorum, the nodes cannot be read, but the replicas are still listed. */
 export const useHosts = () => {
   const { members } = usePageContext().status;
   const nodesQuery = useNodes();

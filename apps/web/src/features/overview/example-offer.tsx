@@ -8,8 +8,9 @@ import { usePageContext } from '../../components/page-context';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
 import { type ApplyProgress, applyInRounds } from '../../lib/apply-manifest';
-import { POLL_MS, useRefreshCompute, useSafety } from '../../lib/compute-queries';
+import { useRefreshCompute, useSafety } from '../../lib/compute-queries';
 import { useProject } from '../../lib/project-context';
+import { LIVE } from '../../lib/query-options';
 import { findResource } from '../../lib/resources';
 import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
@@ -75,10 +76,10 @@ const listProblems = ({ problems, resources }: ApplyProgress): string[] => [
   ...resources.flatMap(({ name, state, message }) => (state === 'failed' ? [`${name}: ${message ?? 'failed'}`] : [])),
 ];
 
-/** The lab adds its image in the background, so the lists are polled. */
+/** The lab adds its image in the background, so the lists are live. */
 const useHasLabResources = (enabled: boolean): boolean => {
   const trpc = useTRPC();
-  const images = useQuery(trpc.images.list.queryOptions(undefined, { enabled, refetchInterval: POLL_MS })).data?.items;
+  const images = useQuery(trpc.images.list.queryOptions(undefined, { enabled, ...LIVE })).data?.items;
   const hasImage = enabled && findResource(images, LAB_RESOURCES.image)?.status.phase === 'ready';
   const pools = useQuery(trpc.pools.list.queryOptions(undefined, { enabled: hasImage })).data?.items;
   return hasImage && findResource(pools, LAB_RESOURCES.pool)?.spec.shared === true;

@@ -4,14 +4,11 @@
 
 import { queryOptions, useQueryClient } from '@tanstack/react-query';
 import { type ApiClient, type Trpc, useApi, useTRPC } from '../../lib/api-context';
-import { derivedQueryKey } from '../../lib/query-options';
+import { derivedQueryKey, LIVE } from '../../lib/query-options';
 import { useApiMutation } from '../../lib/use-api-mutation';
 import { getRecoveryStage } from './describe-recovery';
 
-/**
- * The status is polled, because subscriptions do not deliver it without quorum. The response describes only the serving
- * replica.
- */
+/** Without quorum, the status is polled, because a recovery restarts the replica and ends its streams. */
 const POLL_STATUS_MS = 1_000;
 /** The plan is polled less often, because creating it reads the Raft log of every surviving replica. */
 const POLL_PLAN_MS = 5_000;
@@ -19,8 +16,9 @@ const POLL_PLAN_MS = 5_000;
 /** Polls whether the serving replica can start a recovery, and the progress of a running recovery. */
 export const recoveryStatusQuery = (trpc: Trpc) =>
   trpc.recovery.status.queryOptions(undefined, {
+    ...LIVE,
     refetchInterval: ({ state }) =>
-      state.data !== undefined && getRecoveryStage(state.data) === 'has-quorum' ? POLL_PLAN_MS : POLL_STATUS_MS,
+      state.data !== undefined && getRecoveryStage(state.data) === 'has-quorum' ? false : POLL_STATUS_MS,
     refetchIntervalInBackground: true,
   });
 

@@ -1,7 +1,7 @@
 // React Query options for the dialogs and the details drawer on the Replicas page.
 
 import type { Trpc } from '../../lib/api-context';
-import { ABORT_ON_UNMOUNT } from '../../lib/query-options';
+import { ABORT_ON_UNMOUNT, LIVE } from '../../lib/query-options';
 
 const EVENT_LIMIT = 20;
 
@@ -24,13 +24,13 @@ export const memberEventsQuery = (trpc: Trpc, name: string) =>
 export const rebootSafetyQuery = (trpc: Trpc, memberId: string) =>
   trpc.cluster.rebootSafe.queryOptions({ id: memberId }, { ...ABORT_ON_UNMOUNT, gcTime: 0 });
 
-/** Polls whether the cluster can tolerate a restart of the member now. */
+/** Follows whether the cluster can tolerate a restart of the member now. */
 export const restartSafetyQuery = (trpc: Trpc, memberId: string) =>
   trpc.cluster.rebootSafe.queryOptions(
     { id: memberId, daemonOnly: true },
     {
       ...ABORT_ON_UNMOUNT,
-      refetchInterval: 3_000,
+      ...LIVE,
       gcTime: 0,
     },
   );

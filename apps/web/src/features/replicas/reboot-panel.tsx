@@ -7,12 +7,10 @@ import { usePageContext } from '../../components/page-context';
 import { useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
 import { capitalizeSentence } from '../../lib/format';
+import { LIVE } from '../../lib/query-options';
 import { Panel } from '../../ui/panel';
 import { Skeleton } from '../../ui/skeleton';
 import { StatusLabel } from '../../ui/status-label';
-
-/** The check queries every replica. */
-const POLL_MS = 10_000;
 
 /** Shows whether a host can be rebooted without losing quorum or stopping a VM. Empty for a host without a replica. */
 export const RebootPanel = ({ name }: { readonly name: string }) => {
@@ -30,9 +28,7 @@ export const RebootPanel = ({ name }: { readonly name: string }) => {
 };
 
 const RebootVerdict = ({ id }: { readonly id: string }) => {
-  const { data, error } = useQuery(
-    useTRPC().cluster.rebootSafe.queryOptions({ id }, { refetchInterval: POLL_MS, gcTime: 0 }),
-  );
+  const { data, error } = useQuery(useTRPC().cluster.rebootSafe.queryOptions({ id }, { ...LIVE, gcTime: 0 }));
   // An earlier result must not be shown after a failed check, because it may no longer be true.
   if (error) return <FailureNotice tone="warning" failure={toApiFailure(error)} errorTitle="The result is unknown" />;
   if (!data) return <Skeleton className="h-6" />;

@@ -8,16 +8,14 @@ import { usePageContext } from '../../components/page-context';
 import { TimeText } from '../../components/time-text';
 import { type Trpc, useApi, useTRPC } from '../../lib/api-context';
 import { formatPlural } from '../../lib/format';
+import { LIVE } from '../../lib/query-options';
 import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
 import { Panel } from '../../ui/panel';
 import { StatusLabel } from '../../ui/status-label';
 import { describeRejoin } from './describe-rejoin';
 
-/** A replica that is waiting for approval repeats its request every five seconds. */
-const POLL_MS = 5_000;
-
-const rejoinsQuery = (trpc: Trpc) => trpc.cluster.rejoins.queryOptions(undefined, { refetchInterval: POLL_MS });
+const rejoinsQuery = (trpc: Trpc) => trpc.cluster.rejoins.queryOptions(undefined, LIVE);
 
 /**
  * Lists the requests to rejoin the cluster, with buttons to approve or deny them. Renders nothing if there are no

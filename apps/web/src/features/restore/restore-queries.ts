@@ -2,18 +2,18 @@
 
 import type { QueryClient } from '@tanstack/react-query';
 import type { Trpc } from '../../lib/api-context';
-import { ABORT_ON_UNMOUNT } from '../../lib/query-options';
+import { ABORT_ON_UNMOUNT, LIVE } from '../../lib/query-options';
 import { isRestoreFinished } from './describe-restore';
 
-/** A running restore is polled often, because its steps follow each other quickly. */
+/** A running restore is polled, because it restarts the replicas and ends their streams. */
 const POLL_RUNNING_MS = 500;
-const POLL_MS = 5_000;
 
-/** Polls the latest restore as known to the responding replica, and any request that was rejected after it. */
+/** Follows the latest restore as known to the responding replica, and any request that was rejected after it. */
 export const restoreStatusQuery = (trpc: Trpc) =>
   trpc.restore.status.queryOptions(undefined, {
+    ...LIVE,
     refetchInterval: ({ state }) =>
-      state.data?.restore && !isRestoreFinished(state.data.restore) ? POLL_RUNNING_MS : POLL_MS,
+      state.data?.restore && !isRestoreFinished(state.data.restore) ? POLL_RUNNING_MS : false,
     // A restore must be tracked to its end, even in a background tab.
     refetchIntervalInBackground: true,
   });

@@ -1,8 +1,7 @@
 import { searchInput } from '../../components/list-search';
 import type { Trpc } from '../../lib/api-context';
-import { PAGINATED } from '../../lib/query-options';
+import { LIVE, PAGINATED } from '../../lib/query-options';
 
-const POLL_MS = 5_000;
 const PAGE_SIZE = 200;
 
 /** Lists the schedules with their next run times, page by page. */
@@ -11,8 +10,7 @@ export const schedulesQuery = (trpc: Trpc, search: string) =>
     { limit: PAGE_SIZE, ...searchInput(search) },
     {
       ...PAGINATED,
-      // Search results are not polled, because a search reads every schedule.
-      refetchInterval: search === '' ? POLL_MS : false,
-      refetchIntervalInBackground: false,
+      // Search results are not live, because a search reads every schedule.
+      ...(search === '' && LIVE),
     },
   );

@@ -4,7 +4,7 @@ import { useQuery } from '@tanstack/react-query';
 import { useNow } from '../../components/clock';
 import { FailureNotice } from '../../components/failure-notice';
 import { usePageContext } from '../../components/page-context';
-import { useApi, useTRPC } from '../../lib/api-context';
+import { useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
 import { formatTimestamp } from '../../lib/format';
 import { usePreference } from '../../lib/preference';
@@ -26,7 +26,7 @@ import { settingsQuery } from './settings-query';
  */
 export const SettingsPage = () => {
   const { status } = usePageContext();
-  const query = useQuery(settingsQuery(useTRPC(), useApi(), status.servedBy.memberId));
+  const query = useQuery(settingsQuery(useTRPC()));
   return (
     <div className="grid grid-cols-1 items-start gap-4 xl:grid-cols-[minmax(0,1fr)_26rem]">
       <div className="flex min-w-0 flex-col gap-4">

@@ -9,6 +9,7 @@ import { HostLink } from '../../components/host-link';
 import { ListState } from '../../components/list-state';
 import { useTRPC } from '../../lib/api-context';
 import { formatBytes } from '../../lib/format';
+import { LIVE_SLOW } from '../../lib/query-options';
 import { Panel } from '../../ui/panel';
 import { StatusLabel } from '../../ui/status-label';
 
@@ -22,7 +23,6 @@ type PoolUsagePanelProps = {
 
 /** Each node needs a request for its forecast, so a large pool is shown in parts. */
 const NODES_PER_PAGE = 8;
-const FORECAST_POLL_MS = 300_000;
 const WARNING_DAYS = 30;
 const FILLS = {
   diskBytes: 'fill-accent',
@@ -84,7 +84,7 @@ type FullForecastProps = { readonly name: string; readonly node: string | null; 
 
 const FullForecast = ({ name, node, freeBytes }: FullForecastProps) => {
   const input = { name, node: node ?? undefined, ...FORECAST_RANGE };
-  const { data, isError } = useQuery(useTRPC().history.pool.queryOptions(input, { refetchInterval: FORECAST_POLL_MS }));
+  const { data, isError } = useQuery(useTRPC().history.pool.queryOptions(input, LIVE_SLOW));
   const forecast = useMemo(() => data && forecastFull(data, freeBytes), [data, freeBytes]);
   if (!forecast) return isError && <span className="text-soft">No forecast, because the history failed to load</span>;
   const isSoon = forecast.kind === 'full' || (forecast.kind === 'growing' && forecast.days < WARNING_DAYS);

@@ -30,7 +30,7 @@ const STATE_TONES = { missing: 'critical', new: 'info', present: 'ok' } as const
 
 /** The page of one storage pool. For a pool that is not shared, the URL parameter `node` selects one node. */
 export const PoolView = ({ name, charts }: PoolViewProps) => {
-  // The list is not polled, because the nodes read the header of every volume for it.
+  // The list is not live, because the nodes read the header of every volume for it.
   const query = useQuery(useTRPC().pools.volumes.queryOptions({ name }));
   const [searchParams, updateSearchParams] = useQueryParams();
   const [visibleCount, setVisibleCount] = useState(ITEMS_PER_PAGE);

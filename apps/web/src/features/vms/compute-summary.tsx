@@ -13,13 +13,13 @@ import { useHostLoad } from '../../lib/compute-queries';
 import { formatBytes, formatCount } from '../../lib/format';
 import { useLive } from '../../lib/live/live-context';
 import { useProjectOptions } from '../../lib/project-context';
+import { LIVE } from '../../lib/query-options';
 import { ProgressBar } from '../../ui/progress-bar';
 import { StatusLabel } from '../../ui/status-label';
 import { VM_STATE_DISPLAY } from './describe-vm';
 
 /** All states, starting with `running`. */
 const STATES = Object.keys(VM_STATE_DISPLAY) as VmState[];
-const REFRESH_MS = 10_000;
 /** The share of a resource above which its bar has the warning color. */
 const WARNING_PERCENT = 90;
 
@@ -31,13 +31,13 @@ const WARNING_PERCENT = 90;
 export const ComputeSummary = () => {
   const trpc = useTRPC();
   const enabled = useLive().status?.quorum.hasQuorum === true;
-  const options = { ...useProjectOptions(), enabled, refetchInterval: REFRESH_MS };
+  const options = { ...useProjectOptions(), enabled, ...LIVE };
   const { isStale } = usePageContext();
   // After an error, old data is shown only while the status line says that the page is out of date.
   const getData = <Data,>(query: { data: Data | undefined; isError: boolean }): Data | undefined =>
     query.isError && !isStale ? undefined : query.data;
   const summaryQuery = useQuery(trpc.vms.summary.queryOptions(undefined, options));
-  const nodesQuery = useQuery(trpc.nodes.list.queryOptions({}, { refetchInterval: REFRESH_MS }));
+  const nodesQuery = useQuery(trpc.nodes.list.queryOptions({}, LIVE));
   const summary = getData(summaryQuery);
   const load = useHostLoad();
   const nodes = getData(nodesQuery)?.items;

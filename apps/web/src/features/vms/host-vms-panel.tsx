@@ -8,10 +8,9 @@ import { LINK_CLASSES, VmLink } from '../../components/compute-components';
 import { ListState } from '../../components/list-state';
 import { PageLink } from '../../components/page-link';
 import { useTRPC } from '../../lib/api-context';
-import { POLL_MS } from '../../lib/compute-queries';
 import { formatBytes } from '../../lib/format';
 import { useProjectOptions } from '../../lib/project-context';
-import { PAGINATED } from '../../lib/query-options';
+import { LIVE, PAGINATED } from '../../lib/query-options';
 import { getFullName } from '../../lib/resources';
 import { type Column, DataTable } from '../../ui/data-table';
 import { Empty } from '../../ui/empty';
@@ -43,10 +42,7 @@ export const HostVmsPanel = ({ node }: { readonly node: string }) => {
   const projectOptions = useProjectOptions();
   const { project } = projectOptions.trpc.context;
   const query = useInfiniteQuery(
-    useTRPC().vms.list.infiniteQueryOptions(
-      { node, limit: PAGE_SIZE },
-      { ...PAGINATED, ...projectOptions, refetchInterval: POLL_MS },
-    ),
+    useTRPC().vms.list.infiniteQueryOptions({ node, limit: PAGE_SIZE }, { ...PAGINATED, ...projectOptions, ...LIVE }),
   );
   const vms = query.data?.pages.flatMap(({ items }) => items) ?? [];
   const scope = project === undefined ? '' : ` of project ${project}`;

@@ -14,7 +14,8 @@ import { useApiForm } from '../../components/form/use-api-form';
 import { MigrationPlan } from '../../components/migration-plan';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
-import { POLL_MS, useComputeMutation, usePools } from '../../lib/compute-queries';
+import { useComputeMutation, usePools } from '../../lib/compute-queries';
+import { LIVE } from '../../lib/query-options';
 import { findResource } from '../../lib/resources';
 import { Checkbox } from '../../ui/checkbox';
 import { PlacementFields } from './vm-fields';
@@ -44,7 +45,7 @@ export const MigrateDialog = ({ vm, onClose }: { readonly vm: Vm; readonly onClo
   const { data: plan, error } = useQuery(
     useTRPC().vms.planMigration.queryOptions(toTarget(values), {
       enabled: !migrate.isPending,
-      refetchInterval: POLL_MS,
+      ...LIVE,
       retry: false,
       gcTime: 0,
     }),

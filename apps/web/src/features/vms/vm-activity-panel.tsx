@@ -9,14 +9,12 @@ import { PageLink } from '../../components/page-link';
 import { TextWithTimes } from '../../components/text-with-times';
 import { TimeText } from '../../components/time-text';
 import { useTRPC } from '../../lib/api-context';
-import { PAGINATED } from '../../lib/query-options';
+import { LIVE, PAGINATED } from '../../lib/query-options';
 import { useQueryParams } from '../../lib/use-query-params';
 import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
 import { Segmented } from '../../ui/segmented';
 
-/** Each request searches three logs, so this tab polls less often than the other tabs. */
-const REFRESH_MS = 10_000;
 const FILTERS = [
   { value: '', label: 'Everything' },
   { value: 'requests', label: 'Changes by users' },
@@ -27,7 +25,7 @@ export const VmActivityPanel = ({ name }: { readonly name: string }) => {
   const [params, updateParams] = useQueryParams();
   const only = params.get('only') === 'requests' ? 'requests' : undefined;
   const query = useInfiniteQuery(
-    useTRPC().vms.activity.infiniteQueryOptions({ name, only }, { ...PAGINATED, refetchInterval: REFRESH_MS }),
+    useTRPC().vms.activity.infiniteQueryOptions({ name, only }, { ...PAGINATED, ...LIVE }),
   );
   const pages = query.data?.pages ?? [];
   const items = pages.flatMap((page) => page.items);

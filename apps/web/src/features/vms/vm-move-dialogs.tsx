@@ -22,9 +22,10 @@ import { FormDialog, NameField } from '../../components/form/form-dialog';
 import { useApiForm } from '../../components/form/use-api-form';
 import { PageLink } from '../../components/page-link';
 import { useApi, useTRPC } from '../../lib/api-context';
-import { POLL_MS, useComputeMutation, useNetworks } from '../../lib/compute-queries';
+import { useComputeMutation, useNetworks } from '../../lib/compute-queries';
 import { replaceQuery } from '../../lib/navigate';
 import { ProjectScope, useProjects } from '../../lib/project-context';
+import { LIVE } from '../../lib/query-options';
 import { InitialFocus } from '../../ui/dialog';
 import { Skeleton } from '../../ui/skeleton';
 
@@ -105,7 +106,7 @@ export const MoveDialog = ({ vm, onClose }: Props) => {
   const request = PlanVmMoveInputSchema.safeParse(toMoveInput(vm, values)).data;
   const preview = useQuery(
     useTRPC().vms.planMove.queryOptions(request ?? skipToken, {
-      refetchInterval: POLL_MS,
+      ...LIVE,
       placeholderData: keepPreviousData,
     }),
   );

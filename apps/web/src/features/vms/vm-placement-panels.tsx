@@ -16,6 +16,7 @@ import { ListState } from '../../components/list-state';
 import { usePageContext } from '../../components/page-context';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { useComputeMutation } from '../../lib/compute-queries';
+import { LIVE } from '../../lib/query-options';
 import { toUpdateInput } from '../../lib/resources';
 import { Button } from '../../ui/button';
 import { type Column, DataTable } from '../../ui/data-table';
@@ -25,16 +26,12 @@ import { StatusLabel } from '../../ui/status-label';
 import { PLACEMENT_RULES } from './create-vm-sections';
 import { getBlockedReason } from './describe-vm';
 
-/** Each request evaluates every node, so this tab polls less often than the other tabs. */
-const REFRESH_MS = 10_000;
 const VERDICT_TONES = { chosen: 'ok', suitable: 'info', rejected: 'neutral' } as const;
 
 /** The Placement tab of a VM: its placement rules, and why the scheduler would choose or reject each node now. */
 export const VmPlacementPanels = ({ vm }: { readonly vm: Vm }) => {
   const trpc = useTRPC();
-  const query = useQuery(
-    trpc.vms.explain.queryOptions({ name: vm.metadata.fullName }, { refetchInterval: REFRESH_MS }),
-  );
+  const query = useQuery(trpc.vms.explain.queryOptions({ name: vm.metadata.fullName }, LIVE));
   const nodes = query.data?.nodes ?? [];
   const placement = mergePlacementRules(undefined, { ...vm.spec.placement, spread: vm.spec.spread });
   const rules = placement ? listPlacementRules(placement) : [];

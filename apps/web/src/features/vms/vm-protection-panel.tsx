@@ -17,6 +17,7 @@ import { useTRPC } from '../../lib/api-context';
 import { usePools, useSafety, useSecurityGroups, useVmBackups } from '../../lib/compute-queries';
 import { capitalizeSentence } from '../../lib/format';
 import { useIsMember } from '../../lib/project-context';
+import { LIVE } from '../../lib/query-options';
 import { findResource } from '../../lib/resources';
 import type { MenuAction } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
@@ -29,8 +30,6 @@ import { VmPolicyNote } from './backups/backup-coverage-panel';
 import { VerificationMark } from './backups/backup-table';
 import { describeFencing } from './describe-vm';
 import type { VmPanelProps } from './vm-values';
-
-const COVERAGE_POLL_MS = 10_000;
 
 export const VmProtectionPanel = (props: VmPanelProps) => (
   <Panel title="Protection">
@@ -206,9 +205,7 @@ const HaOutcome = ({ vm: { metadata, spec, status }, host, disable }: HaOutcomeP
 
 const Backups = ({ vm, actions }: VmPanelProps) => {
   const name = vm.metadata.fullName;
-  const query = useQuery(
-    useTRPC().vmBackupPolicies.coverage.queryOptions({ vm: name }, { refetchInterval: COVERAGE_POLL_MS }),
-  );
+  const query = useQuery(useTRPC().vmBackupPolicies.coverage.queryOptions({ vm: name }, LIVE));
   const backups = useVmBackups(name).data?.backups ?? [];
   const verified = backups.find(({ damage, verification }) => damage === null && verification?.outcome === 'passed');
   const [latest] = backups;

@@ -12,10 +12,11 @@ import { NoUsableNodeNotice } from '../../components/no-usable-node-notice';
 import { usePageContext } from '../../components/page-context';
 import { CreateInProject } from '../../components/project-components';
 import { useApi, useTRPC } from '../../lib/api-context';
-import { POLL_MS, useRefreshCompute } from '../../lib/compute-queries';
+import { useRefreshCompute } from '../../lib/compute-queries';
 import { formatBytes, formatCount, formatPlural } from '../../lib/format';
 import { navigate } from '../../lib/navigate';
 import { useIsMember, useRoles } from '../../lib/project-context';
+import { LIVE } from '../../lib/query-options';
 import { getFullName } from '../../lib/resources';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
@@ -26,9 +27,6 @@ import { listVmBulkActions } from './vm-bulk-actions';
 import { canRunVms } from './vm-fields';
 import { hasInvalidSelector, useVmFilter, VmFilters } from './vm-filters';
 import { VmTable } from './vm-table';
-
-/** Once a node is ready, the list needs only the nodes' names, which rarely change. */
-const READY_NODES_POLL_MS = 30_000;
 
 const lazyImportDialog = createLazyDialog(async () => (await import('./import-wizard')).ImportWizard);
 
@@ -125,7 +123,7 @@ const useSlowlyPolledNodes = () =>
       {},
       {
         enabled: !useIsMember(),
-        refetchInterval: ({ state }) => (state.data?.items.some(canRunVms) ? READY_NODES_POLL_MS : POLL_MS),
+        ...LIVE,
       },
     ),
   ).data?.items;

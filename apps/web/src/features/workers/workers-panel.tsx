@@ -11,14 +11,13 @@ import { TimeText } from '../../components/time-text';
 import { type Trpc, useTRPC } from '../../lib/api-context';
 import { formatCount } from '../../lib/format';
 import { getHomeUrl } from '../../lib/navigate';
-import { PAGINATED } from '../../lib/query-options';
+import { LIVE, PAGINATED } from '../../lib/query-options';
 import { CopyBlock } from '../../ui/copy-block';
 import { DataTable } from '../../ui/data-table';
 import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
 import { StatusLabel } from '../../ui/status-label';
 
-const POLL_MS = 2_000;
 const PAGE_SIZE = 200;
 
 const workersQuery = (trpc: Trpc, search: string) =>
@@ -26,8 +25,7 @@ const workersQuery = (trpc: Trpc, search: string) =>
     { limit: PAGE_SIZE, ...searchInput(search) },
     {
       ...PAGINATED,
-      refetchInterval: POLL_MS,
-      refetchIntervalInBackground: false,
+      ...LIVE,
     },
   );
 

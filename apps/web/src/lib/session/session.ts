@@ -117,6 +117,7 @@ export const createSession = (
   const client: Api = createQuorateClient<AppRouter>({
     endpoints: [home],
     known: store.replicas(),
+    ports: { openSocket: (url) => new WebSocket(url) },
     credentials: { get: () => apiToken ?? tokenManager.get(), renew: tokenManager.renew },
   });
   const { api } = client;

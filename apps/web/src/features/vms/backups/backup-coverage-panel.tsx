@@ -13,7 +13,7 @@ import { StatusMessage } from '../../../components/status-line';
 import { RelativeTime } from '../../../components/time-text';
 import { useTRPC } from '../../../lib/api-context';
 import { useProjectOptions } from '../../../lib/project-context';
-import { PAGINATED } from '../../../lib/query-options';
+import { LIVE, PAGINATED } from '../../../lib/query-options';
 import { useQueryParams } from '../../../lib/use-query-params';
 import { Button } from '../../../ui/button';
 import { DataTable } from '../../../ui/data-table';
@@ -22,8 +22,6 @@ import { Panel } from '../../../ui/panel';
 import { Segmented } from '../../../ui/segmented';
 import { StatusLabel } from '../../../ui/status-label';
 
-/** Each request examines all VMs and backups, so the coverage is polled less often than other lists. */
-const POLLED = { refetchInterval: 10_000 };
 const FILTERS = [
   { value: '', label: 'All VMs', emptyTitle: 'No VMs found' },
   { value: 'backup', label: 'No backup', emptyTitle: 'Every VM has a backup' },
@@ -41,7 +39,7 @@ export const BackupCoveragePanel = () => {
     useTRPC().vmBackupPolicies.coverage.infiniteQueryOptions(input, {
       ...PAGINATED,
       ...useProjectOptions(),
-      ...POLLED,
+      ...LIVE,
     }),
   );
   const vms = query.data?.pages.flatMap((page) => page.vms) ?? [];
@@ -123,7 +121,7 @@ export const MissingBackupsNotice = () => {
   const { data } = useQuery(
     useTRPC().vmBackupPolicies.coverage.queryOptions(
       { without: 'backup', limit: 5 },
-      { ...useProjectOptions(), ...POLLED },
+      { ...useProjectOptions(), ...LIVE },
     ),
   );
   if (!data?.vms.length) return null;

@@ -17,10 +17,11 @@ import { CreateInProject } from '../../../components/project-components';
 import { RelativeTime } from '../../../components/time-text';
 import { useYamlView } from '../../../components/yaml-view';
 import { useApi, useTRPC } from '../../../lib/api-context';
-import { POLL_MS, useComputeMutation } from '../../../lib/compute-queries';
+import { useComputeMutation } from '../../../lib/compute-queries';
 import { describeTiming } from '../../../lib/describe-timing';
 import { capitalizeSentence } from '../../../lib/format';
 import { ProjectScope, useProjectOptions } from '../../../lib/project-context';
+import { LIVE } from '../../../lib/query-options';
 import { toUpdateInput } from '../../../lib/resources';
 import { useOpenDialog } from '../../../lib/use-query-params';
 import { ActionMenu } from '../../../ui/action-menu';
@@ -107,9 +108,7 @@ export const BackupPoliciesPanel = () => {
   const { disabledReasonFor } = usePageContext();
   const yaml = useYamlView('BackupPolicy');
   const labels = useLabelsEditor('vmBackupPolicies', ({ project }) => disabledReasonFor('developer', project));
-  const query = useQuery(
-    useTRPC().vmBackupPolicies.list.queryOptions(undefined, { ...useProjectOptions(), refetchInterval: POLL_MS }),
-  );
+  const query = useQuery(useTRPC().vmBackupPolicies.list.queryOptions(undefined, { ...useProjectOptions(), ...LIVE }));
   const policies = query.data?.items ?? [];
   const [dialog, setDialog] = useOpenDialog<OpenDialog>(CREATE_DIALOG);
   const run = useComputeMutation({

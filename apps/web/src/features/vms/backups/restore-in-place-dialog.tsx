@@ -11,8 +11,8 @@ import { ConfirmDialog } from '../../../components/confirm-dialog';
 import { ReadFailure } from '../../../components/failure-notice';
 import { TimeText } from '../../../components/time-text';
 import { useTRPC } from '../../../lib/api-context';
-import { POLL_MS } from '../../../lib/compute-queries';
 import { navigate } from '../../../lib/navigate';
+import { LIVE } from '../../../lib/query-options';
 import { Checkbox } from '../../../ui/checkbox';
 import { Notice } from '../../../ui/notice';
 import { Skeleton } from '../../../ui/skeleton';
@@ -21,7 +21,7 @@ type Props = { readonly backup: VmBackup; readonly onClose: () => void };
 
 /** A dialog that previews an in-place restore, asks for confirmation, and then opens the page of the VM. */
 export const RestoreInPlaceDialog = ({ backup: { id, vm, takenAt, damage, verification }, onClose }: Props) => {
-  const query = useQuery(useTRPC().vmBackups.planRestoreInPlace.queryOptions({ id }, { refetchInterval: POLL_MS }));
+  const query = useQuery(useTRPC().vmBackups.planRestoreInPlace.queryOptions({ id }, LIVE));
   const plan = query.data;
   const name = plan?.vm ?? vm;
   const [options, setOptions] = useState({ start: true, deleteSnapshots: false, copyFirst: false });

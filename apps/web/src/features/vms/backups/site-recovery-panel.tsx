@@ -68,7 +68,7 @@ export const SiteRecoveryPanel = () => {
   const api = useApi();
   const { currentUser, disabledReasonFor } = usePageContext();
   const canRead = currentUser.role !== 'viewer';
-  // Each request lists the bucket, so the status is not polled.
+  // Each request lists the bucket, so the status is not live.
   const query = useQuery(useTRPC().site.status.queryOptions(undefined, { enabled: canRead }));
   const [rowCount, setRowCount] = useState(ROWS_PER_PAGE);
   // The dialog keeps the status that it was opened with, so that it never deletes a node that the user has not seen.
