@@ -66,6 +66,7 @@ export const followLiveQueries = (queryClient: QueryClient, followQuery: FollowQ
 
   const subscriptions = [
     cache.subscribe((event) => {
+      if (event.type === 'observerResultsUpdated') return;
       if (event.type === 'updated' && event.action.type === 'success' && !isStoring) stop(event.query);
       update(event.query);
     }),
