@@ -48,9 +48,9 @@ export const waitForOverview = async (page: Page): Promise<void> => {
   await page.getByRole('list', { name: 'Recent events' }).waitFor();
 };
 
-/** Returns the replica that the page's header shows under "Served by". */
+/** Returns the replica that the page is connected to. */
 export const findServingReplica = async (page: Page, cluster: Cluster): Promise<Replica> => {
-  const text = (await page.locator('header').getByText('Served by').locator('..').textContent()) ?? '';
+  const text = (await page.getByRole('status', { name: 'Live updates' }).getAttribute('title')) ?? '';
   const found = cluster.replicas.find((replica) => text.includes(replica.name));
   if (!found) throw new Error(`the dashboard does not name a serving replica: ${text}`);
   return found;

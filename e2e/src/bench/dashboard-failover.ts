@@ -88,10 +88,9 @@ const watchLive = (page: Page, victimName: string): Promise<number> =>
     (name) =>
       new Promise<number>((resolve) => {
         const poll = () => {
-          const header = document.querySelector('header');
-          const stream = header?.querySelector('[role="status"][aria-label="Live updates"]')?.textContent;
-          const isElsewhere = /Served by/.test(header?.textContent ?? '') && !header?.textContent?.includes(name);
-          if (stream === 'Live' && isElsewhere) resolve(performance.timeOrigin + performance.now());
+          const badge = document.querySelector<HTMLElement>('[role="status"][aria-label="Live updates"]');
+          if (badge?.textContent === 'Live' && !badge.title.includes(name))
+            resolve(performance.timeOrigin + performance.now());
           else requestAnimationFrame(poll);
         };
         poll();

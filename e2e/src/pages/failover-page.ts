@@ -28,7 +28,7 @@ export type FailoverPage = {
   /** The banner that announces a switch to another replica. */
   readonly banner: Locator;
   readonly noQuorum: Locator;
-  /** Returns the replica that the dashboard names under "Served by". */
+  /** Returns the replica that the dashboard is connected to. */
   readonly getServingReplica: () => Promise<Replica>;
   /** Asserts that the dashboard has announced the failover, is connected to another replica and is still signed in. */
   readonly expectFailoverFrom: (failedReplica: Replica, timeoutMs?: number) => Promise<void>;
@@ -40,21 +40,23 @@ export type FailoverPage = {
 };
 
 export const createFailoverPage = (page: Page, cluster: Cluster): FailoverPage => {
-  const banner = page.getByRole('status').filter({ hasText: /Now served by|Served by .* again/ });
-  const servedBy = page.getByText('Served by', { exact: true }).locator('..');
+  const banner = page.getByRole('status').filter({ hasText: /Now connected to|Connected to .* again/ });
+  const { streamStatus } = createDashboardPage(page);
   const expectFailoverFrom: FailoverPage['expectFailoverFrom'] = async (
     failedReplica,
     timeoutMs = FAILOVER_TIMEOUT_MS,
   ) => {
     await expect(banner).toContainText(failedReplica.name, { timeout: timeoutMs });
-    await expect(createDashboardPage(page).streamStatus).toContainText('Live', { timeout: timeoutMs });
-    await expect(servedBy).not.toContainText(failedReplica.name, { timeout: timeoutMs });
+    await expect(streamStatus).toContainText('Live', { timeout: timeoutMs });
+    await expect(streamStatus).not.toHaveAttribute('title', `Connected to ${failedReplica.name}`, {
+      timeout: timeoutMs,
+    });
   };
   return {
     banner,
-    noQuorum: page.getByRole('alert').filter({ hasText: 'No quorum: this host cannot reach the other replicas' }),
+    noQuorum: page.getByRole('alert').filter({ hasText: 'No quorum: this host cannot reach the other hosts' }),
     getServingReplica: async () => {
-      const text = (await servedBy.textContent()) ?? '';
+      const text = (await streamStatus.getAttribute('title')) ?? '';
       const replica = cluster.replicas.find((replica) => text.includes(replica.name));
       if (!replica) throw new Error(`the dashboard does not name a serving replica: ${text}`);
       return replica;

@@ -115,7 +115,7 @@ test.describe('dashboard operations during replica failures', () => {
     // Match by text, because the open dialog hides the banner from the accessibility tree.
     // biome-ignore lint/correctness/noPlaywrightMissingAwait: the assertion runs during the click and is awaited below
     const bannerVisible = expect(
-      page.getByText('No quorum: this host cannot reach the other replicas', { exact: true }),
+      page.getByText('No quorum: this host cannot reach the other hosts', { exact: true }),
     ).toBeVisible({
       timeout: UPDATE_TIMEOUT_MS,
     });

@@ -75,7 +75,7 @@ test.describe(`dashboard failover when the replica is partitioned (${partitionMe
     expect(await failover.getServingReplica()).not.toBe(first);
     await saveScreenshot(page, 'way-back-light');
     await switchBackButton(page, first.name).click();
-    await expect(failover.banner).toContainText(`Served by ${first.name} again because you switched replicas`);
+    await expect(failover.banner).toContainText(`Connected to ${first.name} again because you switched hosts`);
     await expect(dashboard.streamStatus).toContainText('Live');
     expect(await failover.getServingReplica()).toBe(first);
     await expect(switchBackButton(page, first.name)).toHaveCount(0);

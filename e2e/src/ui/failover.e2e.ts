@@ -107,12 +107,12 @@ test.describe('dashboard failover', () => {
 
   test('reports that no replica is responding, and reconnects automatically', async ({ page, dashboard, cluster }) => {
     await Promise.all(cluster.replicas.map((replica) => replica.killAll()));
-    await expect(page.getByRole('alert').filter({ hasText: 'No replica is responding' })).toBeVisible({
+    await expect(page.getByRole('alert').filter({ hasText: 'No host is responding' })).toBeVisible({
       timeout: FAILOVER_TIMEOUT_MS,
     });
     await saveScreenshot(page, 'no-replica-light');
     await page.goto(cluster.replica(0).publicUrl);
-    await expect(page.getByRole('heading', { name: 'No replica is responding' })).toBeVisible({
+    await expect(page.getByRole('heading', { name: 'No host is responding' })).toBeVisible({
       timeout: FAILOVER_TIMEOUT_MS,
     });
     await saveScreenshot(page, 'no-replica-reloaded-light');

@@ -35,7 +35,7 @@ test.describe('the overview of a cluster with unprotected VMs', () => {
       /Quorum would be lost.*HA requires quorum/,
     );
     replica.setUnreachable('quorate-1', 'quorate-2');
-    await expect(createDashboardPage(page).verdict).toHaveText('This host cannot reach the other replicas');
+    await expect(createDashboardPage(page).verdict).toHaveText('This host cannot reach the other hosts');
     await expect(hosts).toContainText('The effect is unknown');
     replica.setUnreachable();
   });

@@ -111,7 +111,7 @@ test.describe('every page of the dashboard', () => {
     replica: TestReplica,
     specs: readonly PageSpec[],
   ): Promise<void> => {
-    const banner = page.getByRole('alert').filter({ hasText: 'No quorum: this host cannot reach the other replicas' });
+    const banner = page.getByRole('alert').filter({ hasText: 'No quorum: this host cannot reach the other hosts' });
     await page.goto(replica.url);
     await expect(createDashboardPage(page).streamStatus).toContainText('Live');
     replica.setUnreachable('quorate-1', 'quorate-2');

@@ -115,10 +115,10 @@ test.describe('the Replicas page', () => {
     await expect(
       removedReplicaPage
         .getByRole('status')
-        .filter({ hasText: 'quorate-2 was removed from the cluster. The dashboard is now served by' }),
+        .filter({ hasText: 'quorate-2 was removed from the cluster. The dashboard is now connected to' }),
     ).toBeVisible(uiWait);
     await expect(tolerance).toContainText('Does not survive another failure', uiWait);
-    await expect(removedReplicaPage.getByRole('alert').filter({ hasText: 'No replica is responding' })).toBeHidden();
+    await expect(removedReplicaPage.getByRole('alert').filter({ hasText: 'No host is responding' })).toBeHidden();
     await saveScreenshot(removedReplicaPage, 'removed-host-light');
     await removedReplicaPage.getByRole('link', { name: /^Open the dashboard on/ }).click();
     await removedReplicaPage.waitForURL((url) => url.origin !== removedReplica.publicUrl && url.hash === '');

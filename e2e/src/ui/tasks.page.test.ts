@@ -4,7 +4,6 @@ import type { Job } from '@quorate/core/api/jobs';
 import { saveScreenshot } from '../harness/browser';
 import { resetAndGoTo } from '../pages/all-pages';
 import { expectAccessible } from '../pages/expect-accessible';
-import { DEFAULT_VIEWPORT } from '../pages/page-assertions';
 import { test } from './testing/page-fixtures';
 
 const RUNNING_JOB = '01jobofphase2runn';
@@ -55,15 +54,6 @@ test.describe('the task list', () => {
     await expect(page.getByRole('heading', { level: 1, name: 'web1' })).toBeVisible();
     await expect(tasks).toBeHidden();
     expect(problems).toEqual([]);
-  });
-
-  test('leaves space for the name of the serving replica on a phone', async ({ page }) => {
-    await page.setViewportSize({ width: 390, height: 844 });
-    await resetAndGoTo(page, '/vms');
-    await expect(page.getByRole('button', { name: /^Tasks: \d+ \(running\)/ })).toBeVisible();
-    const name = page.getByText('Served by', { exact: true }).locator('..').getByText('quorate-0');
-    await expect.poll(() => name.evaluate(({ scrollWidth, clientWidth }) => scrollWidth - clientWidth)).toBe(0);
-    await page.setViewportSize(DEFAULT_VIEWPORT);
   });
 
   test('shows why a VM was not created, until the failure is dismissed', async ({ page }) => {

@@ -64,7 +64,7 @@ const LiveCluster = ({ children }: { readonly children: ReactNode }) => (
 );
 
 /** The pages that a member can use without belonging to a project. */
-const PERSONAL_PATHS = ['/access', '/account', '/downloads'];
+const PERSONAL_PATHS = ['/access', '/account'];
 
 /** Shows the user's version of a page, or explains to a member why the page is not available. */
 const CurrentPage = ({ path }: { readonly path: string }) => {

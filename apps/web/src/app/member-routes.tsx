@@ -3,7 +3,7 @@
 // The pages that a user with the member role sees in place of the pages about the whole cluster.
 
 import { ApiTokensPanel } from '../features/access/api-tokens-panel';
-import { EventLogPanel } from '../features/events/event-log-panel';
+import { DownloadsPanel } from '../features/downloads/downloads-panel';
 import { ProjectTasksPanel } from '../features/jobs/project-tasks-panel';
 import { ProjectSummaries } from '../features/projects/project-summaries';
 import { VmsPanel } from '../features/vms/vms-panel';
@@ -28,11 +28,14 @@ export const MemberOverviewRoute = () => {
 /** The jobs of the member's projects. */
 export const MemberTasksRoute = () => <AppFrame title="Tasks">{() => <ProjectTasksPanel />}</AppFrame>;
 
-/** The events of the member's projects. */
-export const MemberEventsRoute = () => {
-  const project = useProject();
-  return <AppFrame title="Events">{() => <EventLogPanel key={project} />}</AppFrame>;
-};
-
-/** The member's own API tokens. */
-export const MemberTokensRoute = () => <AppFrame title="API tokens">{(page) => <ApiTokensPanel {...page} />}</AppFrame>;
+/** The member's own API tokens, and the clients that use them. */
+export const MemberTokensRoute = () => (
+  <AppFrame title="API access">
+    {(page) => (
+      <>
+        <ApiTokensPanel {...page} />
+        <DownloadsPanel />
+      </>
+    )}
+  </AppFrame>
+);

@@ -3,8 +3,8 @@ import { findView, listNavGroups } from './navigation';
 import { listRoutes } from './routes';
 
 describe('the navigation', () => {
-  it('has twelve entries', () => {
-    expect(listNavGroups('admin').flat()).toHaveLength(12);
+  it('has ten entries', () => {
+    expect(listNavGroups('admin').flat()).toHaveLength(10);
   });
 
   it.each(['admin', 'member'] as const)('has a tab for each page of the role %s, and for no other page', (role) => {

@@ -2,10 +2,7 @@
 import type { Role } from '@quorate/core/access/role';
 import {
   Archive,
-  Braces,
   Disc,
-  Download,
-  FolderKanban,
   Gauge,
   HardDrive,
   History,
@@ -39,6 +36,7 @@ export type NavEntry = {
 
 const projectView = (href: string, label: string): View => ({ href, label, followsProject: true });
 
+const LOG = projectView('/events', 'Log');
 const VMS: NavEntry = { label: 'VMs', icon: Monitor, views: [projectView('/vms', 'VMs')] };
 const IMAGES = projectView('/images', 'Images');
 const NETWORKS: NavEntry = {
@@ -90,35 +88,19 @@ const GROUPS: readonly (readonly NavEntry[])[] = [
     },
   ],
   [
-    { label: 'Projects', icon: FolderKanban, views: [{ href: '/projects', label: 'Projects' }] },
-    {
-      label: 'Jobs',
-      icon: ListTodo,
-      views: [
-        projectView('/jobs', 'Jobs'),
-        { href: '/jobs?tab=queues', label: 'Queues' },
-        { href: '/jobs?tab=schedules', label: 'Schedules' },
-        { href: '/jobs?tab=workers', label: 'Workers' },
-      ],
-    },
-    {
-      label: 'Data',
-      icon: Braces,
-      views: [
-        { href: '/keys', label: 'Key-value store' },
-        { href: '/files', label: 'Files' },
-      ],
-    },
-  ],
-  [
     {
       label: 'Activity',
       icon: History,
+      views: [{ href: '/incidents', label: 'Incidents' }, projectView('/tasks', 'Tasks'), LOG],
+    },
+    {
+      label: 'Jobs and data',
+      icon: ListTodo,
       views: [
-        projectView('/events', 'Events'),
-        projectView('/events?tab=audit', 'Audit log'),
-        { href: '/incidents', label: 'Incidents' },
-        { href: '/alerts', label: 'Alerts' },
+        projectView('/jobs', 'Jobs'),
+        { href: '/jobs?tab=schedules', label: 'Schedules' },
+        { href: '/keys', label: 'Keys' },
+        { href: '/files', label: 'Files' },
       ],
     },
     {
@@ -126,17 +108,16 @@ const GROUPS: readonly (readonly NavEntry[])[] = [
       icon: Users,
       views: [
         { href: '/access', label: 'Users' },
-        { href: '/access?tab=tokens', label: 'API tokens' },
-        { href: '/access?tab=sessions', label: 'Sessions' },
+        { href: '/projects', label: 'Projects' },
       ],
     },
     {
       label: 'Settings',
       icon: Settings,
       views: [
-        { href: '/settings', label: 'General' },
+        { href: '/settings', label: 'Settings' },
+        { href: '/alerts', label: 'Alerts' },
         { href: '/certificates', label: 'Certificates' },
-        { href: '/downloads', label: 'Downloads' },
       ],
     },
   ],
@@ -152,10 +133,8 @@ const MEMBER_GROUPS: typeof GROUPS = [
     { label: 'Backups', icon: Archive, views: VM_BACKUPS },
   ],
   [
-    { label: 'Tasks', icon: ListTodo, views: [projectView('/jobs', 'Tasks')] },
-    { label: 'Activity', icon: History, views: [projectView('/events', 'Events')] },
-    { label: 'API tokens', icon: KeyRound, views: [{ href: '/access', label: 'API tokens' }] },
-    { label: 'Downloads', icon: Download, views: [{ href: '/downloads', label: 'Downloads' }] },
+    { label: 'Activity', icon: History, views: [projectView('/jobs', 'Tasks'), LOG] },
+    { label: 'API access', icon: KeyRound, views: [{ href: '/access', label: 'API access' }] },
   ],
 ];
 

@@ -15,7 +15,6 @@ import {
   Boxes,
   Braces,
   Disc,
-  Download,
   File,
   FileDiff,
   FolderKanban,
@@ -23,6 +22,7 @@ import {
   HardDrive,
   History,
   LifeBuoy,
+  ListChecks,
   ListTodo,
   type LucideIcon,
   Monitor,
@@ -154,7 +154,7 @@ export const routes: readonly Route[] = [
   },
   {
     path: '/keys',
-    label: 'Key-value store',
+    label: 'Keys',
     icon: Braces,
     help: 'guides/key-value-store',
     page: createLazyComponent(() => import('./keys/keys-route').then((file) => file.KeysRoute)),
@@ -181,8 +181,15 @@ export const routes: readonly Route[] = [
     page: createLazyComponent(() => import('./alerts/alerts-route').then((file) => file.AlertsRoute)),
   },
   {
+    path: '/tasks',
+    label: 'Tasks',
+    icon: ListChecks,
+    help: 'guides/tasks',
+    page: createLazyComponent(() => import('./tasks/tasks-route').then((file) => file.TasksRoute)),
+  },
+  {
     path: '/events',
-    label: 'Events',
+    label: 'Log',
     icon: History,
     help: 'guides/monitoring',
     page: createLazyComponent(() => import('./events/events-route').then((file) => file.EventsRoute)),
@@ -196,7 +203,7 @@ export const routes: readonly Route[] = [
   },
   {
     path: '/access',
-    label: 'Access control',
+    label: 'Users',
     icon: Users,
     help: 'guides/authentication',
     page: createLazyComponent(() => import('./access/access-route').then((file) => file.AccessRoute)),
@@ -207,13 +214,6 @@ export const routes: readonly Route[] = [
     icon: Settings,
     help: 'guides/configuration',
     page: createLazyComponent(() => import('./settings/settings-route').then((file) => file.SettingsRoute)),
-  },
-  {
-    path: '/downloads',
-    label: 'Downloads',
-    icon: Download,
-    help: 'guides/cli-scripts',
-    page: createLazyComponent(() => import('./downloads/downloads-route').then((file) => file.DownloadsRoute)),
   },
   {
     path: '/account',
@@ -242,12 +242,11 @@ const MEMBER_PAGES: Readonly<Record<string, Partial<Route>>> = {
     help: 'guides/virtual-machines',
     page: createLazyComponent(async () => (await loadMemberRoutes()).MemberTasksRoute),
   },
-  '/events': { page: createLazyComponent(async () => (await loadMemberRoutes()).MemberEventsRoute) },
+  '/events': {},
   '/access': {
-    label: 'API tokens',
+    label: 'API access',
     page: createLazyComponent(async () => (await loadMemberRoutes()).MemberTokensRoute),
   },
-  '/downloads': {},
   '/account': {},
 };
 const memberRoutes = routes

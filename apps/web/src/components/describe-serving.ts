@@ -16,9 +16,9 @@ export const describeFailoverReason = (reason: string): string => {
     case 'STOPPING':
       return 'was stopping';
     case 'LEARNER_READ_ONLY':
-      return 'was still a learner';
+      return 'was still joining';
     case 'ETCD_UNAVAILABLE':
-      return 'lost the connection to its etcd member';
+      return 'lost the connection to its database';
     case 'no connection':
       return 'could not be reached';
     default:
@@ -27,10 +27,10 @@ export const describeFailoverReason = (reason: string): string => {
 };
 
 /**
- * Returns the clause that explains a switch of replicas, such as "r1 stopped responding" or "you switched replicas".
+ * Returns the clause that explains a switch of replicas, such as "r1 stopped responding" or "you switched hosts".
  */
 export const describeSwitchReason = (name: string, reason: string): string =>
-  reason === USER_REQUESTED ? 'you switched replicas' : `${name} ${describeFailoverReason(reason)}`;
+  reason === USER_REQUESTED ? 'you switched hosts' : `${name} ${describeFailoverReason(reason)}`;
 
 /**
  * `removed`: the home replica is no longer a member. `moved`: it is reachable, but at a different URL than the

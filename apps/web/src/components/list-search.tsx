@@ -3,10 +3,9 @@
 // The search field for lists. The search text is stored in the URL's `search` parameter.
 
 import { SearchX } from 'lucide-react';
-import { useSearchParams } from 'next/navigation';
 import type { ReactNode } from 'react';
 import { formatCount } from '../lib/format';
-import { updateListQuery } from '../lib/use-query-params';
+import { updateListQuery, useSectionParam } from '../lib/use-query-params';
 import { Empty } from '../ui/empty';
 import { FilterField } from '../ui/filter-field';
 
@@ -14,7 +13,7 @@ import { FilterField } from '../ui/filter-field';
 const MAX_SEARCH_LENGTH = 128;
 
 /** Returns the search text from `?search=`, or an empty string. */
-export const useSearch = (): string => (useSearchParams().get('search') ?? '').trim().slice(0, MAX_SEARCH_LENGTH);
+export const useSearch = (): string => (useSectionParam('search')[0] ?? '').trim().slice(0, MAX_SEARCH_LENGTH);
 
 /** Returns the `search` property for an API request. An empty search is omitted. */
 export const searchInput = (search: string): { readonly search?: string } => (search === '' ? {} : { search });
@@ -22,14 +21,16 @@ export const searchInput = (search: string): { readonly search?: string } => (se
 /** The search input. `placeholder` should name the fields that are searched. */
 export const SearchField = ({ placeholder }: { readonly placeholder: string }) => {
   const value = useSearch();
+  const [, toChanges] = useSectionParam('search');
   return (
     <FilterField
       type="search"
       label="Search"
-      placeholder={placeholder}
+      isLabelHidden
+      placeholder={`Search: ${placeholder}`}
       maxLength={MAX_SEARCH_LENGTH}
       value={value}
-      onValue={(search) => updateListQuery({ search })}
+      onValue={(search) => updateListQuery(toChanges(search))}
     />
   );
 };
@@ -47,7 +48,7 @@ export const ListSearch = ({
   readonly placeholder: string;
   readonly children?: ReactNode;
 }) => (
-  <search aria-label={`Search ${itemsName}`} className="flex flex-wrap items-end gap-3 border-b border-line px-4 py-3">
+  <search aria-label={`Search ${itemsName}`} className="flex flex-wrap items-end gap-3 border-b border-line px-4 py-2">
     <div className="min-w-0 grow basis-56 sm:max-w-96">
       <SearchField placeholder={placeholder} />
     </div>

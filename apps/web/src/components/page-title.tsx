@@ -1,5 +1,8 @@
-import { ChevronRight } from 'lucide-react';
-import type { ReactNode } from 'react';
+'use client';
+
+import { ChevronRight, Plus } from 'lucide-react';
+import { type ReactNode, useState } from 'react';
+import { Button } from '../ui/button';
 import { PageLink } from './page-link';
 
 type PageTitleProps = {
@@ -11,12 +14,16 @@ type PageTitleProps = {
   readonly badge?: ReactNode;
   /** A `Help` icon. */
   readonly help?: ReactNode;
+  /** The tab bar. It shares the row with the title, unless the window is narrow. */
+  readonly tabs?: ReactNode;
   readonly actions?: ReactNode;
+  /** Collapses the actions into one "+" button on a phone. */
+  readonly hasMenu?: boolean;
 };
 
 /** The first row of a page, with its `h1` and its buttons. */
-export const PageTitle = ({ parent, title, label, badge, help, actions }: PageTitleProps) => (
-  <div className="flex min-h-8 flex-wrap items-center gap-x-3 gap-y-2">
+export const PageTitle = ({ parent, title, label, badge, help, tabs, actions, hasMenu = false }: PageTitleProps) => (
+  <div className="flex min-h-8 flex-wrap items-center gap-x-3 gap-y-1">
     {parent && (
       <span className="-mr-2 flex items-center gap-1 text-lg text-soft">
         <PageLink href={parent.href} className="rounded-sm hover:text-ink hover:underline">
@@ -29,7 +36,33 @@ export const PageTitle = ({ parent, title, label, badge, help, actions }: PageTi
       {title}
     </h1>
     {help}
+    {tabs && <div className="min-w-0 max-md:order-last max-md:basis-full md:ml-2">{tabs}</div>}
     {badge}
-    {actions && <div className="ml-auto flex flex-wrap items-center gap-2">{actions}</div>}
+    {actions && (hasMenu ? <ActionsWithMenu>{actions}</ActionsWithMenu> : <div className={ROW_CLASSES}>{actions}</div>)}
   </div>
 );
+
+const ROW_CLASSES = 'ml-auto flex flex-wrap items-center gap-2';
+
+/** The buttons stay mounted while they are collapsed, because they may own open dialogs. */
+const ActionsWithMenu = ({ children }: { readonly children: ReactNode }) => {
+  const [isOpen, setIsOpen] = useState(false);
+  return (
+    <>
+      <span className="ml-auto sm:hidden">
+        <Button
+          variant="primary"
+          icon={Plus}
+          aria-label="Page actions"
+          aria-expanded={isOpen}
+          onClick={() => setIsOpen(!isOpen)}
+        />
+      </span>
+      <div
+        className={`${ROW_CLASSES} ${isOpen ? 'max-sm:basis-full max-sm:flex-col max-sm:items-stretch' : 'max-sm:hidden'}`}
+      >
+        {children}
+      </div>
+    </>
+  );
+};

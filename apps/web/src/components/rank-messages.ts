@@ -2,9 +2,9 @@ import type { Tone } from '../ui/tone';
 
 /**
  * What a message of the status line is about, from most to least important: an outage of the cluster or the connection,
- * the result of the user's own change, the replica that serves the dashboard, the cluster's health, or the open page.
+ * the result of the user's own change, the cluster's health, the replica that serves the dashboard, or the open page.
  */
-const TOPICS = ['outage', 'change', 'serving', 'cluster', 'page'] as const;
+const TOPICS = ['outage', 'change', 'cluster', 'serving', 'page'] as const;
 export type Topic = (typeof TOPICS)[number];
 
 const TONES: readonly Tone[] = ['critical', 'warning', 'info', 'ok', 'neutral'];

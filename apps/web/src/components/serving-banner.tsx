@@ -29,10 +29,9 @@ export const ServingBanner = ({ serving, home, homeChange, onReturn, onDismiss }
   const { left } = serving;
   if (serving.phase === 'unreachable') {
     return (
-      <StatusMessage topic="outage" tone="critical" role="alert" title="No replica is responding">
+      <StatusMessage topic="outage" tone="critical" role="alert" title="No host is responding">
         <p>
-          The dashboard shows the last known state. It reconnects automatically as soon as one of these replicas
-          responds.
+          The dashboard shows the last known state. It reconnects automatically as soon as one of these hosts responds.
         </p>
         <EndpointList endpoints={serving.endpoints} />
       </StatusMessage>
@@ -47,15 +46,15 @@ export const ServingBanner = ({ serving, home, homeChange, onReturn, onDismiss }
   return (
     <StatusMessage
       topic="serving"
-      tone="info"
+      tone="neutral"
       role="status"
       icon={ArrowLeftRight}
       title={
         homeChange?.kind === 'removed' ? (
-          `${homeName} was removed from the cluster. The dashboard is now served by ${currentName}.`
+          `${homeName} was removed from the cluster. The dashboard is now connected to ${currentName}.`
         ) : (
           <>
-            {serving.url === home ? `Served by ${currentName} again` : `Now served by ${currentName}`} because{' '}
+            {serving.url === home ? `Connected to ${currentName} again` : `Now connected to ${currentName}`} because{' '}
             {describeSwitchReason(previousName, left.reason)} at <TimeText at={new Date(left.atMs).toISOString()} />
           </>
         )

@@ -74,22 +74,31 @@ export const StatusMessage = (props: StatusMessageProps) => {
   return createPortal(
     <div className={isShown ? `${frame} ${isTop ? 'order-first' : ''}` : 'sr-only'}>
       <Icon aria-hidden className={`mt-1.5 size-4 shrink-0 ${style.text}`} />
-      <div role={role} className="flex min-w-0 grow flex-wrap items-start gap-x-3 gap-y-1">
-        <div className="min-w-0 flex-1 basis-64 py-1 wrap-anywhere [&>p]:mr-1 [&>p]:inline">
+      <div role={role} className={`flex min-w-0 grow items-start gap-x-3 gap-y-1 ${isExpanded ? 'flex-wrap' : ''}`}>
+        <div
+          className={`min-w-0 flex-1 py-1 wrap-anywhere [&>p]:mr-1 [&>p]:inline ${isExpanded ? 'basis-64' : 'max-sm:truncate max-sm:[&>:not(:first-child)]:hidden!'}`}
+        >
           <span className={`mr-1.5 font-semibold ${style.text}`}>{title}</span> {isShown && children}
           {isExpanded && details && <div>{details}</div>}
         </div>
-        {isShown && actions && <div className="flex flex-wrap items-center gap-2">{actions}</div>}
+        {isShown && actions && (
+          <div className={`flex shrink-0 flex-wrap items-center gap-2 ${isExpanded ? '' : 'max-sm:hidden'}`}>
+            {actions}
+          </div>
+        )}
       </div>
-      {isTop && (messages.length > 1 || details) && (
-        <Button
-          size="small"
-          icon={isExpanded ? ChevronUp : ChevronDown}
-          aria-expanded={isExpanded}
-          onClick={() => setIsExpanded(!isExpanded)}
-        >
-          {messages.length > 1 ? describeOtherMessages(messages) : 'Details'}
-        </Button>
+      {isTop && (
+        // A phone shows only the title until the line is expanded.
+        <span className={messages.length > 1 || details ? '' : 'sm:hidden'}>
+          <Button
+            size="small"
+            icon={isExpanded ? ChevronUp : ChevronDown}
+            aria-expanded={isExpanded}
+            onClick={() => setIsExpanded(!isExpanded)}
+          >
+            <span className="max-sm:sr-only">{messages.length > 1 ? describeOtherMessages(messages) : 'Details'}</span>
+          </Button>
+        </span>
       )}
     </div>,
     element,

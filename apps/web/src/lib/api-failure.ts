@@ -44,14 +44,14 @@ const fromAppError = (error: AppError): ApiFailure => {
 const createUnknownFailure = (message: string | null): ApiFailure => ({
   code: 'UNKNOWN',
   message: message ?? 'The response did not come from the Quorate API.',
-  hint: 'Check any proxy between your browser and the replica. If there is no proxy, reload the page, because the replica may have been upgraded.',
+  hint: 'Check any proxy between your browser and the host. If there is no proxy, reload the page, because Quorate may have been upgraded.',
   requestId: '',
 });
 
 /** Returns a hint for the dashboard if the default hint of the code is written for CLI users, and null otherwise. */
 const getDashboardHint = (code: ErrorCode): string | null => {
   if (code === 'DAEMON_UNREACHABLE')
-    return 'The dashboard keeps retrying. Check that quorated is running on the replicas and that your browser can reach them.';
+    return 'The dashboard keeps retrying on all hosts. If this persists, check that your browser can reach them.';
   if (code === 'UNAUTHENTICATED') return 'Sign in again.';
   return null;
 };

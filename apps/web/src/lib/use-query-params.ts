@@ -3,7 +3,7 @@
 // Hooks that keep UI state in the URL's query string, so that a view can be bookmarked and shared.
 
 import { useSearchParams } from 'next/navigation';
-import { useState } from 'react';
+import { createContext, useContext, useState } from 'react';
 import { replaceQuery } from './navigate';
 
 /** Changes to query parameters. A value of null or "" removes the parameter. */
@@ -30,13 +30,27 @@ export const useQueryParams = (): readonly [URLSearchParams, (changes: QueryChan
   updateQuery,
 ];
 
+/** The name of the surrounding `PageSection`. It is undefined on a page without sections. */
+export const SectionName = createContext<string | null | undefined>(undefined);
+
+/**
+ * Returns the value of a parameter that belongs to the selected `PageSection`, and a function that builds the changes
+ * for a new value. These changes also select the caller's section.
+ */
+export const useSectionParam = (name: string): readonly [string | null, (value: string | null) => QueryChanges] => {
+  const query = useSearchParams();
+  const section = useContext(SectionName);
+  if (section === undefined || section === query.get('tab')) return [query.get(name), (value) => ({ [name]: value })];
+  return [null, (value) => ({ tab: section, search: null, [name]: value })];
+};
+
 /**
  * Returns whether a query parameter is present, and a setter. Use it for a dialog that a link or the command palette
  * can open.
  */
 export const useQueryFlag = (name: string): readonly [boolean, (isOn: boolean) => void] => {
-  const query = useSearchParams();
-  return [query.has(name), (isOn) => updateQuery({ [name]: isOn ? '1' : null })];
+  const [value, toChanges] = useSectionParam(name);
+  return [value !== null, (isOn) => updateQuery(toChanges(isOn ? '1' : null))];
 };
 
 /** Returns which dialog of a panel is open, and a setter. `?new=1` in the URL opens `createDialog`. */

@@ -7,13 +7,15 @@ const DEBOUNCE_MS = 250;
 
 type FilterFieldProps = Omit<ComponentProps<'input'>, 'className' | 'id' | 'value' | 'onChange'> & {
   readonly label: string;
+  /** Shows the label only to screen readers. */
+  readonly isLabelHidden?: boolean;
   readonly value: string;
   /** Called when the user pauses typing, presses Enter or leaves the field. */
   readonly onValue: (value: string) => void;
 };
 
 /** A debounced text input that filters a list. */
-export const FilterField = ({ label, value, onValue, ...rest }: FilterFieldProps) => {
+export const FilterField = ({ label, isLabelHidden = false, value, onValue, ...rest }: FilterFieldProps) => {
   const id = useId();
   const [text, setText] = useState(value);
   const committedValue = useRef(value);
@@ -37,7 +39,7 @@ export const FilterField = ({ label, value, onValue, ...rest }: FilterFieldProps
   }, [text]);
   return (
     <div className="flex min-w-0 flex-col gap-1">
-      <label htmlFor={id} className="text-xs font-medium text-soft">
+      <label htmlFor={id} className={isLabelHidden ? 'sr-only' : 'text-xs font-medium text-soft'}>
         {label}
       </label>
       <input

@@ -2,6 +2,7 @@
 
 import { Plus } from 'lucide-react';
 import { useSearchParams } from 'next/navigation';
+import { PageSection } from '../../components/page-section';
 import { JobsPanel } from '../../features/jobs/jobs-panel';
 import { QueuesPanel } from '../../features/jobs/queues-panel';
 import { SchedulesPanel } from '../../features/schedules/schedules-panel';
@@ -11,37 +12,38 @@ import { useProject } from '../../lib/project-context';
 import { Button } from '../../ui/button';
 import { AppFrame } from '../app-frame';
 
-const TABS = ['queues', 'schedules', 'workers'] as const;
-
-/** The Jobs page, with tabs for jobs, queues, schedules and workers. */
-export const JobsRoute = () => (
-  <AppFrame
-    title="Jobs"
-    actions={(page) => (
-      <Button
-        variant="primary"
-        icon={Plus}
-        disabledReason={page.disabledReasonFor('operator')}
-        onClick={() => navigate('/jobs?new=1')}
-      >
-        Create job
-      </Button>
-    )}
-  >
-    {() => <JobsPage />}
-  </AppFrame>
-);
-
-const JobsPage = () => {
+/** The jobs with their queues and workers, or the schedules for `?tab=schedules`. */
+export const JobsRoute = () => {
   const project = useProject();
-  const requestedTab = useSearchParams().get('tab');
-  const tab = TABS.find((candidate) => candidate === requestedTab) ?? null;
+  if (useSearchParams().get('tab') === 'schedules')
+    return <AppFrame title="Schedules">{() => <SchedulesPanel />}</AppFrame>;
   return (
-    <>
-      {tab === null && <JobsPanel key={project} />}
-      {tab === 'queues' && <QueuesPanel />}
-      {tab === 'schedules' && <SchedulesPanel />}
-      {tab === 'workers' && <WorkersPanel />}
-    </>
+    <AppFrame
+      title="Jobs"
+      actions={(page) => (
+        <Button
+          variant="primary"
+          icon={Plus}
+          disabledReason={page.disabledReasonFor('operator')}
+          onClick={() => navigate('/jobs?new=1')}
+        >
+          Create job
+        </Button>
+      )}
+    >
+      {() => (
+        <>
+          <PageSection name={null}>
+            <JobsPanel key={project} />
+          </PageSection>
+          <PageSection name="queues">
+            <QueuesPanel />
+          </PageSection>
+          <PageSection name="workers">
+            <WorkersPanel />
+          </PageSection>
+        </>
+      )}
+    </AppFrame>
   );
 };

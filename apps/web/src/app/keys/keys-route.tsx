@@ -4,4 +4,4 @@ import { KeysPanel } from '../../features/kv/keys-panel';
 import { AppFrame } from '../app-frame';
 
 /** The Key-value store page. */
-export const KeysRoute = () => <AppFrame title="Key-value store">{() => <KeysPanel />}</AppFrame>;
+export const KeysRoute = () => <AppFrame title="Keys">{() => <KeysPanel />}</AppFrame>;

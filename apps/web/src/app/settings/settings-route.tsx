@@ -3,5 +3,5 @@
 import { SettingsPage } from '../../features/settings/settings-page';
 import { AppFrame } from '../app-frame';
 
-/** The Settings page, with the cluster settings, the serving replica's configuration and the display preferences. */
+/** The Settings page. */
 export const SettingsRoute = () => <AppFrame title="Settings">{() => <SettingsPage />}</AppFrame>;

@@ -32,7 +32,7 @@ export const AccountMenu = () => {
         popover="auto"
         role="dialog"
         aria-label="Account"
-        className="fixed inset-auto top-13 right-4 m-0 w-72 max-w-[calc(100vw-2rem)] rounded-xl border border-line bg-surface p-0 text-ink shadow-float"
+        className="fixed inset-auto top-12 right-4 m-0 w-72 max-w-[calc(100vw-2rem)] rounded-xl border border-line bg-surface p-0 text-ink shadow-float"
       >
         {isShown && <content.Component onNavigate={() => popup.current?.hidePopover()} />}
       </div>

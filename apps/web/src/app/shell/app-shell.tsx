@@ -23,7 +23,7 @@ export const AppShell = ({ path, children }: AppShellProps) => {
   const announcement = useAnnouncement(status);
   return (
     <ClockProvider offsetMs={status ? Date.parse(status.observedAt) - receivedAtMs : 0}>
-      <NavRail path={path} status={status} />
+      <NavRail path={path} />
       <div className="lg:pl-48">
         <ShellHeader path={path} status={status} />
         <main

@@ -38,15 +38,15 @@ export const ClusterFailure = ({ failure, onRetry }: ClusterFailureProps) => {
 const getTitle = (failure: ApiFailure): string => {
   switch (failure.code) {
     case 'STARTING':
-      return 'This replica is starting';
+      return 'This host is starting';
     case 'STOPPING':
-      return 'This replica is stopping';
+      return 'This host is stopping';
     case 'NO_QUORUM':
-      return 'This replica has no quorum';
+      return 'This host has no quorum';
     case 'NO_LEADER':
       return 'A leader election is in progress';
     case 'DAEMON_UNREACHABLE':
-      return 'This replica is not responding';
+      return 'This host is not responding';
     default:
       return 'Failed to load the cluster status';
   }

@@ -10,11 +10,13 @@ type ConnectionBadgeProps = {
   readonly isUnreachable: boolean;
   /** Without quorum the stream stays live, but it only reflects a single replica's view. */
   readonly hasQuorum: boolean;
+  /** The host that responds to the API calls. */
+  readonly host: string | undefined;
 };
 
 /** The header badge that shows whether the page is receiving live updates. */
-export const ConnectionBadge = ({ connection, isResponding, isUnreachable, hasQuorum }: ConnectionBadgeProps) => (
-  <span role="status" aria-label="Live updates">
+export const ConnectionBadge = ({ connection, isResponding, isUnreachable, hasQuorum, host }: ConnectionBadgeProps) => (
+  <span role="status" aria-label="Live updates" title={host && `Connected to ${host}`}>
     {renderBadge(isUnreachable ? 'lost' : connection.phase, isResponding && !isUnreachable, hasQuorum)}
   </span>
 );

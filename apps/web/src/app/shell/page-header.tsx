@@ -30,31 +30,32 @@ export const PageHeader = ({ title, help, isDetail, actions }: PageHeaderProps) 
   const tabbed = current !== null && !isDetail && current.entry.views.length > 1 ? current : null;
   const ignoresProject = selected !== null && roles.role !== 'member' && !current?.view.followsProject;
   return (
-    <div className="flex flex-col gap-1">
-      <PageTitle
-        parent={isDetail ? current?.view : undefined}
-        title={tabbed?.entry.label ?? title}
-        label={
-          tabbed && tabbed.view.label !== tabbed.entry.label ? `${tabbed.entry.label}: ${tabbed.view.label}` : undefined
-        }
-        badge={
-          ignoresProject &&
-          current && (
-            <span className="flex items-center gap-1 rounded-full border border-line px-2 py-0.5 text-xs text-soft">
-              <Globe aria-hidden className="size-3" />
-              Cluster-wide, not only {selected}
-            </span>
-          )
-        }
-        help={help}
-        actions={actions}
-      />
-      {tabbed && (
-        <PageTabs
-          label={`${tabbed.entry.label} sections`}
-          tabs={tabbed.entry.views.map((view) => ({ ...view, isCurrent: view === tabbed.view }))}
-        />
-      )}
-    </div>
+    <PageTitle
+      parent={isDetail ? current?.view : undefined}
+      title={tabbed?.entry.label ?? title}
+      label={
+        tabbed && tabbed.view.label !== tabbed.entry.label ? `${tabbed.entry.label}: ${tabbed.view.label}` : undefined
+      }
+      badge={
+        ignoresProject &&
+        current && (
+          <span className="flex items-center gap-1 rounded-full border border-line px-2 py-0.5 text-xs text-soft">
+            <Globe aria-hidden className="size-3" />
+            Cluster-wide, not only {selected}
+          </span>
+        )
+      }
+      help={help}
+      tabs={
+        tabbed && (
+          <PageTabs
+            label={`${tabbed.entry.label} sections`}
+            tabs={tabbed.entry.views.map((view) => ({ ...view, isCurrent: view === tabbed.view }))}
+          />
+        )
+      }
+      actions={actions}
+      hasMenu={!isDetail}
+    />
   );
 };

@@ -38,7 +38,7 @@ export const ReloadNotice = ({ status }: { readonly status: ClusterStatus }) => 
       }
     >
       <p>
-        Reload the page so that the dashboard can fail over to new replicas if {status.servedBy.name} fails. You stay
+        Reload the page so that the dashboard can fail over to new hosts if {status.servedBy.name} fails. You stay
         signed in.
       </p>
     </StatusMessage>

@@ -19,10 +19,7 @@ const taskList = createLazyComponent(() => import('./tasks/task-list').then((fil
 
 type ShellHeaderProps = { readonly path: string; readonly status: ClusterStatus | undefined };
 
-/**
- * The header bar, with the connection state, the serving replica, the running tasks, the help link, the search button
- * and the account menu.
- */
+/** The header bar, with the project, the connection state, the tasks, help, search and the account menu. */
 export const ShellHeader = ({ path, status }: ShellHeaderProps) => {
   const { connection, failure } = useLive();
   const { role } = useCurrentUser();
@@ -30,7 +27,7 @@ export const ShellHeader = ({ path, status }: ShellHeaderProps) => {
   const areTasksShown = useDeferredRender(taskList);
   return (
     <header className="sticky top-0 z-20 border-b border-line bg-surface">
-      <div className="mx-auto flex min-h-12 max-w-[140rem] flex-wrap items-center gap-x-2 gap-y-2 px-4 py-1.5 sm:gap-x-5 sm:px-6">
+      <div className="mx-auto flex min-h-11 max-w-[140rem] flex-wrap items-center gap-x-2 gap-y-2 px-4 py-1 sm:gap-x-4 sm:px-6">
         <NavDrawer path={path} />
         <ProjectSwitcher path={path} />
         <ConnectionBadge
@@ -38,14 +35,8 @@ export const ShellHeader = ({ path, status }: ShellHeaderProps) => {
           isResponding={failure === null}
           isUnreachable={serving.phase === 'unreachable'}
           hasQuorum={status?.quorum.hasQuorum ?? true}
+          host={role === 'member' ? undefined : status?.servedBy.name}
         />
-        {status && role !== 'member' && (
-          <p className="flex min-w-0 flex-1 items-baseline gap-1.5 overflow-hidden text-xs whitespace-nowrap max-sm:flex-auto">
-            <span className="text-faint max-xl:sr-only">Served by</span>
-            <span className="truncate font-medium">{status.servedBy.name}</span>
-            <span className="text-faint max-xl:sr-only">({status.servedBy.role})</span>
-          </p>
-        )}
         <div className="ml-auto flex items-center gap-1 sm:gap-2">
           <Suspense>{areTasksShown && <taskList.Component />}</Suspense>
           <DocumentLink

@@ -17,8 +17,8 @@ import { formatList, formatPlural } from '../../lib/format';
 export const RestoreBanner = () => (
   <StatusMessage topic="outage" tone="info" role="status" title="A cluster restore is in progress">
     <p>
-      The replicas are restarting with the restored data. The cluster is read-only for a few seconds, and you may need
-      to sign in again. The dashboard reconnects automatically.{' '}
+      Quorate is restarting with the restored data. The cluster is read-only for a few seconds, and you may need to sign
+      in again. The dashboard reconnects automatically.{' '}
       <PageLink href="/backups" className="font-medium text-accent underline underline-offset-4">
         View progress
       </PageLink>
@@ -49,18 +49,16 @@ export const QuorumBanner = ({ status }: { readonly status: ClusterStatus }) => 
       </StatusMessage>
     );
   const isAlone = status.quorum.isIsolated === true;
-  const title = isAlone
-    ? 'No quorum: this host cannot reach the other replicas'
-    : 'No quorum: the cluster is read-only';
+  const title = isAlone ? 'No quorum: this host cannot reach the other hosts' : 'No quorum: the cluster is read-only';
   return (
     <StatusMessage topic="outage" tone="critical" role="alert" title={title}>
       <p>
-        {isAlone && 'Try the dashboard of another replica first. '}
+        {isAlone && 'Try the dashboard of another host first. '}
         {reachable} of {formatPlural(voters, 'voter')} {reachable === 1 ? 'is' : 'are'} reachable, and quorum requires{' '}
         {needed}. Data shown by {status.servedBy.name} may be out of date.{' '}
         {down.length > 0 &&
           `Start or reconnect ${formatList(down, down.length > needed - reachable ? 'or' : 'and')} to restore quorum.`}{' '}
-        If the failed replicas cannot be restarted,{' '}
+        If the failed hosts cannot be restarted,{' '}
         <PageLink href="/recovery" className="font-medium text-accent underline underline-offset-4">
           recover the cluster
         </PageLink>
@@ -91,7 +89,7 @@ export const StaleBanner = ({ status, failure }: StaleBannerProps) => {
       <p>
         {failure ? `${failure.message} ${failure.hint}` : `${status.servedBy.name} has stopped sending updates.`} The
         dashboard keeps retrying.
-        {others.length > 0 && ' You can also open the dashboard on another replica: '}
+        {others.length > 0 && ' You can also open the dashboard on another host: '}
         {others.map((member, index) => (
           <span key={member.id}>
             {index > 0 && ', '}

@@ -86,12 +86,6 @@ const AllUsers = ({ disabledReasonFor }: UsersPanelProps) => {
         loadMoreLabel="Show more users"
       >
         <List users={users} isPartial={query.hasNextPage} selfId={selfId} onOpen={({ id }) => setQuery({ user: id })} />
-        {users.length === 1 && search === '' && (
-          <p className="border-t border-line px-4 py-3 text-soft">
-            This is the only user. Create a separate user for each person, so that the audit log shows who made each
-            change. A second administrator can unlock your account if you are locked out.
-          </p>
-        )}
       </ListState>
       {isCreating && <CreateUserDialog disabledReason={disabledReason} onClose={() => setIsCreating(false)} />}
       {selectedUser && (

@@ -1,5 +1,6 @@
 'use client';
 
+import { describeActionKind, summarizeRequest } from '@quorate/core/audit/describe-action';
 import type { AuditEntry } from '@quorate/core/audit/entry';
 import type { ReactNode } from 'react';
 import { RelativeTime, TimeText } from '../../components/time-text';
@@ -23,7 +24,7 @@ export const AuditDrawer = ({ entry, onClose }: { readonly entry: AuditEntry; re
   <Drawer
     open
     onClose={onClose}
-    title={`Entry ${entry.seq}: ${entry.action}`}
+    title={`${describeActionKind(entry.action)}: ${summarizeRequest(entry)}`}
     description={<AuditResult entry={entry} />}
   >
     <dl className="grid grid-cols-2 gap-x-6 gap-y-4">
@@ -42,9 +43,12 @@ export const AuditDrawer = ({ entry, onClose }: { readonly entry: AuditEntry; re
       <Fact name="Source">
         <span className="font-mono text-xs wrap-anywhere">{entry.from}</span>
       </Fact>
-      <Fact name="Replica">{entry.replica}</Fact>
-      <Fact name="Class" wide>
-        {AUDIT_CLASS_LABELS[entry.class]}
+      <Fact name="Host">{entry.replica}</Fact>
+      <Fact name="Entry">
+        {entry.seq} ({AUDIT_CLASS_LABELS[entry.class]})
+      </Fact>
+      <Fact name="Action">
+        <span className="font-mono text-xs wrap-anywhere">{entry.action}</span>
       </Fact>
       <Fact name="Target" wide>
         {entry.target === '' ? (
@@ -69,10 +73,6 @@ export const AuditDrawer = ({ entry, onClose }: { readonly entry: AuditEntry; re
       <CopyBlock label="Input" hint="secrets are never logged" text={prettyJson(entry.input)} />
     </Section>
     <Section title="Hash chain">
-      <p className="text-soft">
-        Each hash covers the entry and the hash of the previous entry. Modifying or deleting an entry breaks the chain,
-        which verification detects.
-      </p>
       <CopyBlock label="Hash" text={entry.hash} />
       <CopyBlock label="Previous hash" text={entry.prevHash} />
     </Section>

@@ -22,18 +22,6 @@ export const AUDIT_CLASS_LABELS = {
 export const toEntryId = (entry: AuditEntry): string =>
   entry.class === 'security' ? String(entry.seq) : `${entry.class}-${entry.seq}`;
 
-/** The query changes that clear the filter. `q` is the free-text search. */
-export const NO_AUDIT_FILTER = {
-  class: null,
-  actor: null,
-  action: null,
-  target: null,
-  result: null,
-  q: null,
-  since: null,
-  until: null,
-} as const;
-
 /** Parses the filter from the query string. Values that the server would reject are dropped or truncated. */
 export const readAuditFilter = (query: Pick<URLSearchParams, 'get'>): AuditFilter => {
   const text = (name: string, maxLength: number) => query.get(name)?.slice(0, maxLength) || undefined;

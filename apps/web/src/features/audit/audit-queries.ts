@@ -2,7 +2,7 @@
 
 import type { AuditEntry } from '@quorate/core/audit/entry';
 import type { ApiClient, Trpc } from '../../lib/api-context';
-import { PAGINATED } from '../../lib/query-options';
+import { LIVE, PAGINATED } from '../../lib/query-options';
 import type { AuditFilter } from './audit-filter';
 
 const PAGE_SIZE = 100;
@@ -10,7 +10,7 @@ const EXPORT_PAGE_SIZE = 200;
 
 /** Returns the options of the infinite query for the audit log, newest first. */
 export const auditQuery = (trpc: Trpc, filter: AuditFilter) =>
-  trpc.audit.list.infiniteQueryOptions({ limit: PAGE_SIZE, ...filter }, { ...PAGINATED, gcTime: 0 });
+  trpc.audit.list.infiniteQueryOptions({ limit: PAGE_SIZE, ...filter }, { ...PAGINATED, ...LIVE, gcTime: 0 });
 
 /**
  * Returns all matching entries as NDJSON, oldest first, in the format of `quorate audit export`. `onProgress` receives

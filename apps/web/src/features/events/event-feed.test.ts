@@ -1,6 +1,6 @@
 import type { QuorateEvent } from '@quorate/core/events/event';
 import { describe, expect, it } from 'vitest';
-import { applyMessage, holdBack, mergeEvents } from './event-feed';
+import { applyMessage, mergeEvents } from './event-feed';
 
 const event = (id: string): QuorateEvent => ({
   v: 1,
@@ -37,20 +37,5 @@ describe('merging streamed events', () => {
 
   it('inserts an event from a replica with a lagging clock in ID order', () => {
     expect(ids(mergeEvents(events('35'), events('4', '3')))).toBe('4 35 3');
-  });
-});
-
-describe('holdBack', () => {
-  it('hides and counts the events that are newer than the held event', () => {
-    const { shown, waiting } = holdBack(events('5', '4', '3', '2'), '3');
-    expect([ids(shown), waiting]).toEqual(['3 2', 2]);
-  });
-
-  it('shows all events when nothing is held', () => {
-    expect(holdBack(events('2', '1'), null)).toEqual({ shown: events('2', '1'), waiting: 0 });
-  });
-
-  it('hides all events when the list was empty at the time it was held', () => {
-    expect(holdBack(events('2', '1'), '')).toEqual({ shown: [], waiting: 2 });
   });
 });

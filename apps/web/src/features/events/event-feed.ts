@@ -30,18 +30,3 @@ export const mergeEvents = (
   const added = streamed.filter(({ id }) => !ids.has(id) && (oldest === undefined || id > oldest));
   return added.length === 0 ? listed : [...added, ...listed].sort(byNewest);
 };
-
-/**
- * Hides the events that are newer than `heldId`, so that a paused list does not move. `waiting` is the number of hidden
- * events. If `heldId` is null, all events are shown.
- */
-export const holdBack = (
-  events: readonly QuorateEvent[],
-  heldId: string | null,
-): { readonly shown: readonly QuorateEvent[]; readonly waiting: number } => {
-  if (heldId === null) return { shown: events, waiting: 0 };
-  const waiting = events.findIndex(({ id }) => id <= heldId);
-  return waiting === -1
-    ? { shown: [], waiting: events.length }
-    : { shown: waiting === 0 ? events : events.slice(waiting), waiting };
-};

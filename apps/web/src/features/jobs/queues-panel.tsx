@@ -53,19 +53,7 @@ export const QueuesPanel = () => {
           query={query}
           subject="The queues"
           isEmpty={queues.length === 0}
-          empty={
-            search !== '' ? (
-              <NothingFound search={search} />
-            ) : (
-              <Empty icon={Layers} title="No queues yet">
-                <p className="max-w-prose">
-                  A queue is created automatically when the first job is added to it. Jobs that do not specify a queue
-                  go to <code className="font-mono text-xs">default</code>. To keep one workload from delaying others,
-                  give it a separate queue with a concurrency limit.
-                </p>
-              </Empty>
-            )
-          }
+          empty={search !== '' ? <NothingFound search={search} /> : <Empty icon={Layers} title="No queues yet" />}
         >
           <ul aria-label="Queues" className="divide-y divide-line">
             {queues.map((queue) => (

@@ -70,7 +70,7 @@ export const RestorePanel = ({ restore, isUnreachable }: RestorePanelProps) => {
           </p>
         </div>
         {isUnreachable && !isFinished && (
-          <Notice tone="info" role="status" title="No replica is responding">
+          <Notice tone="info" role="status" title="No host is responding">
             <p>
               All replicas are restarting. The dashboard will reconnect automatically. You may have to sign in again,
               because a restore revokes all sessions.

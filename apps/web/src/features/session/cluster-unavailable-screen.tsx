@@ -20,7 +20,7 @@ export const ClusterUnavailableScreen = ({ failure, serving }: ClusterUnavailabl
   const isUnreachable = failure.code === 'DAEMON_UNREACHABLE';
   return (
     <GateScreen
-      title={isUnreachable ? 'No replica is responding' : 'The cluster is not ready'}
+      title={isUnreachable ? 'No host is responding' : 'The cluster is not ready'}
       description="The dashboard was loaded from your browser's cache. It reconnects automatically as soon as a replica responds."
     >
       <div role="status" className="flex flex-col gap-4 rounded-xl border border-line bg-surface p-5 shadow-panel">

@@ -5,14 +5,13 @@ import { BUILT_IN_FAMILIES } from '@quorate/core/jobs/job-class';
 import { compareNatural } from '@quorate/core/text/natural-order';
 import { useInfiniteQuery } from '@tanstack/react-query';
 import { Cpu, Plug, Server } from 'lucide-react';
+import { Help } from '../../components/help';
 import { formatListCount, ListSearch, NothingFound, searchInput, useSearch } from '../../components/list-search';
 import { ListState } from '../../components/list-state';
 import { TimeText } from '../../components/time-text';
 import { type Trpc, useTRPC } from '../../lib/api-context';
 import { formatCount } from '../../lib/format';
-import { getHomeUrl } from '../../lib/navigate';
 import { LIVE, PAGINATED } from '../../lib/query-options';
-import { CopyBlock } from '../../ui/copy-block';
 import { DataTable } from '../../ui/data-table';
 import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
@@ -40,32 +39,26 @@ export const WorkersPanel = () => {
     ? `${workers.length - external.length} built-in, ${external.length} external`
     : formatListCount(query.data, { read: workers.length, search });
   return (
-    <>
-      <Panel title="Workers" note={note} flush>
-        <ListSearch itemsName="workers" placeholder="Name, ID or job kind" />
-        <ListState
-          query={query}
-          subject="The workers"
-          isEmpty={workers.length === 0}
-          empty={
-            search !== '' ? (
-              <NothingFound search={search} />
-            ) : (
-              <Empty icon={Cpu} title="No workers">
-                <p>
-                  No replica is running jobs. Either <code className="font-mono text-xs">workers.enabled</code> is false
-                  on every replica, or no worker is online. New jobs are accepted and wait in their queues.
-                </p>
-              </Empty>
-            )
-          }
-          loadMoreLabel="Show more workers"
-        >
-          <WorkerTable workers={workers} />
-        </ListState>
-      </Panel>
-      {isComplete && external.length === 0 && <ExternalWorkerHelp />}
-    </>
+    <Panel title="Workers" note={note} actions={<Help topic="external workers" to="guides/job-workers" />} flush>
+      <ListSearch itemsName="workers" placeholder="Name, ID or job kind" />
+      <ListState
+        query={query}
+        subject="The workers"
+        isEmpty={workers.length === 0}
+        empty={
+          search !== '' ? (
+            <NothingFound search={search} />
+          ) : (
+            <Empty icon={Cpu} title="No workers">
+              <p>Jobs wait in their queues until a worker is online.</p>
+            </Empty>
+          )
+        }
+        loadMoreLabel="Show more workers"
+      >
+        <WorkerTable workers={workers} />
+      </ListState>
+    </Panel>
   );
 };
 
@@ -143,22 +136,6 @@ const renderJobKinds = ({ type, kinds, commands }: Worker) => {
     <span className="font-mono text-xs wrap-anywhere">{kinds.join(', ')}</span>
   );
 };
-
-const ExternalWorkerHelp = () => (
-  <Panel title="Run an external worker">
-    <div className="flex flex-col gap-3">
-      <p className="max-w-prose text-soft">
-        You can write a worker in any language with the REST API. A worker keeps its claimed jobs as long as it sends
-        heartbeats. If the heartbeats stop, the jobs are reassigned. To start, register the worker with an API token
-        that has the operator role:
-      </p>
-      <CopyBlock
-        label="Registration request"
-        text={`curl -X POST ${getHomeUrl()}/v1/workers \\\n  -H 'authorization: Bearer qrt_…' \\\n  -H 'content-type: application/json' \\\n  -d '{"name":"mailer-1"}'`}
-      />
-    </div>
-  </Panel>
-);
 
 const byTypeAndName = (a: Worker, b: Worker): number =>
   Number(a.type === 'external') - Number(b.type === 'external') || compareNatural(a.name, b.name);

@@ -5,6 +5,7 @@
 
 import type { VmActivityItem, VmFieldChange } from '@quorate/core/api/vm-activity';
 import { VmResponseSpecSchema } from '@quorate/core/api/vm-spec';
+import { summarizeRequest } from '@quorate/core/audit/describe-action';
 import type { AuditEntry } from '@quorate/core/audit/entry';
 import { describeVmDevices } from '@quorate/core/descriptions/devices';
 import { toBytes } from '@quorate/core/resources/size';
@@ -16,40 +17,7 @@ import { z } from 'zod';
 
 const PLACEMENT_FIELD = 'Placement rules';
 
-/** A request can still fail in its job, so these texts name the request and not its result. */
-const SUMMARIES: Readonly<Record<string, string>> = {
-  'vms.create': 'Create the VM',
-  'vms.clone': 'Create the VM as a clone',
-  'vms.import': 'Import the VM',
-  'vms.confirmImport': 'Confirm that the source of the import is off',
-  'vms.update': 'Edit the configuration',
-  'vms.setMetadata': 'Edit the labels or the description',
-  'vms.setCloudInit': 'Change the cloud-init settings',
-  'vms.stop': 'Shut down',
-  'vms.resize': 'Resize a disk',
-  'vms.addDisk': 'Add a disk',
-  'vms.editDisk': 'Edit a disk',
-  'vms.attachDisk': 'Attach a disk',
-  'vms.detachDisk': 'Detach a disk',
-  'vms.deleteDisk': 'Delete a disk',
-  'vms.snapshot': 'Create a snapshot',
-  'vms.revert': 'Revert to a snapshot',
-  'vms.deleteSnapshot': 'Delete a snapshot',
-  'vms.move': 'Move to another project',
-  'vmBackups.create': 'Back up',
-};
-
-/** Converts the last part of a name, such as `vms.undoRestore` or `vm.backed-up`, to "Undo restore" or "Backed up". */
-export const toTitle = (name: string): string =>
-  name
-    .slice(name.indexOf('.') + 1)
-    .replaceAll(/-|(?=[A-Z])/g, ' ')
-    .toLowerCase()
-    .replace(/^./, (letter) => letter.toUpperCase());
-
-const InputSchema = z
-  .object({ snapshot: z.string(), node: z.string(), pool: z.string(), force: z.boolean() })
-  .partial();
+const InputSchema = z.object({ snapshot: z.string(), node: z.string(), pool: z.string() }).partial();
 const AuditedVmSchema = z.object({
   metadata: z
     .object({
@@ -136,9 +104,8 @@ const listChanges = (before: AuditedVm, after: AuditedVm): VmFieldChange[] => {
 export const describeRequest = (
   entry: Pick<AuditEntry, 'action' | 'input' | 'before' | 'after' | 'result'>,
 ): Pick<VmActivityItem, 'summary' | 'detail' | 'changes'> => {
-  const { snapshot, node, pool, force } = parse(InputSchema, entry.input) ?? {};
-  const summary =
-    entry.action === 'vms.stop' && force ? 'Power off' : (SUMMARIES[entry.action] ?? toTitle(entry.action));
+  const { snapshot, node, pool } = parse(InputSchema, entry.input) ?? {};
+  const summary = summarizeRequest(entry);
   const before = parse(AuditedVmSchema, entry.before);
   const after = parse(AuditedVmSchema, entry.after);
   if (entry.result === 'refused') return { summary, detail: null, changes: [] };

@@ -1,9 +1,10 @@
 /** Joins a VM's audit log entries, jobs and events by the VM's ID, which a rename or a move does not change. */
 import type { Job } from '@quorate/core/api/jobs';
 import type { VmActivity, VmActivityInput, VmActivityItem } from '@quorate/core/api/vm-activity';
+import { toTitle } from '@quorate/core/audit/describe-action';
 import type { AuditEntry } from '@quorate/core/audit/entry';
 import type { QuorateEvent } from '@quorate/core/events/event';
-import { describeRequest, toTitle } from './describe-request';
+import { describeRequest } from './describe-request';
 
 type Page<T> = { readonly items: readonly T[]; readonly nextCursor: string | null };
 /** Reads a page, newest first. A page has only what the caller may see, and can be short without being the last. */

@@ -6,6 +6,7 @@ import { useId, useRef, useState } from 'react';
 import { LINK_CLASSES } from '../../../components/compute-components';
 import { PageLink } from '../../../components/page-link';
 import { formatCount } from '../../../lib/format';
+import { useCurrentUser } from '../../../lib/session/session-context';
 import { Button } from '../../../ui/button';
 import { TaskRow } from './task-row';
 import { dismissTasks, useTasks } from './use-tasks';
@@ -72,7 +73,7 @@ export const TaskList = () => {
         tabIndex={-1}
         aria-label="Tasks"
         onBeforeToggle={({ newState }) => setIsOpen(newState === 'open')}
-        className="fixed inset-auto top-13 right-4 m-0 max-h-[80dvh] w-112 max-w-[calc(100vw-2rem)] overflow-y-auto rounded-xl border border-line bg-surface p-0 text-ink shadow-float outline-none"
+        className="fixed inset-auto top-12 right-4 m-0 max-h-[80dvh] w-112 max-w-[calc(100vw-2rem)] overflow-y-auto rounded-xl border border-line bg-surface p-0 text-ink shadow-float outline-none"
       >
         {isOpen && <TaskSections tasks={tasks} onNavigate={() => popup.current?.hidePopover()} onDismiss={dismiss} />}
       </div>
@@ -86,11 +87,11 @@ type TaskSectionsProps = {
   readonly onDismiss: (items: readonly Task[]) => void;
 };
 
-const getNote = ({ active, hasQuorum, isLoading, isComplete, isPartial }: Tasks): string | null => {
-  if (!hasQuorum) return 'The list is incomplete, because this replica has no quorum.';
+const getNote = ({ active, failed, recent, hasQuorum, isLoading, isComplete, isPartial }: Tasks): string | null => {
+  if (!hasQuorum) return 'The list is incomplete, because this host has no quorum.';
   if (!isComplete) return isLoading ? 'Loading…' : 'Some tasks cannot be loaded now.';
   if (isPartial) return 'There may be more tasks than this list shows.';
-  return active.length === 0 ? 'No tasks are running.' : null;
+  return active.length + failed.length + recent.length === 0 ? 'No recent tasks.' : null;
 };
 
 const TaskSections = ({ tasks, onNavigate, onDismiss }: TaskSectionsProps) => {
@@ -121,8 +122,12 @@ const TaskSections = ({ tasks, onNavigate, onDismiss }: TaskSectionsProps) => {
         </div>
       ))}
       <p className="px-4 py-3">
-        <PageLink href="/jobs" onClick={onNavigate} className={LINK_CLASSES}>
-          View all jobs
+        <PageLink
+          href={useCurrentUser().role === 'member' ? '/jobs' : '/tasks'}
+          onClick={onNavigate}
+          className={LINK_CLASSES}
+        >
+          View all tasks
         </PageLink>
       </p>
     </div>
