@@ -1,7 +1,7 @@
 #!/bin/sh
 # Installs the Quorate release in this directory. Requires root and systemd. Arguments are passed to "quorated join".
 #
-#   sh install.sh                       install only; then run "systemctl start quorated" to create a cluster
+#   sh install.sh                       install only; then run "quorated init" to create a cluster
 #                                       on a replica or a node, replace the release; then run "quorate host upgrade"
 #   sh install.sh --invite qri_…        install and join a cluster as a replica
 #   sh install.sh --node --invite qri_… install and join as a node, without etcd; the arguments go to "quorated agent"
@@ -123,7 +123,7 @@ fi
 systemctl enable --quiet quorated
 if [ $# -eq 0 ]; then
   quorated install-recommended || true
-  echo 'Quorate is installed. Run "systemctl start quorated" to create a cluster, or "quorated join --invite …" to join an existing cluster.'
+  echo 'Quorate is installed. Run "quorated init --user NAME" to create a cluster, or "quorated join --invite …" to join an existing cluster.'
   exit 0
 fi
 status=0

@@ -6,6 +6,7 @@
 import { mkdirSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { expect as expectInPage } from '@playwright/test';
+import { nodeKind } from '@quorate/core/api/nodes';
 import { TaskSchema } from '@quorate/core/api/tasks';
 import { expect, it } from 'vitest';
 import { saveScreenshot } from '../harness/browser';
@@ -49,18 +50,22 @@ const readGuestBootId = (host: SystemdHost) =>
 const createCluster = async (hosts: Hosts): Promise<string> => {
   const [first, ...others] = hosts;
   await onAll(hosts, `${INSTALL} && echo 'node: { accel: tcg }' >> /etc/quorate/quorate.yaml`);
-  await first.runOrThrow('systemctl start quorated', WAIT);
+  // The test hosts are containers, on which a new host would not enable VMs.
+  await onAll(hosts, 'ln -s /bin/false /usr/local/bin/systemd-detect-virt');
   await first.runOrThrow(
     `echo '${ADMINISTRATOR.password}' | quorated init --user admin --password-stdin --api-token /root/token`,
+    WAIT,
   );
   for (const host of others) {
     const { invitation } = JSON.parse(await first.runOrThrow('quorate cluster join-token create --json'));
     await host.runOrThrow(`quorated join --name ${host.name} --invite ${invitation}`, WAIT);
   }
-  for (const host of hosts) {
-    await host.runOrThrow('quorated node enable', WAIT);
-    await waitForVoters(host, 3);
-  }
+  await waitForVoters(first, 3);
+  const runsVms = async () => {
+    const { items } = nodeKind.listSchema.parse(JSON.parse(await first.runOrThrow('quorate node list --json')));
+    return items.filter(({ status }) => status.state === 'ready' && status.qemuVersion !== null).length === 3;
+  };
+  await waitFor(runsVms, { ...WAIT, everyMs: 1_000, description: 'all hosts to run VMs without another command' });
   await first.write('/repo/publish', PUBLISH);
   await first.runOrThrow('sh /repo/publish demo 1 true');
   await onAll(hosts, "dpkg -i /repo/demo.deb && echo 'deb [trusted=yes] file:/repo ./' > /etc/apt/sources.list");

@@ -3,10 +3,12 @@
  * stops them on Ctrl-C. If this process is killed, the kernel sends SIGTERM to the replicas, so they still stop
  * gracefully.
  */
-import { rmSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { serveReadOnlyHost } from '@quorate/host/service/read-only';
 import { hasWholeLoopback } from '../harness/addresses';
 import { type Cluster, createCluster } from '../harness/cluster';
 import { repoRoot } from '../harness/paths';
@@ -52,6 +54,9 @@ export const runLab = async (options: LabOptions): Promise<number> => {
       `another lab is already running (pid ${holder}). Stop it with Ctrl-C in its terminal or with "kill ${holder}".`,
     );
   let ceph: LabCeph | null = null;
+  // The path of a Unix socket must be short, so the directory is not in the lab's.
+  const serviceDir = mkdtempSync(path.join(tmpdir(), 'quorate-lab-'));
+  const stopHostService = await serveReadOnlyHost(serviceDir);
   try {
     if (options.fresh) await cutPower(dir);
     const state = planState(options, dir);
@@ -68,7 +73,7 @@ export const runLab = async (options: LabOptions): Promise<number> => {
       resume: true,
       deathSignal: 'SIGTERM',
       config: { hasAutomaticBackups: true },
-      ...(ceph && { getDaemonEnv: ceph.getDaemonEnv }),
+      getDaemonEnv: ceph?.getDaemonEnv ?? (() => ({ QUORATE_HOST__SERVICE_DIR: serviceDir })),
     });
     await waitForFreePorts(cluster, progress).catch(async (error: unknown) => {
       await cluster.networks?.close();
@@ -78,6 +83,8 @@ export const runLab = async (options: LabOptions): Promise<number> => {
     return await runUntilStopped({ cluster, ceph, state, dir, progress });
   } finally {
     await ceph?.close();
+    await stopHostService();
+    rmSync(serviceDir, { recursive: true, force: true });
     unlockLab(dir);
   }
 };

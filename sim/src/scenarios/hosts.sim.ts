@@ -50,3 +50,50 @@ scenario('a cluster shutdown powers all hosts off, and its VMs start 20 seconds 
     await untilInService(cluster);
   }
 });
+
+scenario('ending a maintenance returns the VMs, and ends a drain without an operation', async () => {
+  const cluster = await startVmCluster({ install });
+  const { api } = cluster;
+  await createVm(cluster, 'web');
+  const { name } = await untilRunning(cluster, 'web');
+  const { id } = await until('it starts', () => api.hostOperations.start.mutate({ kind: 'maintenance', name }));
+  await untilTask(cluster, { id, state: 'paused' }, MINUTE);
+  assert.equal((await api.hosts.endMaintenance.mutate({ name })).task?.id, id);
+  await untilTask(cluster, { id, state: 'succeeded' }, MINUTE);
+  assert.equal((await untilRunning(cluster, 'web')).name, name);
+  await api.nodes.cordon.mutate({ name });
+  assert.equal((await api.hosts.endMaintenance.mutate({ name })).task, null);
+  await untilInService(cluster);
+});
+
+scenario('a running host is removed with both roles, but only without VMs and with consent', async () => {
+  const cluster = await startVmCluster({ install });
+  const { api } = cluster;
+  await createVm(cluster, 'web');
+  const host = await untilRunning(cluster, 'web');
+  const { name } = host;
+  await assert.rejects(api.hosts.remove.mutate({ name, force: true, confirm: name }), /still hosts these VMs: web/);
+  const { id } = await until('it starts', () => api.hostOperations.start.mutate({ kind: 'maintenance', name }));
+  await untilTask(cluster, { id, state: 'paused' }, MINUTE);
+  await assert.rejects(api.hosts.remove.mutate({ name }), /is not safe/);
+  await cluster.connect([host]).hosts.remove.mutate({ name, force: true });
+  cluster.retire(host);
+  const isGone = async () => (await api.hosts.list.query()).items.every((other) => other.name !== name);
+  await until('neither role is left', isGone, MINUTE);
+  await untilTask(cluster, { id, state: 'succeeded' }, MINUTE);
+  await untilRunning(cluster, 'web');
+});
+
+scenario('a dead host is removed with its VMs only after its name was confirmed', async () => {
+  const cluster = await startVmCluster({ install });
+  const { api } = cluster;
+  await createVm(cluster, 'web');
+  const host = await untilRunning(cluster, 'web');
+  const { name } = host;
+  cutPower(host);
+  await until('the VM counts as a loss', async () => (await api.hosts.planRemoval.query({ name })).losses[0], MINUTE);
+  await assert.rejects(api.hosts.remove.mutate({ name }), /abandons data/);
+  assert.deepEqual((await api.hosts.remove.mutate({ name, confirm: name })).removedVms, ['web']);
+  cluster.retire(host);
+  await until('neither role is left', async () => (await api.hosts.list.query()).items.length === 2);
+});

@@ -37,6 +37,7 @@ import { readLog } from '../modules/cluster/diagnostics/read-log';
 import { guessDashboardUrl } from '../modules/cluster/supervisor/urls';
 import { enableNetworkService } from './install-network';
 import { withInterruptSignal } from './interrupt';
+import { prepareNewHost } from './node-enable';
 import { type ConfigOptions, loadConfigForWriting, loadConfigFromOptions } from './options';
 
 export type AgentOptions = ConfigOptions & {
@@ -154,9 +155,10 @@ const startUnit = async (dir: string, name: string): Promise<void> => {
   await systemctl('disable', '--quiet', DAEMON_UNIT);
   // The host has already joined, so a missing package mirror must not fail the command.
   const write = (text: string): void => void process.stdout.write(text);
-  await enableNetworkService({ env: readEnvironment(), isRoot: true, write }).catch((error: unknown) =>
-    write(`warning: ${toAppError(error).message}. To retry, run "sudo quorated node enable".\n`),
-  );
+  if (!(await prepareNewHost({}, write)))
+    await enableNetworkService({ env: readEnvironment(), isRoot: true, write }).catch((error: unknown) =>
+      write(`warning: ${toAppError(error).message}. To retry, run "sudo quorated node enable".\n`),
+    );
   await systemctl('enable', '--now', '--quiet', AGENT_UNIT);
   write(`started ${AGENT_UNIT}; waiting for it to connect to the cluster\n`);
   const { qemuVersion } = await waitForAgentConnection(dir);

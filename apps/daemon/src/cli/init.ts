@@ -1,12 +1,17 @@
-import { resolve } from 'node:path';
+import { existsSync } from 'node:fs';
+import { join, resolve } from 'node:path';
 import { type Role, RoleSchema } from '@quorate/core/access/role';
 import { InitOutputSchema } from '@quorate/core/api/access';
 import { AppError } from '@quorate/core/errors/app-error';
+import { restartUnit, unitState } from '@quorate/host/systemd';
 import { deliverSecret, SECRET_STDOUT, secretFile } from '@quorate/kit/terminal/secret-output';
 import { Command } from 'commander';
 import type { z } from 'zod';
+import { resolvePaths } from '../config/paths';
+import { guessDashboardUrl } from '../modules/cluster/supervisor/urls';
 import { openLocalApi } from './local-api';
-import { type ConfigOptions, withConfigOptions } from './options';
+import { formatVmWarning, managesService, prepareNewHost, readStatus, retry, startNode } from './node-enable';
+import { type ConfigOptions, loadConfigFromOptions, withConfigOptions } from './options';
 import { runCommand } from './print-error';
 import { promptNewPassword, readPasswordFromInput } from './read-password';
 
@@ -17,13 +22,15 @@ type InitOptions = ConfigOptions & {
   readonly apiToken?: string;
   readonly apiTokenRole: string;
   readonly json?: boolean;
+  /** commander turns --no-vms into vms: false. */
+  readonly vms: boolean;
 };
 
-/** Defines `quorated init`, which creates the first administrator through the local admin socket. */
+/** Defines `quorated init`, which sets up the first host of a cluster through the local admin socket. */
 export const initCommand = (): Command =>
   withConfigOptions(
     new Command('init').description(
-      'Create the first administrator of a new cluster. Uses the local admin socket, so the setup secret is not required.',
+      'Set up the first host of a new cluster. Starts the service, creates the first administrator, installs QEMU and enables VMs.',
     ),
   )
     .requiredOption('--user <name>', 'username of the administrator (lowercase letters, digits, ".", "_", "-" and "@")')
@@ -34,6 +41,7 @@ export const initCommand = (): Command =>
     )
     .option('--api-token <file>', 'also create a non-expiring API token and write it to this new file (mode 0600)')
     .option('--api-token-role <role>', 'role of the API token: viewer, operator or admin', 'admin')
+    .option('--no-vms', 'do not run VMs on this host')
     .option('--json', 'print the result as JSON')
     .addHelpText(
       'after',
@@ -47,11 +55,36 @@ Examples:
 type Initialized = z.output<typeof InitOutputSchema>;
 type TokenFile = { readonly file: string; readonly role: Role };
 
+const START_TIMEOUT_MS = 60_000;
+
+/** Progress goes to standard error, because scripts read the result from standard output. */
 const init = async (options: InitOptions): Promise<void> => {
+  const write = (text: string): void => void process.stderr.write(text);
+  await createAdministrator(options);
+  if (!(await managesService(options))) return;
+  if (await prepareNewHost(options, write))
+    await startNode(options, write).catch((error: unknown) => write(formatVmWarning(error)));
+  const { config } = await loadConfigFromOptions(options);
+  const status = await readStatus(await openLocalApi(options)).catch(() => null);
+  const replicaUrl = status?.members.find(({ isSelf }) => isSelf)?.replicaUrl;
+  if (replicaUrl) write(`The dashboard is at ${guessDashboardUrl(config, replicaUrl)}. Add more hosts there.\n`);
+};
+
+/** A replica with data is never started, because an administrator may have stopped it for a recovery. */
+const startNewReplica = async (options: InitOptions): Promise<void> => {
+  const { dataDir } = resolvePaths((await loadConfigFromOptions(options)).config);
+  if (existsSync(join(dataDir, 'identity.json')) || !(await managesService(options))) return;
+  if ((await unitState()) === 'inactive') await restartUnit();
+  const callApi = await openLocalApi(options);
+  await retry(() => readStatus(callApi), { timeoutMs: START_TIMEOUT_MS });
+};
+
+const createAdministrator = async (options: InitOptions): Promise<void> => {
   const callApi = await openLocalApi(options);
   const apiToken = planApiToken(options);
   // The prompt comes first, because Ctrl-C at the prompt would leave the reserved token file behind.
   const password = await readPassword(options);
+  await startNewReplica(options);
   const input = {
     userName: options.user,
     ...(options.displayName === undefined ? {} : { displayName: options.displayName }),

@@ -13,6 +13,9 @@ export type JoinOptions = ConfigOptions & {
   readonly wait: string;
   /** commander turns --no-restart into restart: false. */
   readonly restart: boolean;
+  /** commander turns --no-vms into vms: false. */
+  readonly vms?: boolean;
+  readonly witness?: boolean;
   readonly force?: boolean;
   readonly checkOnly?: boolean;
   readonly json?: boolean;

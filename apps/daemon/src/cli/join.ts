@@ -2,6 +2,7 @@
 
 import { resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { MemberOutputSchema } from '@quorate/core/api/member-operations';
 import type { JoinCheck } from '@quorate/core/cluster/join-saga';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { parseInvitation } from '@quorate/core/join/invitation';
@@ -9,17 +10,22 @@ import { parseDurationMs } from '@quorate/core/text/duration';
 import { toFilePermissionError } from '@quorate/kit/file-permission-error';
 import { formatJoinChecks } from '@quorate/kit/terminal/check-text';
 import { Command } from 'commander';
+import { enableNodeInConfig } from '../config/enable-node-in-config';
 import { toPreflightError } from '../modules/cluster/join/request-admission';
 import { applyJoin } from './join-apply';
 import type { JoinOptions, Ticket } from './join-options';
 import { type JoinPlan, prepareJoin } from './join-plan';
+import { openLocalApi } from './local-api';
+import { prepareNewHost, readStatus } from './node-enable';
 import { withConfigOptions } from './options';
 import { runCommand } from './print-error';
+
+type Print = (line: string) => void;
 
 export const joinCommand = (): Command =>
   withConfigOptions(
     new Command('join').description(
-      'Join this host to an existing cluster as a replica. All preflight checks run before the token is used or anything is changed.',
+      'Join this host to an existing cluster, install QEMU and enable VMs. All preflight checks run before the token is used or anything is changed.',
     ),
     'write a key to the configuration file as part of the join, for example --set etcd.peer_url=https://10.0.0.11:2380 (repeatable)',
   )
@@ -45,6 +51,8 @@ export const joinCommand = (): Command =>
       'how long to wait for this host to become a voter; after that, the join continues in the background',
       '15m',
     )
+    .option('--no-vms', 'do not run VMs on this host')
+    .option('--witness', 'join as a voter that never leads and runs no VMs')
     .option('--no-restart', 'write the configuration but do not restart quorated')
     .option(
       '--force',
@@ -64,7 +72,42 @@ Examples:
 
 Values passed with --set are saved in the configuration file, so they also apply after later restarts.`,
     )
-    .action((options: JoinOptions) => runCommand(() => join(options)));
+    .action((options: JoinOptions) => runCommand(() => joinWithRole(options)));
+
+/** Applies the role that the invitation names. */
+const joinWithRole = async (options: JoinOptions): Promise<void> => {
+  // `join` reports an invalid invitation, also as JSON.
+  const invitation = await (async () => parseInvitation(options.invite ?? ''))().catch(() => null);
+  const name = options.name ?? invitation?.name;
+  if (invitation?.role !== 'node') {
+    const witness = options.witness === true || invitation?.witness === true;
+    const vms = options.vms !== false && invitation?.vms !== false && !witness;
+    return join({ ...options, ...(name && { name }), witness, vms });
+  }
+  if (options.checkOnly || options.json || options.witness || options.vms === false || !options.restart)
+    throw new AppError('INVALID_INPUT', {
+      message: 'this invitation is for a host that only runs VMs, so only --name, --config and --set apply',
+    });
+  await (await import('./agent')).runAgent({ ...options, ...(name && { name }) });
+};
+
+/** The programs are installed before the join, so that the replica starts as a node and needs no second restart. */
+const completeJoin = async (options: JoinOptions & { waitMs: number }, plan: JoinPlan, print: Print): Promise<void> => {
+  const runsVms = await prepareNewHost(options, (text) => process[options.json ? 'stderr' : 'stdout'].write(text));
+  const configText = runsVms ? enableNodeInConfig(plan.configText, plan.configPath) : plan.configText;
+  await applyJoin(options, { ...plan, configText }, print);
+  if (!options.witness) return;
+  try {
+    const callApi = await openLocalApi({ config: plan.configPath });
+    const input = { id: (await readStatus(callApi)).servedBy.memberId, leadership: 'never' };
+    await callApi({ kind: 'mutation', procedure: 'cluster.setMember', input, schema: MemberOutputSchema });
+    print('this host is a witness');
+  } catch (error) {
+    process.stderr.write(
+      `warning: this host is not a witness yet: ${toAppError(error).message}. Set its role in the dashboard, under Control plane.\n`,
+    );
+  }
+};
 
 const join = async (options: JoinOptions): Promise<void> => {
   const print = (line: string) => {
@@ -85,7 +128,7 @@ const join = async (options: JoinOptions): Promise<void> => {
       const failure = toPreflightError(checks);
       if (failure) throw failure;
     }
-    if (!options.checkOnly) await applyJoin({ restart: options.restart, waitMs }, plan, print);
+    if (!options.checkOnly) await completeJoin({ ...options, waitMs }, plan, print);
     else if (!plan.resumes) await plan.abandon();
     if (options.json)
       process.stdout.write(`${JSON.stringify({ ok: true, checkOnly: options.checkOnly ?? false, checks })}\n`);

@@ -1,6 +1,6 @@
 /**
  * `quorated node enable` prepares this host to run VMs. Every step first checks whether it is needed, so the command
- * can be repeated.
+ * can be repeated. `quorated init`, `join` and `agent` use the same steps for a new host.
  */
 import { existsSync } from 'node:fs';
 import { access, chown, constants, mkdir, realpath, stat } from 'node:fs/promises';
@@ -11,12 +11,14 @@ import { clearAgentStatus, readAgentStatus, waitForAgentConnection } from '@quor
 import { readNodeIdentity } from '@quorate/agent/node-membership';
 import { ClusterStatusSchema } from '@quorate/core/api/cluster';
 import { type Node, nodeKind } from '@quorate/core/api/nodes';
-import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { findRestartingOperations, SafetySchema } from '@quorate/core/health/safety';
 import { AGENT_UNIT, restartUnit, unitState } from '@quorate/host/systemd';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { readEnvironment } from '@quorate/kit/environment';
+import { exec } from '@quorate/kit/exec';
 import { enableNodeInConfig } from '../config/enable-node-in-config';
+import { DEFAULT_CONFIG_PATH } from '../config/load-config';
 import { resolvePaths } from '../config/paths';
 import { readReplicaFile } from '../main/replica-agent';
 import { enableNetworkService } from './install-network';
@@ -30,7 +32,47 @@ const POLL_MS = 500;
 const SAFE_RESTART_TIMEOUT_MS = 60_000;
 const READY_TIMEOUT_MS = 180_000;
 
-const print = (line: string): void => void process.stdout.write(`${line}\n`);
+type Write = QemuHost['write'];
+type Print = (line: string) => void;
+
+const toQemuHost = (write: Write): QemuHost => ({ env: readEnvironment(), isRoot: process.getuid?.() === 0, write });
+
+/** Returns true if this command runs as root, for the systemd unit and its configuration file. The lab never does. */
+export const managesService = async (options: ConfigOptions): Promise<boolean> =>
+  process.getuid?.() === 0 && getConfigPath(options) === DEFAULT_CONFIG_PATH && (await unitState()) !== 'absent';
+
+/**
+ * Installs the programs for VMs on a new host, unless the host is a container or was configured not to run VMs.
+ *
+ * @returns True if the host can run VMs now. A failure is only a warning, because the host is useful without VMs.
+ */
+export const prepareNewHost = async (
+  options: ConfigOptions & { readonly vms?: boolean },
+  write: Write,
+): Promise<boolean> => {
+  if (options.vms === false || !(await managesService(options))) return false;
+  const { config, sources } = await loadConfigForWriting(options);
+  if (!config.node.enabled && (sources['node.enabled']?.from ?? 'default') !== 'default') return false;
+  const detection = await exec('systemd-detect-virt', ['--container', '--quiet']).catch(() => null);
+  if (detection?.code === 0) return false;
+  try {
+    // Without a package mirror, apt's retries would delay the command by almost a minute.
+    await installPrograms({ ...toQemuHost(write), aptArgs: ['-o', 'Acquire::Retries=0'] });
+    return true;
+  } catch (error) {
+    write(formatVmWarning(error));
+    return false;
+  }
+};
+
+export const formatVmWarning = (error: unknown): string =>
+  `warning: this host cannot run VMs yet: ${toAppError(error).message}. To retry, run "sudo quorated node enable".\n`;
+
+const installPrograms = async (host: QemuHost): Promise<void> => {
+  host.write(`QEMU ${await ensureQemu(host)} is installed\n`);
+  await ensureFeaturePackages(host);
+  await enableNetworkService(host);
+};
 
 /**
  * Installs QEMU, enables the network service, sets `node.enabled`, restarts the replica or the agent if necessary, and
@@ -39,11 +81,7 @@ const print = (line: string): void => void process.stdout.write(`${line}\n`);
  *   `NODE_UNREACHABLE`.
  */
 export const enableNode = async (options: ConfigOptions & { readonly networkOnly?: boolean }): Promise<void> => {
-  const host: QemuHost = {
-    env: readEnvironment(),
-    isRoot: process.getuid?.() === 0,
-    write: (text) => process.stdout.write(text),
-  };
+  const host = toQemuHost((text) => process.stdout.write(text));
   if (options.networkOnly === true) return enableNetworkService(host);
   const configPath = getConfigPath(options);
   await requireWritable(configPath);
@@ -54,19 +92,22 @@ export const enableNode = async (options: ConfigOptions & { readonly networkOnly
       message: `the environment variable ${source.variable} disables the node and overrides ${configPath}`,
       hint: 'Remove the variable from the environment of quorated, then run this command again.',
     });
-  const qemuVersion = await ensureQemu(host);
-  print(`QEMU ${qemuVersion} is installed`);
-  await ensureFeaturePackages(host);
-  await enableNetworkService(host);
+  await installPrograms(host);
+  await startNode(options, host.write);
+};
 
+/** The steps of `enableNode` that follow the installation of the programs. */
+export const startNode = async (options: ConfigOptions, write: Write): Promise<void> => {
+  const print = (line: string): void => write(`${line}\n`);
+  const { config } = await loadConfigForWriting(options);
   const { dataDir, adminSocket } = resolvePaths(config);
   const isReplica = existsSync(join(dataDir, 'identity.json'));
   const agent = isReplica ? null : await readNodeIdentity(getAgentDir(dataDir));
-  if (agent !== null) return enableAgent(getAgentDir(dataDir), agent.name);
+  if (agent !== null) return enableAgent(getAgentDir(dataDir), agent.name, print);
 
-  await saveSetting(configPath);
+  await saveSetting(getConfigPath(options), print);
   if ((await readLocalState(adminSocket)) !== null || (await isDefaultServiceActive(options)))
-    return enableReplica(await openLocalApi(options), dataDir, options);
+    return enableReplica(options, dataDir, print);
   // Starting the daemon here would create a new cluster on a host that may be meant to join one.
   const next = isReplica
     ? '"sudo systemctl start quorated"'
@@ -95,7 +136,7 @@ const requireWritable = async (configPath: string): Promise<void> => {
 };
 
 /** Keeps the file's mode and owner, and follows a symbolic link instead of replacing it. */
-const saveSetting = async (configPath: string): Promise<void> => {
+const saveSetting = async (configPath: string, print: Print): Promise<void> => {
   const text = await readFileIfExists(configPath);
   const edited = enableNodeInConfig(text ?? '', configPath);
   if (edited === text) return print(`node.enabled is already true in ${configPath}`);
@@ -112,7 +153,7 @@ const saveSetting = async (configPath: string): Promise<void> => {
 };
 
 /** A standalone agent is always a node. It only needs a restart to detect a newly installed QEMU. */
-const enableAgent = async (dir: string, name: string): Promise<void> => {
+const enableAgent = async (dir: string, name: string, print: Print): Promise<void> => {
   const unit = await unitState({ unit: AGENT_UNIT });
   const hasDetectedQemu = ((await readAgentStatus(dir))?.qemuVersion ?? null) !== null;
   if (unit === 'absent' && !hasDetectedQemu)
@@ -130,12 +171,13 @@ const enableAgent = async (dir: string, name: string): Promise<void> => {
   print(`node ${name} is ready`);
 };
 
-const enableReplica = async (callApi: LocalApi, dataDir: string, options: ConfigOptions): Promise<void> => {
+const enableReplica = async (options: ConfigOptions, dataDir: string, print: Print): Promise<void> => {
+  const callApi = await openLocalApi(options);
   const { name } = (await retry(() => readStatus(callApi), { timeoutMs: SAFE_RESTART_TIMEOUT_MS })).servedBy;
   let node = await findReadyNode(callApi, name).catch(() => null);
   if (node === null) {
-    if ((await readReplicaFile(dataDir)) === null) await restartWhenSafe(callApi);
-    else await restartReplicaAgent(dataDir, options);
+    if ((await readReplicaFile(dataDir)) === null) await restartWhenSafe(callApi, print);
+    else await restartReplicaAgent(dataDir, options, print);
     print(`waiting for node ${name} to become ready`);
     node = await retry(() => findReadyNode(callApi, name), { timeoutMs: READY_TIMEOUT_MS });
   }
@@ -149,7 +191,7 @@ const enableReplica = async (callApi: LocalApi, dataDir: string, options: Config
 };
 
 /** A replica that is already a node needs no restart itself. Its agent needs one to detect a newly installed QEMU. */
-const restartReplicaAgent = async (dataDir: string, options: ConfigOptions): Promise<void> => {
+const restartReplicaAgent = async (dataDir: string, options: ConfigOptions, print: Print): Promise<void> => {
   print('restarting the node agent; running VMs are not affected');
   if ((await isDefaultServiceActive(options)) && (await unitState({ unit: AGENT_UNIT })) !== 'absent')
     return restartUnit({ unit: AGENT_UNIT });
@@ -158,7 +200,7 @@ const restartReplicaAgent = async (dataDir: string, options: ConfigOptions): Pro
   if (pid !== null) process.kill(pid, 'SIGTERM');
 };
 
-const readStatus = (callApi: LocalApi) =>
+export const readStatus = (callApi: LocalApi) =>
   callApi({ kind: 'query', procedure: 'cluster.status', input: {}, schema: ClusterStatusSchema });
 
 const findReadyNode = async (callApi: LocalApi, name: string): Promise<Node['status']> => {
@@ -172,7 +214,7 @@ const findReadyNode = async (callApi: LocalApi, name: string): Promise<Node['sta
   });
 };
 
-const restartWhenSafe = async (callApi: LocalApi): Promise<void> => {
+const restartWhenSafe = async (callApi: LocalApi, print: Print): Promise<void> => {
   const restart = async (): Promise<void> => {
     const { servedBy, healthChecks } = await readStatus(callApi);
     const id = servedBy.memberId;
@@ -206,7 +248,7 @@ const restartWhenSafe = async (callApi: LocalApi): Promise<void> => {
 };
 
 /** Repeats `attempt` until it succeeds. After `timeoutMs`, throws the last error. */
-const retry = async <T>(
+export const retry = async <T>(
   attempt: () => Promise<T>,
   options: { readonly timeoutMs: number; readonly onFirstFailure?: (error: AppError) => void },
 ): Promise<T> => {

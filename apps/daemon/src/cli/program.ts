@@ -55,9 +55,8 @@ export const createProgram = (): Command => {
 Examples:
   quorated serve                 # start this replica with /etc/quorate/quorate.yaml
   quorated config check          # validate the configuration
-  quorated init --user ada       # create the first administrator of a new cluster
-  quorated node enable           # enable this host to run VMs
-  quorated join --invite qri_… --name "$(hostname)"   # join an existing cluster as a replica`,
+  quorated init --user ada       # set up the first host of a new cluster
+  quorated join --invite qri_…   # join an existing cluster`,
     );
   program.addCommand(serveCommand());
   program.addCommand(joinCommand());

@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { PackageUpdateSchema } from '../hosts/updates';
 import { HostReportSchema } from './host-service';
+import { TaskSchema } from './tasks';
 
 export const NamedHostSchema = z.object({ name: MemberNameSchema });
 
@@ -22,3 +23,35 @@ export type ListHostsOutput = z.infer<typeof ListHostsOutputSchema>;
 
 export const ListHostUpdatesOutputSchema = z.object({ name: z.string(), packages: z.array(PackageUpdateSchema) });
 export type ListHostUpdatesOutput = z.infer<typeof ListHostUpdatesOutputSchema>;
+
+export const EndHostMaintenanceOutputSchema = z.object({
+  name: z.string(),
+  task: TaskSchema.nullable().describe('The maintenance that now returns the VMs, or null if the host had none.'),
+});
+export type EndHostMaintenanceOutput = z.infer<typeof EndHostMaintenanceOutputSchema>;
+
+/** The lists contain sentences for display. */
+export const HostRemovalPlanSchema = z.object({
+  name: z.string(),
+  blockers: z.array(z.string()).describe('Why the host cannot be removed now.'),
+  consequences: z.array(z.string()).describe('The effects on the control plane.'),
+  needsForce: z.boolean().describe('True if the cluster would tolerate too few failures afterwards.'),
+  losses: z.array(z.string()).describe('The VMs, backups and images that would be abandoned.'),
+});
+export type HostRemovalPlan = z.infer<typeof HostRemovalPlanSchema>;
+
+export const RemoveHostInputSchema = NamedHostSchema.extend({
+  force: z.boolean().default(false).describe('Remove the host even if the cluster then tolerates too few failures.'),
+  confirm: z
+    .string()
+    .max(64)
+    .optional()
+    .describe(
+      "The host's name, to accept the losses of the plan. The VMs are removed from the cluster, HA VMs are powered off, and the backups become inaccessible. No files are deleted.",
+    ),
+});
+export type RemoveHostInput = z.output<typeof RemoveHostInputSchema>;
+
+/** `removedVms` lists the names of the VMs that were abandoned with the host. */
+export const RemoveHostOutputSchema = z.object({ name: z.string(), removedVms: z.array(z.string()) });
+export type RemoveHostOutput = z.infer<typeof RemoveHostOutputSchema>;

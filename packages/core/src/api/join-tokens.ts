@@ -39,6 +39,8 @@ const JoinTokenFieldsSchema = z.object({
     .describe(
       'Hosts that use this token join as standbys, which replicate all data but do not vote. Requires etcd 3.6 or later.',
     ),
+  witness: z.boolean().optional().describe('Hosts that use the invitation vote, but never lead and run no VMs.'),
+  vms: z.boolean().optional().describe('Set to false if hosts that use the invitation must not run VMs.'),
 });
 
 /** The settings of a join token for replicas. */

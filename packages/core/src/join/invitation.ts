@@ -37,6 +37,9 @@ export const InvitationSchema = z.object({
   clusterToken: z.string().min(1).max(128).optional(),
   /** Absent in the invitation of a replica. The cluster checks the kind of the token, and does not rely on this field. */
   role: z.literal('node').optional(),
+  /** The options of `quorated join` with the same names. The cluster does not enforce them. */
+  witness: z.literal(true).optional(),
+  vms: z.literal(false).optional(),
   /** The name of the host that the invitation replaces. */
   name: MemberNameSchema.optional(),
 });

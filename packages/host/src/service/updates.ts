@@ -234,7 +234,7 @@ const writePreferences = async (dir: string): Promise<string> => {
 };
 
 /** apt takes seconds, so a result is kept until the installed or the available packages change. */
-const cacheByAptState = <Result>(read: () => Promise<Result>) => {
+export const cacheByAptState = <Result>(read: () => Promise<Result>) => {
   let cached: { readonly stamp: string; readonly result: Result } | null = null;
   return shareNextRun(async (): Promise<Result> => {
     requireApt();
@@ -244,7 +244,8 @@ const cacheByAptState = <Result>(read: () => Promise<Result>) => {
   });
 };
 
-const simulateUpgrade = async (context: HostContext, dir: string): Promise<PackageUpdate[]> => {
+/** Lists the pending updates without changing the host. Writes apt's preferences to `dir`. */
+export const simulateUpgrade = async (context: Pick<HostContext, 'run'>, dir: string): Promise<PackageUpdate[]> => {
   const preferences = `Dir::Etc::Preferences=${await writePreferences(dir)}`;
   const output = await runOrThrow(context, [APT_GET, '--simulate', '-o', preferences, 'upgrade', '--with-new-pkgs'], {
     timeoutMs: 50_000,

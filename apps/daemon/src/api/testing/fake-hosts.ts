@@ -79,6 +79,7 @@ const fakeHostOperations = (addTask: AddTask): ApiServices['hostOperations'] => 
       };
       return add('install', { state: 'stopped', failure });
     },
+    endMaintenance: async (name) => ({ name, task: null }),
     checkUpdates: async ({ name }) => ({
       hosts: name === undefined ? ['quorate-0', 'quorate-1', 'quorate-2'] : [name],
     }),
@@ -89,6 +90,10 @@ export const fakeHostServices = (addTask: AddTask) =>
   ({
     hostOperations: fakeHostOperations(addTask),
     ...fakeDeviceServices(),
+    hostRemoval: {
+      plan: async (name) => ({ name, blockers: [], consequences: [], needsForce: false, losses: [] }),
+      remove: async ({ name }) => ({ name, removedVms: [] }),
+    },
     hostDisks: fakeHostDisks(),
     clusterShutdown: fakeClusterShutdown(addTask),
     hostNetworks: fakeHostNetworks(addTask),
@@ -97,6 +102,7 @@ export const fakeHostServices = (addTask: AddTask) =>
     hosts: {
       list: async () => ({ items: ['quorate-0', 'quorate-1', 'quorate-2'].map(getHost) }),
       get: async (name) => getHost(name),
+      getNetwork: async (name) => exampleHostReport(name).network,
       listUpdates: async (name) => ({ name, packages: getHost(name).report?.updates.pending ? PACKAGES : [] }),
     },
   }) satisfies Partial<ApiServices>;

@@ -12,6 +12,7 @@ import { createDevicesServices } from './devices/service';
 import { startInventory } from './inventory/service';
 import { serveProbeTargets } from './network/probe-targets';
 import { createHostNetworksService } from './network/service';
+import { createHostRemoval } from './nodes/removal';
 import { type NodeOperationsContext, type NodeOperationsDeps, startNodeOperations } from './nodes/service';
 import type { OperationsContext, OperationsDeps } from './operations/deps';
 import { startHostOperations } from './operations/service';
@@ -96,6 +97,7 @@ export const startHostsModule = (context: HostsContext, deps: HostsDeps) => {
       ...createDevicesServices(context, disksDeps),
       hostDisks: disks.api,
       hostNetworks: networks,
+      hostRemoval: createHostRemoval({ ...shared, membership: cluster.membership }),
       hostReplacements: replacements,
       hosts: inventory.api,
       nodes: nodes.api,

@@ -29,7 +29,7 @@ const OutputSchema = z
   })
   .partial();
 
-const UNKNOWN: Smart = {
+export const UNKNOWN_SMART: Smart = {
   status: 'unknown',
   reasons: [],
   reallocatedSectors: null,
@@ -86,7 +86,7 @@ export const createSmartReader = () => {
   return ({ id, kname }: BlockDisk, maxAgeMs = MAX_AGE_MS): Promise<Smart> => {
     const cached = cache.get(id);
     if (cached !== undefined && performance.now() - cached.atMs < maxAgeMs) return cached.smart;
-    const smart = readSmart(kname).then((result) => result ?? cached?.smart ?? UNKNOWN);
+    const smart = readSmart(kname).then((result) => result ?? cached?.smart ?? UNKNOWN_SMART);
     cache.set(id, { atMs: performance.now(), smart });
     return smart;
   };

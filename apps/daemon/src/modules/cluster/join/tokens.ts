@@ -62,10 +62,7 @@ export const createJoinTokens = (deps: TokensDeps) => ({
     replaces?: ReplacedHost,
   ): Promise<CreateJoinTokenOutput> => {
     const isNode = input.kind === 'node';
-    if (isNode && input.standby)
-      throw new AppError('INVALID_INPUT', {
-        message: 'the standby option applies only to join tokens for replicas, not to tokens for nodes',
-      });
+    requireConsistentRoles(input);
     const blocker = input.standby ? (deps.findStandbyBlocker?.() ?? null) : null;
     if (blocker !== null)
       throw new AppError('CONFLICT', {
@@ -113,6 +110,8 @@ export const createJoinTokens = (deps: TokensDeps) => ({
       caFingerprint: deps.caFingerprint,
       ...(deps.clusterToken === defaultClusterToken() ? {} : { clusterToken: deps.clusterToken }),
       ...(isNode && { role: 'node' }),
+      ...(input.witness && { witness: true }),
+      ...(input.vms === false && { vms: false }),
       name: replaces?.name,
     });
     const suffix = formatSuffix(replaces, '');
@@ -157,6 +156,15 @@ export const createJoinTokens = (deps: TokensDeps) => ({
       return describeToken(record, deps.clock.now());
     }),
 });
+
+const requireConsistentRoles = ({ kind, standby, witness, vms }: CreateJoinTokenInput): void => {
+  if (kind === 'node' && (standby || witness || vms === false))
+    throw new AppError('INVALID_INPUT', {
+      message: 'the options standby, witness and vms apply only to join tokens for replicas, not to tokens for nodes',
+    });
+  if (witness && (standby || vms))
+    throw new AppError('INVALID_INPUT', { message: 'a witness cannot be a standby or run VMs' });
+};
 
 /** Returns what follows the invitation in the commands of a replacement. */
 const formatSuffix = (replaces: ReplacedHost | undefined, sudo: string): string =>

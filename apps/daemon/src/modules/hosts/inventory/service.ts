@@ -35,7 +35,7 @@ const CONCURRENT_OBSERVATIONS = 8;
 const LIVE_TIMEOUT_MS = 5_000;
 const KEEP_DEPARTED_MS = 30 * 86_400_000;
 const MAX_PROBLEM_LENGTH = 300;
-const NO_SERVICE = 'the host service has not reported; it does not run in the lab or in a container';
+const NO_SERVICE = 'the host service has not reported; Quorate does not manage the host of the lab or of a container';
 
 /** Starts the loops. The functions that take a name throw `NOT_FOUND` for an unknown host. */
 export const startInventory = (context: InventoryContext, deps: InventoryDeps) => {
@@ -89,6 +89,11 @@ export const startInventory = (context: InventoryContext, deps: InventoryDeps) =
         const stored = (await readRecords(signal)).get(name);
         const live = host.isOnline ? await observe(name, withTimeout(signal, LIVE_TIMEOUT_MS)).catch(() => null) : null;
         return describeHost(host, live ? { ...live, report: live.report ?? stored?.report ?? null } : stored);
+      },
+      /** Unlike `get`, this also works for the read-only hosts of the lab. */
+      getNetwork: async (name: string, signal: AbortSignal) => {
+        findHost(await listHosts(signal), name);
+        return calls(name).call('observeNetwork', {}, signal);
       },
       listUpdates: async (name: string, signal: AbortSignal): Promise<ListHostUpdatesOutput> => {
         findHost(await listHosts(signal), name);

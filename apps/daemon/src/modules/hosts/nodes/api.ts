@@ -57,6 +57,12 @@ const markDrained: SchedulingChange = (record) =>
 const markCordoned: SchedulingChange = (record) =>
   record.isDrained || record.isCordoned ? null : { record: { ...record, isCordoned: true }, type: 'node.cordoned' };
 
+/** Unlike a drained node, a cordoned node is deleted when its replica leaves the cluster. */
+const markLeaving: SchedulingChange = (record) =>
+  record.isCordoned && !record.isDrained
+    ? null
+    : { record: { ...record, isDrained: false, isCordoned: true }, type: 'node.cordoned' };
+
 const markSchedulable: SchedulingChange = (record) => {
   if (!record.isDrained && !record.isCordoned) return null;
   return { record: { ...record, isDrained: false, isCordoned: false }, type: 'node.uncordoned' };
@@ -97,6 +103,15 @@ export const createNodesApi = (deps: Deps) => {
     /** Puts a node into maintenance mode, without moving its VMs. */
     markDrained: (name: string, mutation: AuditedMutationContext): Promise<void> =>
       setScheduling(name, markDrained, mutation),
+    /** Keeps new VMs away from a node whose replica is about to be removed. */
+    markLeaving: (name: string, mutation: AuditedMutationContext): Promise<void> =>
+      setScheduling(name, markLeaving, mutation),
+    /** Lists what would be lost with a node. */
+    listContents: async (name: string, signal: AbortSignal) => {
+      const { vms } = await createVmsStore(deps.resources).inventory(signal);
+      const names = vms.filter(({ value }) => value.node === name).map(({ value }) => value.spec.name);
+      return listContents(deps, { name, vms: names }, signal);
+    },
     /** Stops placing new VMs on a node, without migrating its VMs. */
     cordon: (name: string, mutation: AuditedMutationContext): Promise<Node> =>
       setScheduling(name, markCordoned, mutation).then(() => service.get(name, mutation.signal)),
@@ -199,11 +214,8 @@ const createNodeDescriber = (deps: Deps) => {
 const formatNames = (names: readonly string[]): string =>
   `${names.slice(0, 10).join(', ')}${names.length > 10 ? ', …' : ''}`;
 
-/**
- * Throws `IN_USE` if the node has VMs, backups or the last copy of an image. One error lists all, so that a user who
- * forces the deletion knows everything that will be lost.
- */
-const requireEmpty = async (
+/** Lists the VMs, the backups and the last copies of images on a node. `text` is a clause with their names. */
+const listContents = async (
   { backupsOn, imagesOnlyOn }: Deps,
   { name, vms }: { readonly name: string; readonly vms: readonly string[] },
   signal: AbortSignal,
@@ -211,26 +223,33 @@ const requireEmpty = async (
   const backups = await backupsOn(name, signal);
   const backedUp = [...new Set(backups.map(({ vm }) => vm))];
   const deadlinesMs = backups.map(({ recoverableUntil }) => (recoverableUntil ? Date.parse(recoverableUntil) : 0));
-  const found = [
+  return [
     {
       names: vms,
-      problem: `node ${name} still hosts these VMs`,
+      problem: `${name} still hosts these VMs`,
       remedy: `Migrate the VMs with "quorate node drain ${name}", or delete them.`,
     },
     {
       names: backedUp,
-      problem: `node ${name} stores the only copy of backups of these VMs`,
+      problem: `${name} stores the only copy of backups of these VMs`,
       remedy: `Create new VM backups in another location, then delete the backups on this node (see "quorate vm backup list"). ${getDeletedBackupsHint(deadlinesMs)}`,
     },
     {
       names: await imagesOnlyOn(name, signal),
-      problem: `node ${name} may store the only copy of these images`,
+      problem: `${name} may store the only copy of these images`,
       remedy: 'Copy each image to another node with "quorate image copy", or delete it.',
     },
-  ].filter(({ names }) => names.length > 0);
+  ].flatMap(({ names, problem, remedy }) =>
+    names.length === 0 ? [] : [{ text: `${problem}: ${formatNames(names)}`, remedy }],
+  );
+};
+
+/** Throws `IN_USE` with all contents, so that a user who forces the deletion knows everything that will be lost. */
+const requireEmpty: (...args: Parameters<typeof listContents>) => Promise<void> = async (deps, node, signal) => {
+  const found = await listContents(deps, node, signal);
   if (found.length > 0)
     throw new AppError('IN_USE', {
-      message: found.map(({ problem, names }) => `${problem}: ${formatNames(names)}`).join('; '),
+      message: found.map(({ text }) => text).join('; '),
       hint: `${found.map(({ remedy }) => remedy).join(' ')} If the host is permanently gone, use --force to abandon its VMs, backups and images.`,
     });
 };
@@ -258,7 +277,7 @@ const deleteNode = async (
       if (publicKeyPem === null && record.isAlive)
         throw new AppError('CONFLICT', {
           message: `cannot delete node ${name}, because it is also a replica and would immediately register again`,
-          hint: 'Set node.enabled: false in the configuration of that replica, and restart the replica.',
+          hint: `To remove the whole host, run "quorate host remove ${name}". To keep its replica, set node.enabled: false in its configuration, and restart it.`,
         });
       const { vms, allocationGuard } = await vmsStore.inventory(signal);
       const vmNames = vms.filter((vm) => vm.value.node === name).map((vm) => vm.value.spec.name);

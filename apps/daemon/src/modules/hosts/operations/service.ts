@@ -9,11 +9,13 @@ import {
   type PlanHostOperationInput,
   type StartHostOperationInput,
 } from '@quorate/core/api/host-operations';
+import type { EndHostMaintenanceOutput } from '@quorate/core/api/hosts';
 import type { Task } from '@quorate/core/api/tasks';
 import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error';
 import { downtimeError, listUnconfirmed } from '@quorate/core/vms/downtime';
 import { withTimeout } from '@quorate/kit/abort';
 import type { Beginning, Operation } from '../../../platform/operations/definition';
+import type { OperationKind, Operations } from '../../../platform/operations/service';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
 import { findHost } from '../../nodes/host-service/cluster-hosts';
 import { getCurrentHost, type HostOperationData } from '../../nodes/host-service/operation';
@@ -22,6 +24,9 @@ import type { OperationsDeps } from './deps';
 import { planOperation } from './plan';
 import { needsApt } from './upgrade-plan';
 
+type Caller = Parameters<Operations['api']['cancel']>[1];
+
+const STEPS_UNTIL_HOLD: readonly string[] = ['check', 'drain', 'prepare', 'hold'];
 const CHECK_POLL_MS = 1_000;
 const CHECK_TIMEOUT_MS = 600_000;
 
@@ -58,6 +63,9 @@ export const startHostOperations = (deps: OperationsDeps) => {
       mutation.audit.change({ target: operation.title, ...(version && { after: { version } }) });
       return kinds[kind].toTask(operation);
     },
+    /** Throws `NOT_FOUND`, or `FORBIDDEN` if the caller may not change the host's maintenance operation. */
+    endMaintenance: (name: string, mutation: Caller) =>
+      endMaintenance({ ...deps, maintenances: kinds.maintenance }, name, mutation),
     /** Starts refreshing the package lists. If no host starts, it throws the error of the call to a host. */
     checkUpdates: ({ name }: { readonly name?: string | undefined }, { signal }: AuditedMutationContext) =>
       checkUpdates(deps, name, signal),
@@ -73,6 +81,27 @@ const publishHealth = (deps: OperationsDeps, operation: Operation<HostOperationD
       : [];
   deps.publishProblems({ HOST_OPERATION_FAILED: facts });
   deps.setUpgrade(data?.kind === 'upgrade' && state === 'running' ? { version: data.version ?? '' } : null);
+};
+
+/** Without an operation, this ends a drain, a cordon and the maintenance mode of the replica. */
+const endMaintenance = async (
+  deps: OperationsDeps & { readonly maintenances: OperationKind<HostOperationData> },
+  name: string,
+  mutation: Caller,
+): Promise<EndHostMaintenanceOutput> => {
+  const { audit, signal } = mutation;
+  const { member, node } = findHost(await deps.listHosts(signal), name);
+  const operation = (await deps.maintenances.listOpen({ signal })).find(({ data }) => getCurrentHost(data) === name);
+  if (operation !== undefined) {
+    const { id, state, step } = operation;
+    const { cancel, resume } = deps.operations.api;
+    const isUnfinished = state !== 'paused' && STEPS_UNTIL_HOLD.includes(step);
+    return { name, task: await (isUnfinished ? cancel(id, mutation) : resume({ id, allowDowntime: false }, mutation)) };
+  }
+  if (member !== null) await deps.duties.endMaintenance(member, mutation);
+  if (node !== null) await deps.nodes.uncordon(name, mutation);
+  audit.change({ target: name });
+  return { name, task: null };
 };
 
 const prepareOperation = async (

@@ -177,7 +177,12 @@ const start = async (
   const operation = await waitForRemoval(deps, await openReplacement(deps, input, mutation), signal);
   const { name, replica, isNode } = operation.data;
   const { token, invitation, joinCommand, installCommand } = await deps.cluster.join.tokens.create(
-    { kind: replica === null ? 'node' : 'cluster', standby: replica === 'standby', ttl: JOIN_TOKEN_TTL_MS.max },
+    {
+      kind: replica === null ? 'node' : 'cluster',
+      standby: replica === 'standby',
+      vms: isNode,
+      ttl: JOIN_TOKEN_TTL_MS.max,
+    },
     { ...toJobMutation(actor.name, signal), idempotency },
     { name, enablesNode: replica !== null && isNode },
   );

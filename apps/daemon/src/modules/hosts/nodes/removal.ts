@@ -1,0 +1,93 @@
+/** Removes a host from the cluster, with its replica and its node. See "Removal" in ../DESIGN.md. */
+import type { HostRemovalPlan, RemoveHostInput, RemoveHostOutput } from '@quorate/core/api/hosts';
+import { isUp } from '@quorate/core/cluster/member';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import type { AuditedMutationContext } from '../../../platform/store/txn';
+import type { ClusterModule } from '../../cluster/module';
+import { type ClusterHost, findHost, type ListClusterHosts } from '../../nodes/host-service/cluster-hosts';
+import type { StoragePort } from '../../storage/module';
+import type { NodeOperations } from './service';
+
+type RemovalDeps = {
+  readonly listHosts: ListClusterHosts;
+  readonly membership: Pick<ClusterModule['membership'], 'previewRemoval' | 'removeMember'>;
+  readonly nodes: Pick<NodeOperations['api'], 'delete' | 'listContents' | 'markLeaving'>;
+  readonly storageGuards: Pick<StoragePort, 'requireNoStorage'>;
+};
+
+export const createHostRemoval = (deps: RemovalDeps) => ({
+  /** Throws `NOT_FOUND`. */
+  plan: async (name: string, signal: AbortSignal): Promise<HostRemovalPlan> =>
+    planRemoval(deps, findHost(await deps.listHosts(signal), name), signal),
+  /** Throws `NOT_FOUND`, `NOT_SAFE`, `MEMBER_REMOVE_UNSAFE` or `CONFIRMATION_REQUIRED` before anything changes. */
+  remove: (input: RemoveHostInput, mutation: AuditedMutationContext): Promise<RemoveHostOutput> =>
+    removeHost(deps, input, mutation),
+});
+export type HostRemoval = ReturnType<typeof createHostRemoval>;
+
+/** The node of a running replica cannot be deleted, because it would register again with all its VMs. */
+const isRunningReplica = ({ member, node }: ClusterHost): boolean =>
+  member !== null && (isUp(member) || node?.isAlive === true);
+
+const planRemoval = async (deps: RemovalDeps, host: ClusterHost, signal: AbortSignal): Promise<HostRemovalPlan> => {
+  const { name, member, node } = host;
+  const quorum = member && deps.membership.previewRemoval(member.id);
+  const isRefused = quorum?.verdict === 'refused';
+  const storageBlockers = await deps.storageGuards.requireNoStorage(name, signal, { isForced: true }).then(
+    () => [],
+    (error: unknown) => {
+      if (!isAppError(error, 'STORAGE_AT_RISK')) throw error;
+      return [`${error.message}. Remove it from replicated storage first, or replace it.`];
+    },
+  );
+  const contents = node === null ? [] : (await deps.nodes.listContents(name, signal)).map(({ text }) => `${text}.`);
+  const mustBeEmpty = isRunningReplica(host);
+  return {
+    name,
+    blockers: [...(isRefused ? quorum.consequences : []), ...storageBlockers, ...(mustBeEmpty ? contents : [])],
+    consequences: isRefused ? [] : (quorum?.consequences ?? []),
+    needsForce: quorum?.verdict === 'unsafe',
+    losses: mustBeEmpty ? [] : contents,
+  };
+};
+
+const removeHost = async (
+  deps: RemovalDeps,
+  input: RemoveHostInput,
+  mutation: AuditedMutationContext,
+): Promise<RemoveHostOutput> => {
+  const { name, confirm } = input;
+  const { actor, audit, idempotency, signal } = mutation;
+  const hosts = await deps.listHosts(signal);
+  // An earlier attempt of the same request has already removed the host.
+  if (idempotency.isRetry && !hosts.some((host) => host.name === name)) return { name, removedVms: [] };
+  const host = findHost(hosts, name);
+  const { member, node } = host;
+  requireConsent(await planRemoval(deps, host, signal), input);
+  let removedVms: string[] = [];
+  // `watchDepartures` deletes the node of a running replica once its member is gone.
+  if (node?.isReplica && node.isAlive) await deps.nodes.markLeaving(name, mutation);
+  else if (node !== null)
+    ({ removedVms } = await deps.nodes.delete({ name, force: confirm === name, confirm }, mutation));
+  audit.change({ target: name });
+  if (member !== null) await deps.membership.removeMember({ id: member.id, force: input.force }, actor, signal);
+  return { name, removedVms };
+};
+
+const requireConsent = (plan: HostRemovalPlan, { name, force, confirm }: RemoveHostInput): void => {
+  if (plan.blockers.length > 0)
+    throw new AppError('NOT_SAFE', {
+      message: `${name} cannot be removed. ${plan.blockers.join(' ')}`,
+      hint: 'Move or delete what the host stores, and retry. Nothing was changed.',
+      data: { reasons: plan.blockers },
+    });
+  if (plan.needsForce && !force)
+    throw new AppError('MEMBER_REMOVE_UNSAFE', {
+      message: `removing ${name} is not safe: ${plan.consequences.join(' ')}`,
+    });
+  if (plan.losses.length > 0 && confirm !== name)
+    throw new AppError('CONFIRMATION_REQUIRED', {
+      message: `removing ${name} abandons data. ${plan.losses.join(' ')}`,
+      hint: 'To accept the loss, confirm with the name of the host. To keep the data, move it or replace the host.',
+    });
+};
